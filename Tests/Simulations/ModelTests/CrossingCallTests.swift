@@ -86,6 +86,14 @@ struct CrossingCallTests {
         }
     }
 
+    @Test func aChargeThatOnlyAShadowRuleRefusesIsNoRepeatOfItself() {
+        var rule = Model.Rule("r", rate: daily(10), quotas: monthly(99))
+        rule.isShadow = true
+        let run = ModelRun(rule)
+        let answers = ["a", "b", "b"].map { run.call(.once(id: $0, .charge(Model.Permit("r", "k", cost: 15)))) }
+        #expect(answers.map(\.isReplayed) == [false, false, true] && run.disagreement == nil)
+    }
+
     /// The rate has turns for eight of them, and the quota room for four.
     @Test(arguments: 0..<3)
     func aRefusalDoesNotNameTheWaitForTurnsThatTheQuotaRefuses(node: Int) {

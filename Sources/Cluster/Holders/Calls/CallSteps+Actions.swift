@@ -42,11 +42,11 @@ extension CallSteps {
         case .copy:
             (phase, hasAskedRates) = (.recallOfCopy, false)
             return returns + all(where: \.hasAccount).mapped(Action.recall)
-        case .recallOfCopy: return tryAgain() + [.pause]
+        case .recall where chargesAgain, .recallOfCopy: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
-        case .looks where !suspects.isEmpty && permits.contains(where: \.hasAccount):
+        case .looks where chargesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
             return [.pause]
         case .looks where hasID, .pauseBeforeRecall: return recall()
@@ -129,11 +129,9 @@ extension CallSteps {
         return returns + looks.mapped(Action.look) + stale.mapped(Action.read)
     }
 
-    /// Refusals that would block a key, lengthen the wait, or hit a copy or a charge, and that other calls may have
-    /// caused.
+    /// Refusals that would block a key, lengthen the wait or hit a copy, and that other calls may have caused.
     private var suspects: ShortList<Int> {
-        let charges: ShortList<Int> = all { $0.request.purpose == .charge && $0.hasAccount && $0.isOverRate }
-        guard charges.isEmpty, !isShadowed else { return charges }
+        guard !isShadowed else { return [] }
         // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
         let room: Int64? = permits.compactMap { permit in
             permit.takes ? permit.account.map { $0.view.remaining(after: $0.spent) / permit.request.cost } : nil

@@ -98,6 +98,15 @@ struct CallSteps {
         permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty && !onlyRecalls
     }
 
+    /// Whether it is a charge that gets a second attempt. Calls that the log then refuses may have caused its debt.
+    var chargesAgain: Bool {
+        attempts == 1
+            && permits.contains { $0.request.purpose == .charge && $0.hasAccount && $0.rate?.outcome == .limited }
+    }
+
+    /// Whether its recall stores its idempotency key, because it passes without a count.
+    var recallRemembers: Bool { isShadowed && !chargesAgain }
+
     /// See ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool { hasID && !all(where: \.request.bucket.isForRepeats).isEmpty }
 

@@ -147,7 +147,7 @@ extension Holder.Waiting {
         guard let step else { return CallID(of: request) }
         guard var id = step.call?.id, step.kind != .count || step.call!.steps.permits[step.permit].need != .alternative
         else { return nil }
-        if step.kind == .read || step.kind == .recall && !step.call!.steps.isShadowed { id.use = .check }
+        if step.kind == .read || step.kind == .recall && !step.call!.steps.recallRemembers { id.use = .check }
         id.wait = min(step.call!.steps.waitForTurn(now: step.since), Rule.maximumDelay)
         return id
     }

@@ -64,9 +64,9 @@ struct PermitProgress {
         return account.view.answer.blockedUntil == 0 && account.view.answer.refusal == .quota
     }
 
-    /// Whether its caller is over the rate, or a charge over the maximum debt, unless other calls still hold tokens.
+    /// Whether its caller is over the rate, unless other calls still hold tokens.
     var isOverRate: Bool {
-        guard takes || request.purpose == .charge, let rate, rate.outcome == .limited else { return false }
+        guard takes, let rate, rate.outcome == .limited else { return false }
         return rate.retryAfter >= 0 && !rate.hasNoRoom
     }
 
@@ -78,7 +78,7 @@ struct PermitProgress {
 
     /// Whether its refusal blocks its key.
     var deservesBlock: Bool {
-        guard takes, blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }
+        guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }
         // The log blocks those that it refuses.
         return isOverQuota && answer.borrowed == 0 && !isCounted || isOverRate && !isDoubtful
     }
