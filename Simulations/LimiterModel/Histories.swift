@@ -64,8 +64,9 @@ package struct Histories {
             let last: [Int] = calls.indices.filter { seen & 1 << $0 != 0 }
             reached.append(
                 last.flatMap { i in
-                    reached[seen ^ 1 << i].flatMap { $0.variants(for: calls[i].call) }.flatMap {
-                        $0.after(calls[i], at: time)
+                    let earlier: [Model.Call] = last.filter { $0 != i }.map { calls[$0].call }
+                    return reached[seen ^ 1 << i].flatMap { $0.variants(for: calls[i].call) }.flatMap {
+                        $0.after(calls[i], behind: earlier, at: time)
                     }
                 }.merged)
         }

@@ -11,11 +11,14 @@ extension Judge {
     }
 
     /// The judges for one more call of a race; none if its answer is wrong here.
-    func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
-        ([self] + (pendingCharges.isEmpty ? [] : [afterPendingCharges()])).flatMap { $0.next(call, at: time) }
+    func after(_ call: Histories.Concurrent, behind earlier: [Model.Call], at time: Double) -> [Judge] {
+        ([self] + (pendingCharges.isEmpty ? [] : [afterPendingCharges()])).flatMap {
+            $0.next(call, behind: earlier.flatMap(names), at: time)
+        }
     }
 
-    private func next(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
+    /// Earlier calls of the race were for the `raced` keys.
+    private func next(_ call: Histories.Concurrent, behind raced: [Model.Name], at time: Double) -> [Judge] {
         guard let answer = call.answer else {
             // It may have reached only some of its keys' owners.
             return afterUnanswered(call.call).flatMap { [$0, $0.afterLostRace(call.call)] }
@@ -25,7 +28,9 @@ extension Judge {
         // A refusal looks for its id before it is counted, so another call may get that id in between.
         let unnamed: [Judge] =
             answer.status != .ok && hasNewRival(call.call)
-            ? next(Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), at: time) : []
+            ? next(
+                Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), behind: raced, at: time)
+            : []
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return unnamed }
         guard answer.status == .refused else {
             // A shadow rule does not say whether it has lost a race.
@@ -36,6 +41,8 @@ extension Judge {
         }
         // A refusal does not wait until the log has its block. So others may pass or put plans in force after it.
         var (early, pending): (Judge, Judge) = (judge, judge)
+        // Or it has asked its rate before those that are ahead of it, and has only looked again since.
+        for name in names(of: call.call) where raced.contains(name) { early.model[name].bucket = model[name].bucket }
         for name in names(of: call.call) where answer.blocked.contains(true) {
             early.model[name].bucket = model[name].bucket
             guard judge.model[name].blockedUntil > model[name].blockedUntil else { continue }
