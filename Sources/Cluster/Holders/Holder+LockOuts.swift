@@ -8,21 +8,28 @@ extension Holder {
     private static let crashCost: Int64 = 6_000_000_000
 
     /// Whether a crash may have caused a refusal by a rate.
-    func doubts(_ refusal: Decision, in range: RangeID, of step: OpenCalls.Step) -> Bool {
+    func doubts(_ refusal: Decision, by bucket: RequestedBucket, of step: OpenCalls.Step) -> Bool {
         guard step.crashCost == .time else { return step.crashCost == .tokens }
-        return doubts(refusal, in: range, askedAt: step.since, axis: step.axis)
+        return doubts(refusal, by: bucket.terms, in: bucket.range, askedAt: step.since, axis: step.axis)
     }
 
     /// The same without a word from the owner, for a request that was made at this time. A verdict may come before
     /// the first bracket: then its `axis` counts, and without one the crash may have just happened.
-    package func doubts(_ refusal: Decision, in range: RangeID, askedAt time: ClockTime, axis: AxisTime = .never)
-        -> Bool
-    {
+    package func doubts(
+        _ refusal: Decision, by terms: BucketTerms, in range: RangeID, askedAt time: ClockTime, axis: AxisTime = .never
+    ) -> Bool {
         guard !role.isClient else { return time <= doubtUntil[range.index] }
         guard case let floor = floors[range.index], floor != .never else { return false }
-        let age: Int64 =
-            (bracket(of: range).map { AxisTime(ns: $0.base + drift.longest(time.ns)) } ?? max(axis, floor)) - floor
-        // The cost stays in a bucket until all that was in it has drained.
-        return age <= Holder.crashCost || age <= refusal.resetAfter && refusal.retryAfter <= Holder.crashCost
+        let asked: AxisTime? = bracket(of: range).map { AxisTime(ns: $0.base + drift.longest(time.ns)) }
+        let age: Int64 = (asked ?? max(axis, floor)) - floor
+        // A rule that blocks lends nothing, so a busy key has lost only what its bound had covered ahead.
+        let cost: Int64 = Holder.crashCost + (terms.isExact ? 0 : terms.longestLookAhead)
+        // It stays in a bucket until all that was in it has drained.
+        return age <= Holder.crashCost || age <= refusal.resetAfter && refusal.retryAfter <= cost
     }
+}
+
+extension BucketTerms {
+    /// How far a busy key's bound may be ahead of its usage, in nanoseconds.
+    package var longestLookAhead: Int64 { tolerance / 10 }
 }

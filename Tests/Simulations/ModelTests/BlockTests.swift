@@ -16,6 +16,18 @@ struct BlockTests {
         #expect(calls.allSatisfy { !run.answers(to: $0, at: node)[0].blocked.contains(true) })
     }
 
+    @Test(arguments: [1, 5])
+    func theTokensThatACrashCostsABusyKeyBlockNobody(cost: Int) {
+        let run = ModelRun(Model.Rule("r", rate: daily(50), blockFor: hour))
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: cost)])
+        run.perform(.hurriedCall(call, node: 0, times: 25 / cost))
+        for step in [.crash([0, 1, 2]), ScriptStep.wait(seconds: 20)] { run.perform(step) }
+        let answers = run.perform(.hurriedCall(call, node: 0, times: 25 / cost))
+        #expect(answers.last?.status == .refused && !answers.contains { $0.blocked.contains(true) })
+        #expect(run.disagreement == nil)
+        #expect(run.take(10).blocked == [true])
+    }
+
     @Test func requestsThatTheRateRefusesNeverFillTheQuota() {
         let run = ModelRun(Model.Rule("r", rate: .init(2, per: 1), quotas: quota(10, in: 30 * day)))
         let answers = run.perform(.call(one, times: 14))

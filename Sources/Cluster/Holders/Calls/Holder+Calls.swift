@@ -249,15 +249,14 @@ extension Holder {
         case .read, .count, .remember: call.steps.decidedAlone(i, decision)
         case .recall: call.steps.failedToRecall()
         case .take:
-            let range: RangeID = call.steps.permit(i) { $0.request.bucket.range }
-            let isDoubtful: Bool = doubts(decision, in: range, of: step)
+            let isDoubtful: Bool = doubts(decision, by: bucket, of: step)
             let tokens = PermitProgress.Taken(
                 span: span, at: step.axis, heard: step.heard, bucket: bucket.id, terms: bucket.terms)
             call.steps.took(i, decision, tokens, isDoubtful: isDoubtful)
             call.steps.note(step.admission, of: i)
         case .look:
             let permit: PermitProgress = call.steps.permits[i]
-            let isDoubtful: Bool = doubts(permit.judged(by: decision), in: permit.request.bucket.range, of: step)
+            let isDoubtful: Bool = doubts(permit.judged(by: decision), by: bucket, of: step)
             call.steps.looked(i, decision, isDoubtful: isDoubtful, at: max(step.since, step.heard))
         case .reservation: call.steps.reserved(decision)
         case .refund: break

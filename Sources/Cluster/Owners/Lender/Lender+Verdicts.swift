@@ -54,7 +54,9 @@ extension Lender {
         if decision.isIsolated { verdict.outcome = .isolated }
         if decision.account?.blockedUntil != nil {
             verdict.add(.blocked)
-        } else if decision.outcome == .limited, holder.doubts(decision, in: request.range, askedAt: decided.arrived) {
+        } else if decision.outcome == .limited,
+            holder.doubts(decision, by: request.terms, in: request.range, askedAt: decided.arrived)
+        {
             verdict.add(.doubtful)
         }
         conversations.give(verdict, to: request.conversation)

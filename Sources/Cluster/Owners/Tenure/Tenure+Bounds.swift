@@ -1,4 +1,5 @@
 import ClusterState
+import Holders
 import LimiterCore
 
 // What the log must cover.
@@ -100,13 +101,13 @@ extension Tenure {
         let soon = isFixed ? 0 : min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
         // A part of a token would be of no use.
         let busy: Int64 =
-            terms.tolerance / 10 <= quiet
+            terms.longestLookAhead <= quiet
             ? 0 : spending(of: bucket.id, at: axis) / 4 / terms.emissionInterval * terms.emissionInterval
         let ahead =
             terms.isExact
             ? min(terms.tolerance / 50, quiet / 2)
             : min(
-                terms.tolerance / 10, max(quiet, busy),
+                terms.longestLookAhead, max(quiet, busy),
                 terms.emptyTat(at: axis) + soon - end)
         return max(soon, ahead)
     }
