@@ -145,7 +145,7 @@ extension Judge {
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
         var kept: Judge = afterPendingCharges()
-        (kept.lateReturns, kept.pendingBlocks) = ([], [:])
+        (kept.lateReturns, kept.pendingBlocks, kept.heldTokens) = ([], [:], [:])
         for (name, end) in pendingBlocks { kept.model[name].blockedUntil = end }
         var returned: Judge = kept
         for late in lateReturns {
@@ -160,14 +160,25 @@ extension Judge {
     /// plans are in force there.
     private func afterLostRace(_ call: Model.Call, taking name: Model.Name? = nil) -> Judge {
         var judge: Judge = self
-        for permit in call.permits where name == nil || permit.name == name {
-            guard let limits = model.limits(of: permit.name, plan: permit.plan),
-                !limits.quotas.isEmpty || call.permits.count > 1
-            else { continue }
+        for (permit, limits) in contestedPermits(of: call) where name == nil || permit.name == name {
             judge.model[permit.name].bucket.follow(limits)
         }
         judge.addDoubts(after: call, before: model)
         return judge
+    }
+
+    /// Notes a call of a race that was refused, perhaps after it had taken its rates.
+    mutating func mayHoldTokens(of call: Model.Call) {
+        for (permit, _) in contestedPermits(of: call) { heldTokens[permit.name, default: 0] += Double(permit.cost) }
+    }
+
+    /// The permits whose rates may admit a call that is then refused.
+    private func contestedPermits(of call: Model.Call) -> [(Model.Permit, Model.Limits)] {
+        call.permits.compactMap { permit in
+            model.limits(of: permit.name, plan: permit.plan).flatMap {
+                !$0.quotas.isEmpty || call.permits.count > 1 ? (permit, $0) : nil
+            }
+        }
     }
 
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
@@ -180,7 +191,8 @@ extension Judge {
         else { return false }
         doubts.merge(other.doubts) {
             Doubt(
-                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), seconds: max($0.seconds, $1.seconds),
+                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), crashed: min($0.crashed, $1.crashed),
+                seconds: max($0.seconds, $1.seconds),
                 unlogged: max($0.unlogged, $1.unlogged), hasGaps: $0.hasGaps || $1.hasGaps)
         }
         return true

@@ -8,6 +8,8 @@ package struct Judge {
         /// In tokens.
         var fewer: Double = 0
         var more: Double = 0
+        /// The part of `more` that crashes have cost a busy key. It blocks nobody.
+        var crashed: Double = 0
         /// What crashes have cost, in seconds of whichever rate is in force.
         var seconds: Double = 0
         /// The tokens that it had used at a crash, if they were too few for the log to have them.
@@ -25,6 +27,8 @@ package struct Judge {
     var pendingBlocks: [Model.Name: Double] = [:]
     /// The charges of a race that their quotas have yet to count.
     var pendingCharges: [Model.Permit] = []
+    /// What the refused calls of a race may have held meanwhile. It counts towards the others' turns and debts.
+    var heldTokens: [Model.Name: Double] = [:]
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
     /// Whether the next call's refusal leaves each key's rate in force.
@@ -121,6 +125,7 @@ package struct Judge {
                 own.filter { (0...2).contains($0.time - first.time) }.map(\.tokens).reduce(0, +)
             }
             doubts[name]?.more += sums.max()!
+            doubts[name]?.crashed += sums.max()!
         }
         crashedAt = time
     }
@@ -251,7 +256,10 @@ package struct Judge {
         if case .charge(let permit) = call.plain, Set(readings.map { $0.model[permit.name].bucket.used }).count > 1 {
             mayBeRefused = true
         }
-        let last: Double = mayBeRefused ? .infinity : times.max()!
+        let held: [Double] = names(of: call).compactMap { name in
+            heldTokens[name].map { $0 / readings[0].model[name].bucket.perSecond }
+        }
+        let last: Double = mayBeRefused ? .infinity : times.max()! + (held.filter(\.isFinite).max() ?? 0)
         let hasGaps: Bool = names(of: call).contains { doubt(of: $0).hasGaps }
         return due <= last + 2 * precision && (hasGaps || due >= first - 2 * precision)
     }
@@ -271,7 +279,7 @@ package struct Judge {
             let drained: Double = model[name].bucket.perSecond * time
             var choices: [(tokens: Double, seconds: Double, isSpared: Bool)] = [
                 (0, 0, false), (-doubt.fewer - fastest * time, -precision, false),
-                (doubt.more + drained, precision, false),
+                (max(0, doubt.more - doubt.crashed) + drained, precision, false),
             ]
             let logged: Double = Judge.loggedCost(of: doubt, to: model[name].bucket)
             // What a fault may have cost blocks nobody, even if it has cost nothing.
@@ -320,6 +328,7 @@ package struct Judge {
             let isBack: Bool = time >= doubt.returnsAt
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
+                crashed: max(0, doubt.crashed - spilled),
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
                 unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),

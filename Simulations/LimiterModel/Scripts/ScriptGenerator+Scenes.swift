@@ -1,16 +1,21 @@
 // Steps that follow each other too rarely if each is drawn by itself.
 
 extension ScriptGenerator {
-    /// A caller that stays within its rate, and asks for all that is left just after a crash.
+    /// A caller that stays within its rate, and asks for all that is left after a crash.
     mutating func lastTokens() -> [ScriptStep] {
         var rule: Model.Rule = rules[pick(["r", "s"])]!
-        (rule.rate, rule.blockFor, rule.isShadow) = (Model.Rate(1, per: pick([1, 5]), burst: 20), 3_600, false)
+        (rule.rate, rule.blockFor, rule.isShadow) = (Model.Rate(1, per: pick([1, 5, 900]), burst: 50), 3_600, false)
+        if chance(70) { rule.quotas = [] }
         guard rule.isValid else { return [] }
         rules[rule.name] = rule
-        let first: Int = pick([1, 10])
-        let calls: [Model.Call] = [first, 20 - first].map { .acquire([Model.Permit(rule.name, "last", cost: $0)]) }
-        let crash: ScriptStep = .crashAfter(calls[0], node: pick([0, 1, 2]), killed: [0, 1, 2])
-        return [.call(.put(rule)), crash, .call(calls[1], node: pick([0, 1, 2]))]
+        func take(_ cost: Int) -> Model.Call { .acquire([Model.Permit(rule.name, "last", cost: cost)]) }
+        let (cost, times, node): (Int, Int, Int) = (pick([1, 5]), pick([1, 4]), pick([0, 1, 2]))
+        let before: [ScriptStep] = [
+            .call(.put(rule)), .hurriedCall(take(cost), node: node, times: times),
+            .crashAfter(take(cost), node: node, killed: [0, 1, 2]),
+        ]
+        let pause: [ScriptStep] = chance(50) ? [.wait(seconds: 20)] : []
+        return before + pause + [.call(take(50 - cost * (times + 1)), node: pick([0, 1, 2]))]
     }
 
     /// A call whose answer must hold although its nodes crash at once. Most return tokens that the log has covered.
