@@ -31,6 +31,8 @@ import Testing
         let offset = try #require(cluster.axis(of: range)) - cluster.time
         func lag() throws -> Int64 { try cluster.time + offset - #require(cluster.axis(of: range)) }
 
+        // Twice in a row, so that it has no reading left to trust.
+        cluster.act(node) { runtime, now in runtime.distrustClock(now: now) }
         cluster.distrustClock(of: node)
         while cluster.owner(of: range) == nil, cluster.time < 5 * second { cluster.run(for: 50_000) }
         try #require(cluster.owner(of: range) == node)
