@@ -57,7 +57,6 @@ package struct Histories {
         for i in judges.indices {
             judges[i].advance(to: time)
             for call in calls where call.metFault { judges[i].mayLoseTokens(of: call.call) }
-            for call in calls where call.answer?.status == .refused { judges[i].mayHoldTokens(of: call.call) }
         }
         // By the calls that they have seen, one bit each.
         var reached: [[Judge]] = [judges]

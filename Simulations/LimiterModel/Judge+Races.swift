@@ -145,7 +145,7 @@ extension Judge {
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
         var kept: Judge = afterPendingCharges()
-        (kept.lateReturns, kept.pendingBlocks, kept.heldTokens) = ([], [:], [:])
+        (kept.lateReturns, kept.pendingBlocks) = ([], [:])
         for (name, end) in pendingBlocks { kept.model[name].blockedUntil = end }
         var returned: Judge = kept
         for late in lateReturns {
@@ -160,25 +160,14 @@ extension Judge {
     /// plans are in force there.
     private func afterLostRace(_ call: Model.Call, taking name: Model.Name? = nil) -> Judge {
         var judge: Judge = self
-        for (permit, limits) in contestedPermits(of: call) where name == nil || permit.name == name {
+        for permit in call.permits where name == nil || permit.name == name {
+            guard let limits = model.limits(of: permit.name, plan: permit.plan),
+                !limits.quotas.isEmpty || call.permits.count > 1
+            else { continue }
             judge.model[permit.name].bucket.follow(limits)
         }
         judge.addDoubts(after: call, before: model)
         return judge
-    }
-
-    /// Notes a call of a race that was refused, perhaps after it had taken its rates.
-    mutating func mayHoldTokens(of call: Model.Call) {
-        for (permit, _) in contestedPermits(of: call) { heldTokens[permit.name, default: 0] += Double(permit.cost) }
-    }
-
-    /// The permits whose rates may admit a call that is then refused.
-    private func contestedPermits(of call: Model.Call) -> [(Model.Permit, Model.Limits)] {
-        call.permits.compactMap { permit in
-            model.limits(of: permit.name, plan: permit.plan).flatMap {
-                !$0.quotas.isEmpty || call.permits.count > 1 ? (permit, $0) : nil
-            }
-        }
     }
 
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.

@@ -27,8 +27,6 @@ package struct Judge {
     var pendingBlocks: [Model.Name: Double] = [:]
     /// The charges of a race that their quotas have yet to count.
     var pendingCharges: [Model.Permit] = []
-    /// What the refused calls of a race may have held meanwhile. It counts towards the others' turns and debts.
-    var heldTokens: [Model.Name: Double] = [:]
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
     /// Whether the next call's refusal leaves each key's rate in force.
@@ -256,10 +254,7 @@ package struct Judge {
         if case .charge(let permit) = call.plain, Set(readings.map { $0.model[permit.name].bucket.used }).count > 1 {
             mayBeRefused = true
         }
-        let held: [Double] = names(of: call).compactMap { name in
-            heldTokens[name].map { $0 / readings[0].model[name].bucket.perSecond }
-        }
-        let last: Double = mayBeRefused ? .infinity : times.max()! + (held.filter(\.isFinite).max() ?? 0)
+        let last: Double = mayBeRefused ? .infinity : times.max()!
         let hasGaps: Bool = names(of: call).contains { doubt(of: $0).hasGaps }
         return due <= last + 2 * precision && (hasGaps || due >= first - 2 * precision)
     }
