@@ -28,8 +28,3 @@ extension Holder {
         return age <= Holder.crashCost || age <= refusal.resetAfter && refusal.retryAfter <= cost
     }
 }
-
-extension BucketTerms {
-    /// How far a busy key's bound may be ahead of its usage, in nanoseconds.
-    package var longestLookAhead: Int64 { tolerance / 10 }
-}

@@ -98,7 +98,7 @@ struct RateLimitCheck: Exchange {
         descriptors[index].asked = max(0, hits)
         let call: Call =
             use == .charge && hits > 0
-            ? Call(charging: hits, to: bucket, key: key) : Call(taking: hits, from: bucket, key: key)
+            ? Call(reporting: hits, to: bucket, key: key) : Call(taking: hits, from: bucket, key: key)
         submit(call, as: index, on: path)
     }
 

@@ -86,6 +86,42 @@ struct CrossingCallTests {
         }
     }
 
+    /// The quota of `refuser` admits at most one of the two other calls.
+    @Test(arguments: [("r", true), ("s", true), ("s", false)], [nil, "a"])
+    func aDebtOrATurnDoesNotCountTokensThatOthersHold(race: (refuser: String, isCharge: Bool), id: String?) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10))
+        if race.refuser == "r" { rule.quotas = monthly(6) }
+        if !race.isCharge { rule.delay = 3_600 }
+        let run = ModelRun(rule, Model.Rule("s", quotas: monthly(1)))
+        for node in run.cluster.nodes { node.stall = 5_000_000 }
+        for (key, cost) in (0..<24).map({ ($0, $0 < 12 ? 4 : 8) }) {
+            let permits = [Model.Permit("r", "\(key)", cost: 5), Model.Permit("s", "\(key)")]
+            for other in 1...2 {
+                try run.begin(.acquire(race.refuser == "r" ? [permits[0]] : permits), as: other, at: (key + other) % 3)
+            }
+            run.cluster.run(for: Int64(key % 12) * 2_000_000)
+            let permit = Model.Permit("r", "\(key)", cost: cost)
+            let call: Model.Call = race.isCharge ? .charge(permit) : .acquire([permit])
+            try run.begin(id.map { .once(id: $0, call) } ?? call, as: 0, at: key % 3)
+            let decisions = run.decisions(3)
+            let used = cost + 5 * decisions[1...].count(where: \.isAllowed)
+            #expect(decisions[0].isAllowed && !decisions[0].isReplayed, "key \(key)")
+            #expect((Double(decisions[0].dueIn) / 1e11).rounded() == Double(max(0, used - 10)), "key \(key)")
+        }
+    }
+
+    @Test(arguments: [(4, true, false), (14, true, true), (14, false, false)])
+    func onlyADebtThatItsCallerReadsIsChecked(cost: Int, needsDebt: Bool, isChecked: Bool) throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(10), quotas: monthly(99)))
+        let directory = run.cluster.nodes[0].process!.directory!
+        var charge = try run.request(for: .charge(Model.Permit("r", "k", cost: cost)), in: directory)
+        if !needsDebt { charge = Call(reporting: Int64(cost), to: charge.request.bucket, key: charge.request.key) }
+        let start = run.cluster.time
+        run.cluster.begin([charge], from: 0, at: 0)
+        #expect(run.decisions(1).map(\.isAllowed) == [true])
+        #expect((run.cluster.time - start > 50_000_000) == isChecked)
+    }
+
     @Test func aChargeThatOnlyAShadowRuleRefusesIsNoRepeatOfItself() {
         var rule = Model.Rule("r", rate: daily(10), quotas: monthly(99))
         rule.isShadow = true

@@ -57,6 +57,7 @@ extension CallSteps {
         case .looks where !contested.isEmpty, .pauseBeforeCheck:
             phase = .check
             return (suspects.isEmpty ? contested : suspects).mapped(Action.look)
+        case .check where checksDebt: return [.finish]
         // The call that has won is decided by now. It may have used up a quota or another rate, and may be a copy.
         case .check where !refusing.isEmpty:
             let accounts: ShortList<Action> =
@@ -100,6 +101,10 @@ extension CallSteps {
         }
         if needsReservation, permits.contains(where: { $0.alone != nil }) { needsReservation = false }
         guard !due.isEmpty || needsReservation || needsID else {
+            if permits.count == 1, permit(0, { $0.hasDoubtfulDebt }) {
+                (phase, checksDebt) = (.pauseBeforeRecall, true)
+                return [.pause]
+            }
             return all { $0.outcome != .allowed && $0.taken != nil }.mapped(Action.giveBack) + finish()
         }
         // The log has withheld them, because a window cannot open yet or an optional permit has lost a race.
@@ -129,8 +134,9 @@ extension CallSteps {
         return returns + looks.mapped(Action.look) + stale.mapped(Action.read)
     }
 
-    /// Refusals that would block a key, lengthen the wait or hit a copy, and that other calls may have caused.
+    /// What other calls may have caused: a debt, and refusals that would block a key, lengthen the wait or hit a copy.
     private var suspects: ShortList<Int> {
+        guard !checksDebt else { return [0] }
         guard !isShadowed else { return [] }
         // The number of such calls that the quotas have room for. Further ones hold their rates in vain.
         let room: Int64? = permits.compactMap { permit in

@@ -52,6 +52,7 @@ extension CallSteps {
 
     mutating func looked(_ i: Int, _ look: Decision, isDoubtful: Bool, at time: ClockTime) {
         guard look.isAllowed, !look.isIsolated else { return }
+        guard !checksDebt else { return permits[i].shortenDebt(by: look) }
         let judged: Decision = permits[i].judged(by: look)
         if phase == .lastLooks {
             guard !judged.isAllowed, judged.retryAfter > OpenCalls.pause else { return }

@@ -57,6 +57,9 @@ struct CallSteps {
     /// Whether another call has taken the tokens that this one returned, so that a further refusal needs a check.
     var isOvertaken: Bool = false
     var hasCountedRequired: Bool = false
+    /// Whether it is a charge that has counted, and only checks its debt. Calls that the log then refuses may have
+    /// caused that.
+    var checksDebt: Bool = false
     let hasID: Bool
     /// Whether the log has yet to keep its idempotency key.
     var needsID: Bool
@@ -98,7 +101,7 @@ struct CallSteps {
         permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty && !onlyRecalls
     }
 
-    /// Whether it is a charge that gets a second attempt. Calls that the log then refuses may have caused its debt.
+    /// Whether it is a charge that gets a second attempt. Calls that the log then refuses may have taken its room.
     var chargesAgain: Bool {
         attempts == 1
             && permits.contains { $0.request.purpose == .charge && $0.hasAccount && $0.rate?.outcome == .limited }

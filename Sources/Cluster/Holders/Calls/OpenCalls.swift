@@ -137,7 +137,10 @@ struct LocalReservation {
 extension Holder.Waiting {
     /// Whether it counts nothing in its account.
     var isRead: Bool { step?.kind == .read || step?.kind == .recall || step?.kind == .remember }
-    var hasID: Bool { step.map { $0.call?.id != nil } ?? (request.idempotencyKey != nil) }
+    /// A charge that checks its debt has none, or the log would take it for a repeat of itself.
+    var hasID: Bool {
+        step.map { $0.call?.id != nil && !$0.call!.steps.checksDebt } ?? (request.idempotencyKey != nil)
+    }
     /// Whether neither an allowance nor the node's replica may answer it.
     var needsLog: Bool { step?.kind == .recall || hasID && step?.kind != .read }
 
@@ -156,7 +159,7 @@ extension Holder.Waiting {
 
     /// See ``WaitingGroup/claim``.
     var claim: IdempotencyKey? {
-        guard let call = step?.call, let i = call.steps.claimant, i == step!.permit else { return nil }
+        guard let call = step?.call, let i = call.steps.claimant, i == step!.permit, hasID else { return nil }
         let endsClaim: Bool = step!.kind == .look && call.steps.permit(i) { $0.admission != nil }
         return step!.kind == .take || endsClaim ? call.id?.key : nil
     }

@@ -83,6 +83,24 @@ struct PermitProgress {
         return isOverQuota && answer.borrowed == 0 && !isCounted || isOverRate && !isDoubtful
     }
 
+    /// Whether it is a charge in debt, on a key where the log may refuse calls that have passed the rate. A short debt
+    /// would be paid before its check ends.
+    var hasDoubtfulDebt: Bool {
+        guard request.purpose == .charge, request.needsDebt, hasAccount, alone == nil, let rate else { return false }
+        return rate.dueIn > 2 * OpenCalls.pause
+    }
+
+    /// Takes a later look at a charge's rate. What later calls have taken does not lengthen its debt.
+    mutating func shortenDebt(by look: Decision) {
+        guard case let debt = debt(by: look), debt < rate!.dueIn else { return }
+        rate = look
+        rate!.dueIn = debt
+    }
+
+    private func debt(by look: Decision) -> Int64 {
+        bucket.map { Loans.wait(max(0, look.resetAfter - $0.room), borrowed: look.borrowed) } ?? 0
+    }
+
     /// How long it must still wait for its turn, in nanoseconds.
     func waitForTurn(now: ClockTime) -> Int64 {
         guard takes, !request.bucket.isShadow, let wait = rate?.dueIn, wait > 0, let taken else { return 0 }
@@ -111,9 +129,7 @@ struct PermitProgress {
     func replay(now: ClockTime) -> Decision {
         var look: Decision? = rate
         if look != nil { (look!.outcome, look!.retryAfter, look!.dueIn) = (.allowed, -1, 0) }
-        if request.purpose == .charge, let rate, let bucket {
-            look!.dueIn = Loans.wait(max(0, rate.resetAfter - bucket.room), borrowed: rate.borrowed)
-        }
+        if request.purpose == .charge, let rate { look!.dueIn = debt(by: rate) }
         var decision: Decision =
             account?.view.decision(after: account!.spent, tokens: 0, rate: look, now: now)
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)

@@ -35,21 +35,23 @@ extension Tenure {
     }
 
     /// Whether a group would be refused for tokens that may be about to come back: from other calls, or from the
-    /// allowances of an earlier rate.
+    /// allowances of an earlier rate. A long debt or a late turn also waits for other calls.
     func awaitsReturns(for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, waited: Int64, axis: AxisTime)
         -> Bool
     {
         let lent: Int64 =
             earlierLoans.isEmpty || earlierLoans[bucket.id] == nil || waited >= Owner.longestPostponement
             ? 0 : lentTime(of: bucket.id, axis: axis)
-        let returning: Int64 = lent + heldTime(of: bucket.id, for: group, waited: waited, axis: axis)
+        let held: Int64 = heldTime(of: bucket.id, for: group, waited: waited, axis: axis)
+        let returning: Int64 = lent + held
         guard returning > 0 else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
         // A flood on a shadow rule must not slow its callers down.
         if group.gathers, lent == 0, group.time - room <= UndecidedSpans.callTime { return false }
-        return room / group.time < Int64(group.count) && returning >= group.time - room
+        let wait: Int64 = held > 0 ? min(group.maximumWait, UndecidedSpans.longestWait) : group.maximumWait
+        return (room - (group.maximumWait - wait)) / group.time < Int64(group.count) && returning >= group.time - room
     }
 
     /// What undecided calls hold of a bucket, if they came before a request that has `waited`. A plain look counts it

@@ -24,6 +24,8 @@ struct UndecidedSpans {
     static let callTime: Int64 = 25_000_000
     /// How long the settlement of a long span is awaited.
     private static let settlingTime: Int64 = 250_000_000
+    /// How long a request waits for other calls at most.
+    static let longestWait: Int64 = callTime + settlingTime
 
     /// Adds adjacent spans of `time` each. The first ones may be short, although the last one is long.
     mutating func add(_ all: AxisSpan, each time: Int64, of key: BucketID, waited: Int64, axis: AxisTime) {
@@ -65,7 +67,7 @@ struct UndecidedSpans {
     /// How much a request should wait for that has `waited` already. Later calls must not keep it waiting, and
     /// neither must a long queue of earlier ones.
     func time(of key: BucketID, waited: Int64, axis: AxisTime) -> Int64 {
-        guard !byKey.isEmpty, waited < Self.callTime + Self.settlingTime, let list = byKey[key] else { return 0 }
+        guard !byKey.isEmpty, waited < Self.longestWait, let list = byKey[key] else { return 0 }
         let awaited = list.lazy.filter { axis < $0.until && $0.askedAt < axis - waited + Self.callTime }
         return awaited.reduce(0) { min($0 + $1.time, Limit.maximumTolerance) }
     }

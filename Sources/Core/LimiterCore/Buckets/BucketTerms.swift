@@ -42,6 +42,9 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
     /// is more.
     public var maximumDebt: Int64 { max(Rule.maximumDelay, tolerance) }
 
+    /// How far a busy key's bound may be ahead of its usage, in nanoseconds.
+    package var longestLookAhead: Int64 { tolerance / 10 }
+
     /// The virtual time of tokens that were used already; nil if they exceed a full bucket plus the maximum debt (or
     /// `cost` is negative).
     public func time(ofCharge cost: Int64) -> Int64? {

@@ -23,6 +23,8 @@ public struct PendingRequest: Sendable {
     public var isDemand = true
     /// Whether an admission of its whole cost needs no ``Decision/account``. All other decisions of accounts have it.
     package var isBrief: Bool = false
+    /// Whether the caller of a charge reads its debt. Only then does the answer wait for calls that may return tokens.
+    package var needsDebt: Bool = true
     /// What its decision means for its caller.
     package var question: Question = .take
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
