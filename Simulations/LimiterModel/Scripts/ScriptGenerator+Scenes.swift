@@ -153,4 +153,21 @@ extension ScriptGenerator {
         }
         return permits.map { .call(.key(rule: $0.rule, key: $0.key, .reset)) } + [.race(calls, nil)]
     }
+
+    /// A charge beside two calls that their rate has room for, but their quota has not.
+    mutating func lastOfQuota() -> [ScriptStep] {
+        var rule: Model.Rule = rules["r"]!
+        (rule.rate, rule.delay) = (Model.Rate(1, per: pick([5, 900]), burst: 10), nil)
+        rule.quotas = [Model.Quota(6, per: .calendar(.month))]
+        guard rule.isValid else { return [] }
+        rules[rule.name] = rule
+        let half = Model.Permit(rule.name, "k", cost: 5)
+        lastReservation += 1
+        var calls: [Model.Call] = [
+            .acquire(chance(70) ? [half] : [half, permit("s")]),
+            pick([.acquire([half]), .reserve(id: lastReservation, half, life: 3_600)]),
+        ]
+        calls.insert(.charge(Model.Permit(rule.name, "k", cost: pick([4, 8]))), at: pick([0, 1, 2]))
+        return [.call(.put(rule)), .call(.key(rule: rule.name, key: "k", .reset)), .race(calls, nil)]
+    }
 }

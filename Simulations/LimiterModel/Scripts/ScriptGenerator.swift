@@ -28,7 +28,10 @@ package struct ScriptGenerator {
         let first: [ScriptStep] = ["r", "s"].map { .call(.put(rule($0))) }
         let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
         let middle: [ScriptStep] = (0..<steps).flatMap { _ in
-            if hasRaces { return chance(12) ? (chance(20) ? contest() : [race()]) + looks : [step(pick(kinds))] }
+            if hasRaces {
+                guard chance(12) else { return [step(pick(kinds))] }
+                return (chance(20) ? contest() : chance(10) ? lastOfQuota() : [race()]) + looks
+            }
             guard chance(18), !isInRealTime else {
                 let next: ScriptStep = step(pick(kinds))
                 guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }

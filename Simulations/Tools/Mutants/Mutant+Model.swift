@@ -39,6 +39,10 @@ extension Mutant {
             "A refusal stands although the call that held the tokens has returned them (statement 2).",
             .expression(
                 "hasFallen || judged.retryAfter > refusal.retryAfter", becomes: "false", in: callAnswers)),
+        Mutant(
+            "model.held-tokens-count-as-debt",
+            "A charge's debt counts the tokens of a call that its quota has refused (statement 2).",
+            .expression("rate.dueIn > 2 * OpenCalls.pause", becomes: "false", in: permit)),
     ]
 
     // MARK: - Windows and rates
