@@ -70,7 +70,7 @@ package struct Histories {
                     }
                 }.merged)
         }
-        guard let all = reached.last, !all.isEmpty else {
+        guard let all = reached.last?.filter(\.unexplainedDebts.isEmpty), !all.isEmpty else {
             let answers: [String] = calls.map { $0.answer?.description ?? "no verdict" }
             return
                 "at @\(Int(time)), the answers are: \(answers.joined(separator: "; "))\nthe model gives them in no order"

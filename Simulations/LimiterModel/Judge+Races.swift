@@ -10,11 +10,17 @@ extension Judge {
         var credits: Int
     }
 
+    /// What a charge has said of its key's debt.
+    struct Debt: Equatable {
+        var look: Model.Permit
+        var seconds: Double
+    }
+
     /// The judges for one more call of a race; none if its answer is wrong here.
     func after(_ call: Histories.Concurrent, behind earlier: [Model.Call], at time: Double) -> [Judge] {
         ([self] + (pendingCharges.isEmpty ? [] : [afterPendingCharges()])).flatMap {
             $0.next(call, behind: earlier.flatMap(names), at: time)
-        }
+        }.map { $0.withoutExplainedDebts(at: time) }
     }
 
     /// Earlier calls of the race were for the `raced` keys.
@@ -31,7 +37,9 @@ extension Judge {
             ? next(
                 Histories.Concurrent(call.call.plain, answer: answer, metFault: call.metFault), behind: raced, at: time)
             : []
-        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else { return unnamed }
+        guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else {
+            return unnamed + beforeDebtIsRead(of: call, behind: raced, at: time)
+        }
         guard answer.status == .refused else {
             // A shadow rule does not say whether it has lost a race.
             let mayHaveLost: Bool =
@@ -62,6 +70,30 @@ extension Judge {
         (judge.model[permit.name].windows, judge.model[permit.name].credits) = (old.windows, old.credits)
         judge.pendingCharges.append(permit)
         return [judge]
+    }
+
+    /// The judges for a charge that names a shorter debt than it has here. It must have read that after a later call.
+    private func beforeDebtIsRead(of call: Histories.Concurrent, behind raced: [Model.Name], at time: Double) -> [Judge]
+    {
+        var trial: Model = model
+        guard case .charge(var look) = call.call.plain, var answer = call.answer, let debt = answer.dueIn,
+            trial.apply(call.call, at: time).dueIn ?? 0 > debt
+        else { return [] }
+        var judge: Judge = self
+        (look.cost, answer.dueIn) = (0, nil)
+        judge.unexplainedDebts.append(Debt(look: look, seconds: debt))
+        let counted = Histories.Concurrent(call.call, answer: answer, metFault: call.metFault)
+        return judge.next(counted, behind: raced, at: time)
+    }
+
+    private func withoutExplainedDebts(at time: Double) -> Judge {
+        var judge: Judge = self
+        judge.unexplainedDebts.removeAll { debt in
+            var (trial, answer): (Judge, Model.Answer) = (self, Model.Answer(.ok))
+            answer.dueIn = debt.seconds
+            return trial.check(.charge(debt.look), [answer], isAlone: false, at: time) == nil
+        }
+        return judge
     }
 
     private func afterPendingCharges() -> Judge {
@@ -175,7 +207,7 @@ extension Judge {
         guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
             model.reservations.mapValues(\.credits) == other.model.reservations.mapValues(\.credits),
             lateReturns == other.lateReturns, pendingBlocks == other.pendingBlocks,
-            pendingCharges == other.pendingCharges,
+            pendingCharges == other.pendingCharges, unexplainedDebts == other.unexplainedDebts,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {

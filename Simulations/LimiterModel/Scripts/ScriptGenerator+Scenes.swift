@@ -65,7 +65,7 @@ extension ScriptGenerator {
         }
         let meanwhile: [ScriptStep] =
             (chance(30) ? [.call(choices[0], node: node, times: 3)] : [])
-            + (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .shortWait]))] : [])
+            + (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .crash, .shortWait]))] : [])
             + (chance(30) ? [.hangUp(node: pick([0, 1, 2]))] : [])
         let end: ScriptStep = pick([.restart([node]), .restart([0, 1, 2]), .shutDown(last: node), .hangUp(node: node)])
         let look: ScriptStep = .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))

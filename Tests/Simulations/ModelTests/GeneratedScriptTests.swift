@@ -15,6 +15,23 @@ struct GeneratedScriptTests {
         #expect(report == nil, "\(report ?? "")")
     }
 
+    /// The charge leaves 500 s of debt. A refusal of the same key puts the fast rate in force, which pays that at once.
+    @Test(arguments: [("k", 500, true), ("k", 0, true), ("k", 900, false), ("other", 0, false)])
+    func aRacingChargeNamesADebtThatItsKeyHasHad(refused: String, debt: Double, isRight: Bool) {
+        let slow = Model.Plan(rate: Model.Rate(1, per: 100, burst: 20))
+        let rule = Model.Rule("r", rate: Model.Rate(100, per: 1, burst: 10), plans: ["a": slow])
+        var (histories, charged) = (Histories(precision: 0.1), Model.Answer(.ok))
+        #expect(histories.check(.put(rule), [Model.Answer(.ok)], at: 1e9) == nil)
+        charged.dueIn = debt
+        let answer = refused == "k" ? Model.Answer(.refused, retryAfter: 0.16) : Model.Answer(.ok)
+        let calls = [
+            Histories.Concurrent(
+                .charge(Model.Permit("r", "k", cost: 25, plan: "a")), answer: charged, metFault: false),
+            Histories.Concurrent(.acquire([Model.Permit("r", refused)]), answer: answer, metFault: false),
+        ]
+        #expect((histories.check(calls, at: 1e9) == nil) == isRight)
+    }
+
     /// The node is cut off between a reservation's rate and the log.
     @Test func aReservationOutsideTheLogSaysSo() throws {
         var rule = Model.Rule("r", rate: daily(100))

@@ -66,6 +66,18 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [3])
     }
 
+    /// The next owner cannot know that a caller waits behind them, and would hand out that one's turn again.
+    @Test func turnsFromBeforeACrashGoToNobodyElse() throws {
+        put(burst: 1)
+        let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))
+        let (leaving, staying) = ((owner + 1) % 3, (owner + 2) % 3)
+        for node in [staying, leaving, leaving, staying] { run.perform(.call(call, node: node)) }
+        run.perform(.crash([owner]))
+        run.perform(.hangUp(node: leaving))
+        let due = try #require(run.perform(.call(call, node: owner)).first?.dueIn)
+        #expect((due / 100).rounded() == 4 && run.disagreement == nil)
+    }
+
     /// The two nodes that do not own the key at first have the turns. `stopping` lists those that stop.
     @Test(.slow, arguments: [([0], [1, 4]), ([1], [3, 4]), ([0, 1], [1, 2])])
     func afterASlowHandoverAGapKeepsItsLastTurn(stopping: [Int], next: [Int]) throws {
