@@ -78,6 +78,20 @@ struct GivenUpTurnTests {
         #expect((due / 100).rounded() == 4 && run.disagreement == nil)
     }
 
+    @Test(arguments: [20, 2_000])
+    func turnsThatACrashHasKeptBlockNobody(pause: Double) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 3_000, burst: 1), blockFor: 86_400)
+        rule.delay = 3_600
+        run.call(.put(rule))
+        let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))
+        for _ in 0..<2 { run.perform(.call(call, node: (owner + 1) % 3)) }
+        for step: ScriptStep in [.crash([owner]), .wait(seconds: pause), .hangUp(node: (owner + 1) % 3)] {
+            run.perform(step)
+        }
+        let answer = try #require(run.perform(.call(call, node: owner)).first)
+        #expect(answer.status == .refused && !answer.blocked.contains(true) && run.disagreement == nil)
+    }
+
     /// The two nodes that do not own the key at first have the turns. `stopping` lists those that stop.
     @Test(.slow, arguments: [([0], [1, 4]), ([1], [3, 4]), ([0, 1], [1, 2])])
     func afterASlowHandoverAGapKeepsItsLastTurn(stopping: [Int], next: [Int]) throws {

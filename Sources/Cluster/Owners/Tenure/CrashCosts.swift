@@ -3,13 +3,14 @@ import Holders
 import LimiterCore
 
 /// What a crash has cost keys, as far as that matters under a slower rate (docs/internals/proof.md, "Rules that
-/// change").
+/// change") or for a block.
 struct CrashCosts {
     /// Where the part of a key's usage ends that a crashed owner may have handed out without a bound. It drains first,
     /// and stays time. Only keys that were opened within six seconds of a crash are here, and only for that long.
     private var slackEnds: [BucketID: AxisTime] = [:]
     private var lastSlackEnd: AxisTime = .never
-    /// The keys for which a slower rate may have made tokens of the rest, and when those have drained.
+    /// The keys for which a slower rate may have made tokens of the rest, or that keep a turn which was given up, and
+    /// when those have drained.
     private var slowed: [BucketID: AxisTime] = [:]
 
     func time(of id: BucketID, at axis: AxisTime) -> Int64 {

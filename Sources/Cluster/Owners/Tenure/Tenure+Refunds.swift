@@ -28,6 +28,10 @@ extension Tenure {
             return (freed, bucket.terms)
         }
         let known: Int64? = reserved.end(refund, unused: unused, axis: axis)
+        // A crash has lost the note of a turn, which then stays used.
+        if known == nil, refund.takenAt == .never, bucket.record.isEstimate, axis - log.floor <= Rule.maximumDelay {
+            crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
+        }
         // If nobody knows what was ahead of them, they count as the first to drain.
         let drainTime: Int64 = min(max(0, refund.drainTime), time(of: refund.cost))
         let left: Int64 = max(0, drainTime - max(0, axis - refund.takenAt))
