@@ -28,6 +28,16 @@ struct BlockTests {
         #expect(run.take(10).blocked == [true])
     }
 
+    @Test func theyBlockNobodyAfterAFasterPlanEither() {
+        let plans = ["b": Model.Plan(rate: daily(500))]
+        let run = ModelRun(Model.Rule("r", rate: daily(50), plans: plans, blockFor: hour))
+        run.perform(.hurriedCall(one, node: 0, times: 25))
+        for step in [.crash([0, 1, 2]), ScriptStep.wait(seconds: 60)] { run.perform(step) }
+        run.call(.acquire([Model.Permit("r", "k", plan: "b")]))
+        let answer = run.take(24)
+        #expect(answer.status == .refused && !answer.blocked.contains(true) && run.disagreement == nil)
+    }
+
     @Test func requestsThatTheRateRefusesNeverFillTheQuota() {
         let run = ModelRun(Model.Rule("r", rate: .init(2, per: 1), quotas: quota(10, in: 30 * day)))
         let answers = run.perform(.call(one, times: 14))

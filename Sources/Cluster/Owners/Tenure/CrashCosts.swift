@@ -9,7 +9,7 @@ struct CrashCosts {
     /// and stays time. Only keys that were opened within six seconds of a crash are here, and only for that long.
     private var slackEnds: [BucketID: AxisTime] = [:]
     private var lastSlackEnd: AxisTime = .never
-    /// The keys for which a slower rate may have made tokens of the rest, or that keep a turn which was given up, and
+    /// The keys for which another rate may have made tokens of the rest, or that keep a turn which was given up, and
     /// when those have drained.
     private var slowed: [BucketID: AxisTime] = [:]
 

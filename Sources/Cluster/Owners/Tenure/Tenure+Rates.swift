@@ -102,7 +102,8 @@ extension Tenure {
         crashCosts.move(of: bucket.id, to: AxisSpan(start: start, end: lent.end))
         // A crash's cost stays in a bucket until all that was in it has drained.
         let mayHaveCost: Bool = old.isEstimate && (axis < crashedUntil || axis - log.floor <= old.tat - axis)
-        if mayHaveCost, lent.end > old.tat { crashCosts.noteTokens(of: bucket.id, until: lent.end) }
+        // Under a faster rate it takes less time, which counts only while the record is an estimate.
+        if mayHaveCost, lent.end > old.tat || !new.isEstimate { crashCosts.noteTokens(of: bucket.id, until: lent.end) }
         reserveTurns(of: bucket.id, axis: axis) { _ in true }
         reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
         undecided.convert(of: bucket.id, from: tags[old.tag], to: tag)
