@@ -39,8 +39,6 @@ package struct Judge {
     private var crashedAt: Double = -.infinity
     /// The keys that were in use then, so that the log may have covered tokens ahead for them.
     private var usedAtCrash: Set<Model.Name> = []
-    /// The turns that were waiting then.
-    private var turnsAtCrash: [Int] = []
     /// The tokens that keys have taken of their rates.
     private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// The calls of the last ``shortLife`` seconds that came one by one.
@@ -96,12 +94,9 @@ package struct Judge {
     mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
         let turns: [Int] = model.turns(of: permit.name)
         guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, at: time) else { return }
-        let predatesCrash: Bool = turnsAtCrash.contains(turn)
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
-        // The due times behind it are fixed. So the bucket may be full when its turn passes unused. After a crash, the
-        // owner cannot know that there are none.
-        if turn != turns.last || predatesCrash { doubts[permit.name]?.more += Double(permit.cost) }
-        if turn == turns.last, predatesCrash { doubts[permit.name]?.crashed += Double(permit.cost) }
+        // The due times behind it are fixed. So the bucket may be full when its turn passes unused.
+        if turn != turns.last { doubts[permit.name]?.more += Double(permit.cost) }
     }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
@@ -132,7 +127,7 @@ package struct Judge {
             doubts[name]?.more += sums.max()!
             doubts[name]?.crashed += sums.max()!
         }
-        (crashedAt, turnsAtCrash) = (time, model.keys.keys.flatMap(model.turns))
+        crashedAt = time
     }
 
     /// The judges for equal calls. A shadow rule does not say how often its rate has let the quotas count. Nor does a

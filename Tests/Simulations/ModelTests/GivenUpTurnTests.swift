@@ -78,16 +78,19 @@ struct GivenUpTurnTests {
         #expect((due / 100).rounded() == 4 && run.disagreement == nil)
     }
 
-    @Test(arguments: [20, 2_000])
-    func turnsThatACrashHasKeptBlockNobody(pause: Double) throws {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 3_000, burst: 1), blockFor: 86_400)
+    /// Of the turns up to 3,500 s, the last but one is given up. The next call would fit if it came back.
+    @Test(arguments: [(20, 3_600), (2_800, 900)])
+    func turnsThatACrashHasKeptBlockNobody(pause: Double, delay: Double) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 500, burst: 1), blockFor: 86_400)
         rule.delay = 3_600
         run.call(.put(rule))
         let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))
-        for _ in 0..<2 { run.perform(.call(call, node: (owner + 1) % 3)) }
+        for i in 0..<8 { run.perform(.call(call, node: (owner + (i == 6 ? 1 : 2)) % 3)) }
         for step: ScriptStep in [.crash([owner]), .wait(seconds: pause), .hangUp(node: (owner + 1) % 3)] {
             run.perform(step)
         }
+        rule.delay = delay
+        run.call(.put(rule))
         let answer = try #require(run.perform(.call(call, node: owner)).first)
         #expect(answer.status == .refused && !answer.blocked.contains(true) && run.disagreement == nil)
     }
