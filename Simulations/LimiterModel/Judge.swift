@@ -34,6 +34,8 @@ package struct Judge {
     /// Whether the next call's refusal leaves each key's rate in force.
     private var keepsRates: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
+    /// The turns that callers were told, under their keys' present limits.
+    var queues: [Model.Name: Queue] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
@@ -191,6 +193,7 @@ package struct Judge {
                     for name in names(of: call) { model[name].windows = before[name].windows }
                 }
                 addDoubts(after: call, before: before)
+                if let excess = noteTurn(of: call, answer, within: 4 * precision) { return excess }
                 continue
             }
             if mayLackLoans, expected.status != .neverPasses { continue }
@@ -220,12 +223,14 @@ package struct Judge {
             return (model, answer)
         }
         let late: Double = names(of: call).map { model[$0].blockedUntil }.contains(where: isLateBlock) ? 1 : 0
-        let fitting = readings.filter { answer.agrees(with: $0.answer, within: 2 * precision, blockLateBy: late) }
+        // A look counts allowances as used. They hold fewer tokens than a busy key has just had calls.
+        let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
+        let fitting = readings.filter {
+            answer.agrees(with: $0.answer, within: 2 * precision, blockLateBy: late, lent: isAlone ? 0 : lent)
+        }
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
         let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
-        // A look counts allowances as used. They hold fewer tokens than a busy key has just had calls.
-        let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
         let other = fitting.first { reading in
             takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
         }
@@ -335,6 +340,7 @@ package struct Judge {
     }
 
     mutating func addDoubts(after call: Model.Call, before: Model) {
+        reviewQueues()
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             // Two permits for one key reach its owner as two requests.
@@ -366,6 +372,7 @@ package struct Judge {
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
         if !model.turns(of: name).isEmpty { doubt.hasGaps = true }
+        if id > 0 { doubt.more += tokensBelowTurns(of: name) }
         // What has drained of it depends on what was ahead of it.
         doubt.fewer += precision * fastest[id]! + doubt.more
         doubt.more += precision * fastest[id]!
@@ -383,7 +390,9 @@ extension Model.Answer {
     fileprivate func rank(hasID: Bool) -> Int { status != .ok ? (hasID ? -1 : 2) : isReplayed ? 1 : 0 }
 
     /// Whether all is equal that does not depend on a rate's fractions.
-    fileprivate func agrees(with expected: Model.Answer, within seconds: Double, blockLateBy late: Double) -> Bool {
+    fileprivate func agrees(with expected: Model.Answer, within seconds: Double, blockLateBy late: Double, lent: Int)
+        -> Bool
+    {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
         if self == .bareRefusal, expected.status == .neverPasses { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
@@ -394,7 +403,8 @@ extension Model.Answer {
             && (-seconds...seconds + late).contains((state.blockedUntil ?? 0) - (other.blockedUntil ?? 0))
             && (state.rateRemaining == nil) == (other.rateRemaining == nil)
             && state.quotas.elementsEqual(other.quotas) {
-                ($0.limit, $0.used, $0.previousUsed) == ($1.limit, $1.used, $1.previousUsed) && isNear($0.end, $1.end)
+                ($0.limit, $0.previousUsed) == ($1.limit, $1.previousUsed) && (0...lent).contains($0.used - $1.used)
+                    && isNear($0.end, $1.end)
             }
     }
 }

@@ -72,6 +72,28 @@ extension ScriptGenerator {
         return [.call(.put(rule))] + calls + meanwhile + [end, look] + (chance(50) ? [.call(choices.last!), look] : [])
     }
 
+    /// A reservation that ends while others wait behind it, perhaps after a crash.
+    mutating func returnBelowQueue() -> [ScriptStep] {
+        var rule: Model.Rule = rules[pick(["r", "s"])]!
+        (rule.rate, rule.delay) = (Model.Rate(1, per: pick([5, 60]), burst: 10), 3_600)
+        (rule.criticalPercent, rule.isShadow) = (0, false)
+        if chance(70) { rule.quotas = [] }
+        guard rule.isValid else { return [] }
+        rules[rule.name] = rule
+        func permit(_ cost: Int) -> Model.Permit { Model.Permit(rule.name, "queue", cost: cost) }
+        lastReservation += 1
+        let (id, node): (Int, Int) = (lastReservation, pick([0, 1, 2]))
+        var steps: [ScriptStep] = [.call(.put(rule)), .call(.reserve(id: id, permit(pick([5, 10])), life: 3_600))]
+        var calls: [ScriptStep] = (0..<5).map { _ in
+            .call(.acquire([permit(pick([2, 5, 10]))]), node: pick([0, 1, 2]))
+        }
+        let faults: [ScriptStep] = (0..<pick([0, 1, 1, 2])).map { _ in pick([.crash([node]), .restart([node])]) }
+        calls.insert(contentsOf: faults + [.wait(seconds: 20), .call(.commit(id: id, actual: pick([0, 1])))], at: 3)
+        if chance(50) { calls.insert(.hangUp(node: pick([0, 1, 2])), at: pick([3, 5])) }
+        steps += calls
+        return steps + [.call(.key(rule: rule.name, key: "queue", .look))]
+    }
+
     /// Calls that make a node borrow tokens, and then one that needs about all that is left.
     mutating func rush() -> [ScriptStep] {
         let (name, times): (String, Int) = (pick(["r", "s"]), pick([7, 15, 22]))

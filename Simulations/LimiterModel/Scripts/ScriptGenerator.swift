@@ -40,7 +40,8 @@ package struct ScriptGenerator {
             if chance(8) { return queue() }
             return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
-        guard !isInRealTime, chance(50) else { return first + middle + looks }
+        guard !isInRealTime else { return first + middle + looks }
+        guard chance(50) else { return first + middle + looks + (chance(40) ? returnBelowQueue() : []) }
         return first + middle + looks + (chance(75) ? lastWord() : lastTokens()) + looks
     }
 

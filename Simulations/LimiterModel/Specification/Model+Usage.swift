@@ -30,6 +30,9 @@ extension Model {
             (used, ends) = (used - back, ends.mapValues { $0 > end ? $0 - back : $0 })
         }
 
+        /// Whether a reservation or a turn still counts.
+        func has(_ id: Int) -> Bool { ends[id] != nil }
+
         mutating func reset() { (used, ends) = (0, [:]) }
     }
 

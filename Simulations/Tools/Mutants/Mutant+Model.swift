@@ -80,6 +80,12 @@ extension Mutant {
                 "if refund.reservation != 0 { lowerAfterReturn(&bucket, axis: axis) }",
                 in: "Sources/Cluster/Owners/Tenure/Tenure+Refunds.swift")),
         Mutant(
+            "model.crash-forgets-turns",
+            "After a crash, a reservation's rest frees the places of requests that still wait (statement 5).",
+            .remove(
+                "tenures[range].inheritQueues(isReleased: handovers[range] != nil, log: state[range])",
+                in: "Sources/Cluster/Owners/Owner/Owner.swift")),
+        Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",
             .expression("part.time", becomes: "clock.time", within: "countedAt: part.time", in: accountCalls)),

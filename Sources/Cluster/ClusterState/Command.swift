@@ -117,6 +117,10 @@ public struct Cover: Hashable, Sendable {
     public var firstBound: UInt64
     /// It counts only in a tenure's first cover. Nil if the owner does not know it.
     package var axisLag: AxisLag?
+    /// They count together with the bounds, from log format 12 on. Each has a bound of its own.
+    package var queues: [LoggedQueue] = []
+    /// See ``RangeState/followed``; 0 before log format 12.
+    package var followed: LogIndex = 0
 
     public init(
         range: RangeID, epoch: UInt64, stamp: AxisTime, horizon: AxisTime, bounds: [Bound], firstBound: UInt64 = 0

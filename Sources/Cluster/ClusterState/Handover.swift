@@ -1,3 +1,4 @@
+package import Basics
 package import LimiterCore
 
 /// What a release tells the next owner beside the bounds. The state does not keep it: an owner that has missed the
@@ -70,14 +71,18 @@ package struct Handover: Hashable, Sendable {
     package var pieces: [Piece] = []
     /// Only keys with pieces have any. Each counts as a reservation towards the limit.
     package var turns: [Turn] = []
+    /// Until then, a request may wait that is not among them.
+    package var otherTurnsUntil: AxisTime = .never
     /// Whether no other key has pieces.
     package var hasAllPieces: Bool = false
     /// Each counts as a piece towards the limit.
     package var usage: [Usage] = []
-    /// The keys whose usage up to that `tat` may be a crash's cost, under a slower rate. Each counts as a piece too.
-    package var slowedKeys: [Usage] = []
+    /// The keys whose usage up to that `tat` may be tokens that a crash has cost. Each counts as a piece too.
+    package var crashCosts: [Usage] = []
     /// From this time on, nobody can spend a span that was handed out.
     package var lentUntil: AxisTime
+    /// See ``RangeState/followed``.
+    package var followed: LogIndex = 0
 
     /// They must fit into a log entry beside its bounds.
     package static let maximumReservations: Int = 8_192

@@ -1,4 +1,4 @@
-import Basics
+package import Basics
 package import LimiterCore
 
 /// What the log says about one range. It is the same on every node that has applied the same entries (design, section
@@ -27,6 +27,9 @@ package struct RangeState: ~Copyable {
     /// The axis time until which the owner may hand out slack.
     package internal(set) var horizon: AxisTime = .never
     package internal(set) var bounds: BoundTable
+    package internal(set) var queues = LoggedQueues()
+    /// The bounds have the changes of keys' plans up to this entry. The next owner must make the later ones.
+    package internal(set) var followed: LogIndex = 0
     /// The parts of a release that have been applied so far.
     var release: PartialRelease?
     private let inPlace = InPlace()
@@ -53,7 +56,8 @@ package struct RangeState: ~Copyable {
             epoch: epoch, owner: owner, floor: floor, stamp: stamp, horizon: horizon, bounds: bounds.image,
             release: release,
             wideFloor: wideFloor, isLegacy: isLegacy,
-            appliedBounds: appliedBounds, coveredEpoch: coveredEpoch, axisLag: axisLag, estimates: estimates)
+            appliedBounds: appliedBounds, coveredEpoch: coveredEpoch, axisLag: axisLag, estimates: estimates,
+            queues: queues, followed: followed)
     }
 
     /// Begins a new tenure, unless another assignment came first. Returns whether it did.
@@ -79,11 +83,16 @@ package struct RangeState: ~Copyable {
         let sweeps = dropsBounds(at: cover.stamp, in: cover.range)
         stamp = max(stamp, cover.stamp)
         horizon = max(horizon, cover.horizon)
-        if sweeps { bounds.dropPassed(stamp - margin) }
+        if sweeps {
+            bounds.dropPassed(stamp - margin)
+            queues.dropPassed(stamp - margin, bounds: bounds)
+        }
         if isLegacy {
             for bound in cover.bounds { bounds.raise(bound.id, to: bound.time, axis: stamp - margin) }
         } else if cover.firstBound == appliedBounds {
             for bound in cover.bounds { bounds.set(bound, axis: stamp - margin) }
+            for queue in cover.queues where !cover.bounds.isEmpty { queues.set(queue) }
+            followed = max(followed, cover.followed)
             appliedBounds += UInt64(cover.bounds.count)
         }
         return true
@@ -153,6 +162,8 @@ package struct RangeState: ~Copyable {
         } else {
             for bound in partial.tats { bounds.set(bound, axis: stamp - margin) }
         }
+        queues.openAll()
+        followed = max(followed, chunk.handover?.followed ?? 0)
         horizon = .never
         owner = nil
         release = nil

@@ -56,7 +56,7 @@ struct InheritedTurnTests {
     @Test func aReleaseThatLacksATurnLeavesNoGapToUse() {
         var turns = Turns()
         func lags(limit: Int, at ms: Int64) -> Set<Int64> {
-            Set(turns.handover(of: [Self.key], limit: limit, axis: axis(ms)).map(\.lag))
+            Set(turns.handover(of: [Self.key], limit: limit, axis: axis(ms)).0.map(\.lag))
         }
         let most = Handover.maximumReservations
         for i in 0..<Int64(most) { turns.add(turn(start: i * 1_000, due: i * 1_000, lag: 0)) }

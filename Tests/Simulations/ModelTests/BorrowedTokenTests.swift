@@ -298,4 +298,16 @@ struct BorrowedTokenTests {
         _ = run.answers(to: .acquire([permit(1, of: "s")]), at: 1)
         #expect(run.answers(to: .acquire([permit(85), permit(1, of: "s")]), at: 1)[0].retryAfter <= 30)
     }
+
+    @Test func aLookAtABusyQuotaIsExactOnceTheKeyIsQuiet() throws {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(500)))
+        var extra: [Int] = []
+        for calls in 1...16 {
+            run.change(.reset)
+            run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0, times: calls))
+            extra.append(try #require(run.change(.look, at: 1).state).quotas[0].used - calls)
+            #expect(run.change(.look, at: 1).state?.quotas[0].used == calls)
+        }
+        #expect(extra.contains { $0 > 0 } && run.disagreement == nil)
+    }
 }

@@ -82,6 +82,17 @@ struct CopyTests {
             #expect(accepted == [100])
         }
     }
+
+    @Test func aCallThatLosesItsIDPutsNoPlanInForce() throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(40), plans: ["b": Model.Plan(rate: Model.Rate(20, per: 1))]))
+        for node in run.cluster.nodes { node.stall = 5_000_000 }
+        try run.begin(.once(id: "a", .acquire([Model.Permit("r", "k", cost: 5)])), as: 0, at: 0)
+        run.waitForAdmission()
+        try run.begin(.once(id: "a", .charge(Model.Permit("r", "k", plan: "b"))), as: 1, at: 1)
+        #expect(run.decisions(2).map(\.isConflict) == [false, true])
+        run.perform(.wait(seconds: 5))
+        #expect(run.look()?.rateRemaining == 35)
+    }
 }
 
 extension Decision {

@@ -231,4 +231,14 @@ struct PlanRateTests {
         run.perform(.restart([0, 1, 2]))
         #expect(run.take(1, at: 2).retryAfter < day && run.disagreement == nil)
     }
+
+    @Test(arguments: [false, true]) func aPlanThatWasNamedAfterARemovalOutlivesItsOwner(isCrash: Bool) throws {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(40, per: 10), plans: ["a": Model.Plan(rate: daily(40))]))
+        run.perform(.hurriedCall(.key(rule: "r", key: "k", .plan(nil)), node: 0))
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k", cost: 3, plan: "a")]), node: 0))
+        let owner = try run.owner()
+        run.perform(isCrash ? .crash([owner]) : .restart([owner]))
+        run.perform(.wait(seconds: 20))
+        #expect(run.look(plan: "a")?.rateRemaining == 37 && run.disagreement == nil)
+    }
 }

@@ -1,3 +1,4 @@
+import LimiterCore
 import LimiterModel
 import Testing
 
@@ -63,5 +64,15 @@ struct ShadowRuleTests {
         #expect(calls.map { run.call($0).isReplayed } == [true, true, true] && used(run) == 6)
         for id in 1...3 { #expect(run.call(.commit(id: id, actual: 0)).status == .ok) }
         #expect(used(run) == 1 && run.disagreement == nil)
+    }
+
+    @Test(arguments: [false, true]) func callsAtOnceUseUpAQuotaThatCountsRefusals(hasIDs: Bool) throws {
+        var rule = Model.Rule("r", rate: daily(10), quotas: monthly(10))
+        (rule.isShadow, rule.quotas[0].countsRefused) = (true, true)
+        let (run, call) = (ModelRun(rule), Model.Call.acquire([Model.Permit("r", "k", cost: 8)]))
+        for i in 0..<3 { try run.begin(hasIDs ? .once(id: "\(i)", call) : call, as: i, at: 0) }
+        let decisions = run.decisions(3)
+        #expect(decisions.count { $0.isShadowed } == 2 && !decisions.contains { $0.isReplayed })
+        #expect(run.look()?.quotas.map(\.used) == [16])
     }
 }

@@ -55,6 +55,9 @@ extension Command {
                 guard format >= .keys else { return }
                 writer.write(cover.firstBound)
                 writer.write(axisLag: cover.axisLag)
+                guard format >= .calls else { return }
+                writer.write(queues: cover.queues)
+                writer.write(cover.followed)
             }
         case .release(let chunk):
             writer.write(UInt8(5))
@@ -293,6 +296,8 @@ extension ByteReader {
             try reader.readBounds(format, limit: Command.maximumBounds, appendingTo: &bounds)
             ends.append(bounds.count)
             if format >= .keys { (cover.firstBound, cover.axisLag) = (try reader.read(), try reader.readAxisLag()) }
+            guard format >= .calls else { return cover }
+            (cover.queues, cover.followed) = (try reader.readQueues(limit: Command.maximumBounds), try reader.read())
             return cover
         }
         guard bounds.count <= Command.maximumBounds else {

@@ -18,7 +18,7 @@ extension ByteWriter {
             writer.write(piece.end.ns)
         }
         write(handover.hasAllPieces)
-        for list in [handover.usage, handover.slowedKeys] {
+        for list in [handover.usage, handover.crashCosts] {
             write(each: list) { writer, usage in
                 writer.write(usage.key)
                 writer.write(usage.tat.ns)
@@ -30,6 +30,8 @@ extension ByteWriter {
             for time in [turn.start, turn.end, turn.due] { writer.write(time.ns) }
             writer.write(turn.lag)
         }
+        write(handover.otherTurnsUntil.ns)
+        write(handover.followed)
     }
 }
 
@@ -52,7 +54,7 @@ extension ByteReader {
             return Handover.Piece(key: key, kind: kind, start: try reader.readPoint(), end: try reader.readPoint())
         }
         handover.hasAllPieces = try readBool()
-        (handover.usage, handover.slowedKeys) = (try readUsage(), try readUsage())
+        (handover.usage, handover.crashCosts) = (try readUsage(), try readUsage())
         handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 56) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Turn in
             var turn = Handover.Turn(
@@ -64,6 +66,7 @@ extension ByteReader {
             }
             return turn
         }
+        (handover.otherTurnsUntil, handover.followed) = (try readPoint(), try read())
         return handover
     }
 

@@ -25,5 +25,8 @@ extension RangeState {
             (reader: inout ByteReader) throws(DecodingFailure) -> Estimate in
             Estimate(node: try reader.readNode(), axis: try reader.readPoint())
         }
+        guard format >= .calls else { return }
+        for queue in try reader.readQueues(limit: .max) { queues.set(queue) }
+        followed = try reader.read()
     }
 }

@@ -22,6 +22,8 @@ public struct StateImage: Sendable {
         var coveredEpoch: UInt64
         var axisLag: AxisLag?
         var estimates: [RangeState.Estimate]
+        var queues: LoggedQueues
+        var followed: LogIndex
     }
 
     /// The last entry that it includes.
@@ -100,5 +102,8 @@ public struct StateImage: Sendable {
             writer.write(estimate.node.rawValue)
             writer.write(estimate.axis.ns)
         }
+        guard format >= .calls else { return }
+        writer.write(queues: range.queues.all)
+        writer.write(range.followed)
     }
 }

@@ -43,10 +43,13 @@ extension CallSteps {
             (phase, hasAskedRates) = (.recallOfCopy, false)
             return returns + all(where: \.hasAccount).mapped(Action.recall)
         case .recall where chargesAgain, .recallOfCopy: return tryAgain() + [.pause]
+        case .recall where readsAgain:
+            (phase, hasReadAgain) = (.looks, true)
+            return [.read(0)]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
-        case .looks where chargesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
+        case .looks where chargesAgain || readsAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
             return [.pause]
         case .looks where hasID, .pauseBeforeRecall: return recall()

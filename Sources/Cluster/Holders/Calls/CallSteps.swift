@@ -60,6 +60,7 @@ struct CallSteps {
     /// Whether it is a charge that has counted, and only checks its debt. Calls that the log then refuses may have
     /// caused that.
     var checksDebt: Bool = false
+    var hasReadAgain: Bool = false
     let hasID: Bool
     /// Whether the log has yet to keep its idempotency key.
     var needsID: Bool
@@ -107,8 +108,18 @@ struct CallSteps {
             && permits.contains { $0.request.purpose == .charge && $0.hasAccount && $0.rate?.outcome == .limited }
     }
 
+    /// Whether a shadow rule's quota must be read again, because it counts refusals and other calls may have filled it.
+    var readsAgain: Bool {
+        guard isShadowed, !hasReadAgain else { return false }
+        return permit(0) { permit in
+            guard permit.isOverRate, let account = permit.account, !account.isRefused else { return false }
+            return account.view.countsRefused
+                && account.view.remaining(after: account.spent) / permit.request.cost <= permit.callsAtOnce
+        }
+    }
+
     /// Whether its recall stores its idempotency key, because it passes without a count.
-    var recallRemembers: Bool { isShadowed && !chargesAgain }
+    var recallRemembers: Bool { isShadowed && !chargesAgain && !readsAgain }
 
     /// See ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool { hasID && !all(where: \.request.bucket.isForRepeats).isEmpty }

@@ -34,11 +34,19 @@ struct Claims {
 }
 
 extension Owner {
-    /// Whether another copy of a request's call has the tokens.
-    func isCopy(_ group: WaitingGroup, of key: BucketID, state: borrowing ReplicatedState) -> Bool {
-        guard let id = group.claim else { return false }
+    /// Whether another copy of a request's call has the tokens. Then it must not put its plan in force either.
+    func isCopy(_ group: WaitingGroup, of key: BucketID?, state: borrowing ReplicatedState) -> Bool {
+        guard let id = group.claim, group.time > 0, let key else { return false }
         let call: BucketID = state.accounts.identity(of: id, in: key)
         return claims.contains(call) || state.accounts.remembers(call)
+    }
+
+    mutating func dismissIfCopy(
+        _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
+    ) -> Bool {
+        guard isCopy(waiter.group, of: tenures[range].recordID(of: waiter.bucket), state: state) else { return false }
+        dismiss(waiter, .copy, in: range, now: now)
+        return true
     }
 
     /// Notes a request that was just admitted.

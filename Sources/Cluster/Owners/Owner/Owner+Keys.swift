@@ -1,4 +1,5 @@
 import Accounts
+import Basics
 public import ClusterState
 import Holders
 public import LimiterCore
@@ -11,11 +12,9 @@ extension Owner {
     private static let conversionSteps = 4_096
     /// At least so many of a range's ``replanned`` keys are kept.
     private static let replannedKeys: Int = 512
-    /// How long a range may be without an owner while plans change, in nanoseconds.
-    private static let takeoverTime: Int64 = 3_000_000_000
 
     /// Its `plan` is the one that a key has after the removal of its stored one.
-    typealias PlanChange = (id: BucketID, plan: PlanID?, time: ClockTime)
+    typealias PlanChange = (id: BucketID, plan: PlanID?, index: LogIndex)
 
     /// Takes the rules in force, after the entry that changed them.
     public mutating func follow(_ directory: RuleDirectory) {
@@ -32,13 +31,17 @@ extension Owner {
             if replanned[range.index].count == 2 * Owner.replannedKeys {
                 replanned[range.index].removeFirst(Owner.replannedKeys)
             }
-            // A process that serves nothing may be replaying old entries.
-            let isRemoval: Bool = served != 0 && state.accounts.storedPlan(of: id) == nil
-            return replanned[range.index].append((id, isRemoval ? plan : nil, now))
+            let isRemoval: Bool = state.format >= .calls && state.accounts.storedPlan(of: id) == nil
+            return replanned[range.index].append((id, isRemoval ? plan : nil, state.applied))
         }
         tenures[range].putRateInForce(
             of: id, plan: plan, by: rules, log: state[range], axis: tenures[range].axis(at: now))
         noteConversions(in: range)
+    }
+
+    /// The range's ``RangeState/followed``, once the log has all that its tenure has proposed.
+    func followed(in range: RangeID, state: borrowing ReplicatedState) -> LogIndex {
+        state.format >= .calls && replanned[range.index].isEmpty ? state.applied : 0
     }
 
     private mutating func noteConversions(in range: RangeID) {
@@ -94,9 +97,9 @@ extension Owner {
             unsearched &= ~range.bit
             if !tenures[range].isLegacy {
                 cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
-                for (id, plan, time) in replanned[range.index].takeAll() {
-                    // Long after a stored plan was removed, requests may have named others.
-                    let recent: PlanID? = now - time < Owner.takeoverTime ? plan : nil
+                for (id, plan, index) in replanned[range.index].takeAll() {
+                    // Once an owner has seen that a stored plan was removed, requests may have named others.
+                    let recent: PlanID? = index > state[range].followed ? plan : nil
                     follow(state.accounts.storedPlan(of: id) ?? recent, of: id, in: range, state: state, now: now)
                 }
             }

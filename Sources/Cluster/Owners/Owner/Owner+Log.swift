@@ -46,6 +46,7 @@ extension Owner {
             if tenures[range].isLegacy, state.format >= .keys, release(range, state: state, now: now) { continue }
             tenures[range].expireReturns(axis: axis)
             tenures[range].reviewActivities(log: state[range], axis: axis)
+            tenures[range].closeQueues(log: state[range], axis: axis)
             if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
         }
     }
@@ -122,12 +123,18 @@ extension Owner {
             if !tenures[range].isCovered {
                 covers[covers.count - 1].axisLag = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
             }
+            if !tenures[range].queues.pending.isEmpty {
+                let end: UInt64 = covers[covers.count - 1].firstBound + UInt64(taken)
+                covers[covers.count - 1].queues = tenures[range].queues.takePending(before: end)
+            }
             bounds += tenures[range].pendingBounds.prefix(taken)
             ends.append(bounds.count)
             tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
             room -= taken
-            if tenures[range].pendingBounds.isEmpty { dirtyRanges &= ~range.bit }
+            guard tenures[range].pendingBounds.isEmpty else { continue }
+            dirtyRanges &= ~range.bit
+            covers[covers.count - 1].followed = followed(in: range, state: state)
         }
         guard !covers.isEmpty else { return }
         covers.share(bounds, ends: ends)
@@ -276,6 +283,7 @@ extension Owner {
                 floors: k == count - 1 ? floors : [])
         }
         chunks[count - 1].handover = tenures[range].handover(at: axis)
+        chunks[count - 1].handover!.followed = followed(in: range, state: state)
         tellAxis(of: range, state: state, now: now)
         for waiter in tenures[range].waiting {
             // The release has what it has lowered.

@@ -17,7 +17,8 @@ extension Owner {
         guard case .open(var bucket)? = open(named, in: range, to: .change, state: state, axis: axis),
             !bucket.record.mayFall, !tenures[range].shares.isContended(bucket.id, now: now)
         else { return nil }
-        let ruling = tenures[range].admit(group, to: &bucket, closed: 0, log: state[range], axis: axis)
+        let ruling = tenures[range].admit(
+            group, to: &bucket, closed: 0, in: state.format, log: state[range], axis: axis)
         guard ruling.admitted > 0 else { return nil }
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         noteAdmitted(ruling.admitted, group, of: named, shown: shown, in: range, now: now)

@@ -29,6 +29,7 @@ extension Tenure {
             proposedBounds += 1
         }
         if !legacy.isEmpty || max(old.proposed, bucket.bound) > axis {
+            dropQueue(of: bucket.id, log: log)
             lowerBound(of: bucket.id, &bucket.record)
         }
         return bucket.record.loweredAt

@@ -92,11 +92,15 @@ extension Owner {
             settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis)
             settled = tenures[range].takeBackPermits(settled, of: named, log: state[range], axis: axis)
         }
-        let isChange = item.waiting.contains { $0.time > 0 || $0.purpose == .reset }
+        let isChange: Bool = item.waiting.contains {
+            $0.time > 0 && !isCopy($0, of: named.key?.id, state: state) || $0.purpose == .reset
+        }
         let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
-            for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
+            for group in item.waiting where !dismissIfCopy(waiter(group), in: range, state: state, now: now) {
+                turnAway(waiter(group), opening, in: range, now: now)
+            }
             return nil
         }
         // If the rate has changed and changed back, these places belong to other tokens.
@@ -177,10 +181,7 @@ extension Owner {
             endClaim(waiter.group.claim, to: bucket.id, state: state)
             return false
         }
-        guard !isCopy(waiter.group, of: bucket.id, state: state) else {
-            dismiss(waiter, .copy, in: range, now: now)
-            return false
-        }
+        if dismissIfCopy(waiter, in: range, state: state, now: now) { return false }
         // A full bucket stores no more tokens, so it must not keep any from a request.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
@@ -203,9 +204,14 @@ extension Owner {
             rest.group.firstTicket += UInt64(atOnce)
             rest.group.count -= atOnce
         }
-        while rest.group.count > 0,
-            let end = tenures[range].takeGap(for: rest.group, of: bucket, closed: closed, log: state[range], axis: axis)
-        {
+        while rest.group.count > 0 {
+            let gap: Tenure.Reuse = tenures[range].takeGap(
+                for: rest.group, of: bucket, closed: closed, in: state.format, log: state[range], axis: axis)
+            if case .uncovered(let end) = gap {
+                wait(rest, in: range, &bucket, upTo: end, state: state, now: now)
+                return isAnyRefused
+            }
+            guard case .admitted(let end) = gap else { break }
             noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
             give(rest.takeFirst(endingAt: end, axis: axis), to: rest.conversation)
         }
@@ -219,7 +225,8 @@ extension Owner {
     ) -> Bool {
         let (group, axis) = (waiter.group, tenures[range].axis(at: now))
         guard group.count > 0 else { return false }
-        let ruling = tenures[range].admit(group, to: &bucket, closed: closed, log: state[range], axis: axis)
+        let ruling = tenures[range].admit(
+            group, to: &bucket, closed: closed, in: state.format, log: state[range], axis: axis)
         // Requests that need their own spans get the bucket's real `tat`, where those spans end. A waiting request
         // computes its due time from it. Other requests get the `tat` less the returned time.
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
@@ -303,8 +310,15 @@ extension Owner {
         let isFirst: Bool =
             !tenures[range].isLegacy && !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
         let proposed: UInt64 = tenures[range].proposedBounds
+        let opens: Bool =
+            waiter.group.mayWaitForTurn && state.format >= .calls
+            && tenures[range].mustOpenQueue(of: bucket, upTo: end, log: state[range], axis: axis)
+        if opens { tenures[range].openQueue(of: bucket.id, axis: axis) }
         tenures[range].requestBound(
             upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: commitTime)
+        if opens, tenures[range].proposedBounds == proposed {
+            tenures[range].repeatBound(of: bucket.id, &bucket.record)
+        }
         guard isFirst, tenures[range].proposedBounds > proposed, parameters.slack(of: bucket.terms) == 0 else { return }
         tenures[range].waiting[tenures[range].waiting.count - 1].neededBounds = tenures[range].proposedBounds
     }
@@ -390,6 +404,7 @@ extension Owner {
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
+        if dismissIfCopy(waiter, in: range, state: state, now: now) { return }
         let intent: Tenure.Intent = waiter.group.isLook ? .look : .change
         let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }

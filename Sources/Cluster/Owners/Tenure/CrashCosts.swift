@@ -11,7 +11,7 @@ struct CrashCosts {
     private var lastSlackEnd: AxisTime = .never
     /// The keys for which another rate may have made tokens of the rest, or that keep a turn which was given up, and
     /// when those have drained.
-    private var slowed: [BucketID: AxisTime] = [:]
+    private var tokenEnds: [BucketID: AxisTime] = [:]
 
     func time(of id: BucketID, at axis: AxisTime) -> Int64 {
         axis < lastSlackEnd ? max(0, (slackEnds[id] ?? axis) - axis) : 0
@@ -22,24 +22,26 @@ struct CrashCosts {
         (slackEnds[id], lastSlackEnd) = (end, max(lastSlackEnd, end))
     }
 
-    func hasTokens(of id: BucketID, at axis: AxisTime) -> Bool { !slowed.isEmpty && slowed[id] ?? axis > axis }
+    func hasTokens(of id: BucketID, at axis: AxisTime) -> Bool { !tokenEnds.isEmpty && tokenEnds[id] ?? axis > axis }
 
     mutating func noteTokens(of id: BucketID, until end: AxisTime) {
-        if slowed.count < Handover.maximumPieces || slowed[id] != nil { slowed[id] = end }
+        if tokenEnds.count < Handover.maximumPieces || tokenEnds[id] != nil { tokenEnds[id] = end }
     }
 
     /// Moves a key's costs to where its usage now lies. Its slack ends by its start.
     mutating func move(of id: BucketID, to usage: AxisSpan) {
         if let old = slackEnds[id] { slackEnds[id] = min(old, usage.start) }
-        if slowed[id] != nil { slowed[id] = usage.end }
+        if tokenEnds[id] != nil { tokenEnds[id] = usage.end }
     }
 
     /// The keys that have tokens of a crash, for a release.
-    var slowedKeys: [Handover.Usage] { slowed.keys.sorted().map { Handover.Usage(key: $0, tat: slowed[$0]!) } }
+    var keysWithTokens: [Handover.Usage] {
+        tokenEnds.keys.sorted().map { Handover.Usage(key: $0, tat: tokenEnds[$0]!) }
+    }
 
     mutating func expire(at axis: AxisTime) {
         if axis >= lastSlackEnd { slackEnds = [:] }
-        if !slowed.isEmpty { slowed = slowed.filter { $0.value > axis } }
+        if !tokenEnds.isEmpty { tokenEnds = tokenEnds.filter { $0.value > axis } }
     }
 }
 

@@ -123,11 +123,17 @@ extension Tenure {
         record.loweredAt = proposedBounds
     }
 
+    /// Proposes a key's last bound again, for the sake of its plan or its queue.
+    mutating func repeatBound(of id: BucketID, _ record: inout BucketRecord) {
+        repeatedBounds[id] = proposedBounds
+        append(record.proposed, of: id, &record)
+    }
+
     /// Notes that the log has taken further bounds.
     mutating func boundsApplied(log: borrowing RangeState) {
         let applied = log.appliedBounds
         firstBounds.removeFirst(firstBounds.prefix { $0 < applied }.count)
-        if !renamingBounds.isEmpty { renamingBounds = renamingBounds.filter { $0.value >= applied } }
+        if !repeatedBounds.isEmpty { repeatedBounds = repeatedBounds.filter { $0.value >= applied } }
     }
 
     mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {

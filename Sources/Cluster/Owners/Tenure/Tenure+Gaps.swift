@@ -48,22 +48,25 @@ extension Tenure {
         return gaps + [gap]
     }
 
-    /// Gives the first request of a group the earliest gap between turns that is long enough. Returns where its span
-    /// ends; nil if there is none, or if the key has used too much for the request's wait.
+    /// Gives the first request of a group the earliest gap between turns that is long enough. There is none if the
+    /// key has used too much for the request's wait.
     mutating func takeGap(
-        for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
-    ) -> AxisTime? {
-        guard group.mayWaitForTurn, !returned.isEmpty, !turns[bucket.id].isEmpty else { return nil }
+        for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, in format: Format, log: borrowing RangeState,
+        axis: AxisTime
+    ) -> Reuse {
+        guard group.mayWaitForTurn, !returned.isEmpty, !turns[bucket.id].isEmpty else { return .nothing }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         guard shownTat(of: bucket, axis: axis) + group.time <= allowed,
-            let span = firstGap(for: group.time, of: bucket, axis: axis),
-            span.end <= min(allowed, coveredEnd(of: bucket, log: log, axis: axis))
-        else { return nil }
+            let span = firstGap(for: group.time, of: bucket, axis: axis), span.end <= allowed
+        else { return .nothing }
+        guard span.end <= coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) else {
+            return .uncovered(end: span.end)
+        }
         returned.take(span, of: bucket.id, at: axis)
         noteSpent(group.time, of: bucket.id, bucket.record, axis: axis)
         lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
-        return span.end
+        return .admitted(end: span.end)
     }
 
     /// The first free span between a key's turns that leaves enough room for those behind it to come early.
@@ -71,8 +74,9 @@ extension Tenure {
         var behind: ArraySlice<Handover.Turn> = turns[bucket.id][...]
         let (first, tolerance): (AxisTime, Int64) = (behind[0].start, bucket.terms.tolerance)
         let lag: Int64 = behind.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
+        let inheritedEnd: AxisTime = behind.last { $0.lag > 0 }?.end ?? .never
         // Short waits may have no notes.
-        let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait + lag
+        let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait
         for gap in returned.parts(of: bucket.id, at: axis) where gap.end >= first {
             let span = AxisSpan(start: max(gap.free, axis), end: max(gap.free, axis) + time)
             let (room, due): (Int64, AxisTime) = (gap.end - span.end, max(span.end - tolerance, axis))
@@ -83,7 +87,8 @@ extension Tenure {
                 return turn.due <= due
                     || turn.lag <= room + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
             }
-            if lag <= room || due >= unnotedUntil && behind.allSatisfy(hasRoom) { return span }
+            if lag <= room || due >= unnotedUntil && span.start >= inheritedEnd { return span }
+            if due >= unnotedUntil + lag, behind.allSatisfy(hasRoom) { return span }
         }
         return nil
     }

@@ -45,12 +45,13 @@ extension Tenure {
     /// Requests use returned spans first, because those expire sooner. For those that need spans of their own, see
     /// ``reuse(_:of:closed:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
-        _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, log: borrowing RangeState, axis: AxisTime
+        _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, in format: Format,
+        log: borrowing RangeState, axis: AxisTime
     ) -> GroupRuling {
         let start = max(bucket.tat, axis)
         let allowed = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        let covered = coveredEnd(of: bucket, log: log, axis: axis)
+        let covered = coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)
         let limit = min(allowed, covered)
         let free = returned.isEmpty || group.needsOwnSpans ? 0 : returned.time(of: bucket.id, upTo: limit, at: axis)
         // If the bucket is in debt, returned spans pay the debt first.

@@ -41,10 +41,10 @@ extension Tenure {
             if fits, let key = pieces.first?.key { named.append(key) }
         }
         let room: Int = Handover.maximumReservations - handover.reservations.count
-        handover.turns = turns.handover(of: named, limit: room, axis: axis)
+        (handover.turns, handover.otherTurnsUntil) = turns.handover(of: named, limit: room, axis: axis)
         let places: Int = Handover.maximumPieces - handover.pieces.count
         handover.usage = Array(knownUsage(axis: axis).prefix(places))
-        handover.slowedKeys = Array(crashCosts.slowedKeys.prefix(places - handover.usage.count))
+        handover.crashCosts = Array(crashCosts.keysWithTokens.prefix(places - handover.usage.count))
         return handover
     }
 
@@ -79,19 +79,18 @@ extension Tenure {
         let axis: AxisTime = axis(at: since)
         crashedUntil = log.floor + parameters.grace + Loans.longestLife
         // A release has waited for the long allowances of all holders that run.
-        inheritedUntil = max(crashedUntil, handover?.lentUntil ?? axis + HeldSpan.longLife)
+        turns.incompleteUntil = handover?.otherTurnsUntil ?? .never
+        inheritedUntil = max(crashedUntil, handover?.lentUntil ?? axis + HeldSpan.longLife, turns.incompleteUntil)
         inheritsAt = handover?.hasAllPieces == true ? crashedUntil : inheritedUntil
         unopenedKeys = log.bounds.count
         reserved = ReservedTokens(handover?.reservations ?? [])
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
-        for slowed in handover?.slowedKeys ?? [] { crashCosts.noteTokens(of: slowed.key, until: slowed.tat) }
+        for cost in handover?.crashCosts ?? [] { crashCosts.noteTokens(of: cost.key, until: cost.tat) }
         for usage in handover?.usage ?? [] { inherit(usage, log: log, axis: axis) }
     }
 
-    private mutating func inherit(
-        _ pieces: [Handover.Piece], of id: BucketID, log: borrowing RangeState, axis: AxisTime
-    ) {
+    mutating func inherit(_ pieces: [Handover.Piece], of id: BucketID, log: borrowing RangeState, axis: AxisTime) {
         guard var bucket = bucket(of: id, log: log, axis: axis) else { return }
         for piece in pieces {
             let (spent, start): (AxisTime, AxisTime) = (bucket.record.spentStart, max(piece.start, axis))
@@ -121,7 +120,9 @@ extension Tenure {
     /// Counts those spans as spent if `time` cannot come back without them, and if nobody can spend them any more.
     /// Their holders settle nothing with a later tenure.
     mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
-        guard axis >= inheritedUntil, spentTime(of: bucket, axis: axis) < time else { return }
+        guard axis >= inheritedUntil, spentTime(of: bucket, axis: axis) < time,
+            turns[bucket.id].allSatisfy({ $0.lag == 0 || $0.due <= axis })
+        else { return }
         reserveTurns(of: bucket.id, axis: axis) { $0.lag > 0 }
         for span in inheritedSpans.removeValue(forKey: bucket.id) ?? [] {
             takeBack(SettledSpan(start: span.start, end: span.end, used: span.length), to: &bucket, axis: axis)

@@ -74,10 +74,7 @@ extension Tenure {
         let old: UInt32 = bucket.record.tag
         bucket.record.tag = tags.add(tag)
         tags.remove(old)
-        if bucket.record.proposed > axis {
-            renamingBounds[bucket.id] = proposedBounds
-            append(bucket.record.proposed, of: bucket.id, &bucket.record)
-        }
+        if bucket.record.proposed > axis { repeatBound(of: bucket.id, &bucket.record) }
         buckets[buckets.find(bucket.id)!] = bucket.record
     }
 
@@ -89,9 +86,11 @@ extension Tenure {
         var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
-        // This tenure's turns count as spent from now on, whatever is known of the usage before them.
+        // Turns count as spent from now on, whatever is known of the usage before them.
         let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag == 0 && $1.due > axis ? $1.end - $1.start : 0) }
-        let spent: AxisTime = start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting, to: tag)
+        let earlier: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0) }
+        let spent: AxisTime =
+            start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting + earlier, to: tag)
         let isKnown: Bool = !old.isEstimate || loans.short.until > .never
         (new.spentStart, new.spentEnd) = (start, isKnown ? lent.start : min(spent, lent.start))
         new.isEstimate = old.isEstimate && axis < crashedUntil && !old.hasLent
@@ -118,7 +117,10 @@ extension Tenure {
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }
-        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) { lowerBound(of: bucket.id, &bucket.record) }
+        if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) {
+            dropQueue(of: bucket.id, log: log)
+            lowerBound(of: bucket.id, &bucket.record)
+        }
         buckets[buckets.find(bucket.id)!] = bucket.record
     }
 

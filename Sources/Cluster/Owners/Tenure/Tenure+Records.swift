@@ -141,7 +141,7 @@ extension Tenure {
         max(legacyEnd(of: named, log: log), slackEnd(of: named.terms, log: log))
     }
 
-    private func slackEnd(of terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
+    func slackEnd(of terms: BucketTerms, log: borrowing RangeState) -> AxisTime {
         log.floor + parameters.slack(of: terms) + parameters.margin
     }
 

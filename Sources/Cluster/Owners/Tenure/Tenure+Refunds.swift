@@ -24,11 +24,12 @@ extension Tenure {
         func time(of tokens: Int64) -> Int64 { (Amount(max(0, tokens) / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
         if let freed = giveUpTurn(refund.reservation, of: &bucket, axis: axis) {
+            leaveQueue(of: &bucket, log: log, axis: axis)
             update(bucket, axis: axis)
             return (freed, bucket.terms)
         }
         let known: Int64? = reserved.end(refund, unused: unused, axis: axis)
-        // A crash has lost the note of a turn, which then stays used.
+        // A turn that the log had not listed at a crash stays used.
         if known == nil, refund.takenAt == .never, bucket.record.isEstimate, axis - log.floor <= Rule.maximumDelay {
             crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
         }
@@ -40,6 +41,10 @@ extension Tenure {
         // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
         let own: Int64 = ownSpentTime(of: bucket, axis: axis)
         let freed: Int64 = free(min(due, max(own, due - max(0, inheritsAt - axis))), of: &bucket, axis: axis)
+        // The log had no list of the turns that wait above it.
+        if freed < due, turns[bucket.id].contains(where: { $0.id == 0 }) {
+            crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
+        }
         if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
         if known == nil { reserved.advance(of: refund.key, by: freed, takenAt: refund.takenAt) }
         keepSpent(of: bucket.id, in: &bucket.record, axis: axis)

@@ -171,7 +171,7 @@ extension Tenure {
         return min(group.count, UInt32(clamping: (free + (end - max(bucket.tat, axis))) / group.time))
     }
 
-    /// The result of trying to serve a gathering request from returned time.
+    /// The result of trying to serve a request from returned time.
     enum Reuse {
         /// It is admitted. Its span, or its receipt, ends here.
         case admitted(end: AxisTime)

@@ -10,8 +10,8 @@ struct Turns {
     /// By the key's identity, in ascending order.
     private var lists: [BucketID: [Handover.Turn]] = [:]
     private var count: Int = 0
-    /// Until then, a request may wait whose note found no room.
-    private var incompleteUntil: AxisTime = .never
+    /// Until then, a request may wait that has no note.
+    var incompleteUntil: AxisTime = .never
 
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
@@ -46,12 +46,14 @@ struct Turns {
         return lists.keys.sorted().flatMap { key in update(key) { $0.takeAll(where: hasPassed) } }
     }
 
-    /// The turns of some keys for a release. If any is missing, nobody can tell what waits behind a gap.
-    func handover(of keys: [BucketID], limit: Int, axis: AxisTime) -> [Handover.Turn] {
+    /// The turns of some keys for a release, and until when others may wait. If any of these keys' is missing, nobody
+    /// can tell what waits behind a gap.
+    func handover(of keys: [BucketID], limit: Int, axis: AxisTime) -> ([Handover.Turn], AxisTime) {
         var all: [Handover.Turn] = keys.flatMap { self[$0] }
-        guard all.count > limit || axis < incompleteUntil else { return all }
-        for i in all.indices { all[i].lag = AxisLag.longest }
-        return Array(all.prefix(limit))
+        let named: Set<BucketID> = Set(keys)
+        let others: [Handover.Turn] = all.dropFirst(limit) + lists.flatMap { named.contains($0.key) ? [] : $0.value }
+        for i in all.indices where all.count > limit || axis < incompleteUntil { all[i].lag = AxisLag.longest }
+        return (Array(all.prefix(limit)), others.reduce(incompleteUntil) { max($0, $1.due) })
     }
 }
 
@@ -69,6 +71,7 @@ extension Tenure {
                     || due > axis && turns.hasRoomForShortWait
                         && (waiter.group.mayRefund || mayGetTimeBack(bucket, axis: axis))
             else { continue }
+            if due - axis > Decision.shortWait { queues.entries[bucket.id]?.changedAt = axis }
             let id: AdmissionID = waiter.admission(Int(k), axis: axis)
             turns.add(Handover.Turn(key: bucket.id, id: id.value, start: end - waiter.group.time, end: end, due: due))
         }
@@ -108,7 +111,7 @@ extension Tenure {
 
     /// Takes back a turn that nobody has used, and returns its time. Nil if it knows no such turn.
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
-        guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.end > axis }) else { return nil }
+        guard id != 0, let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.end > axis }) else { return nil }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
         disinherit(AxisSpan(start: turn.start, end: turn.end), of: bucket.id)
         takeBack(SettledSpan(start: turn.start, end: turn.end, used: 0), to: &bucket, axis: axis)
@@ -128,7 +131,7 @@ extension Tenure {
 
     /// Takes out turns that now count as spent. From then on, they come back as reservations do.
     mutating func reserveTurns(of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool) {
-        for turn in turns.update(id, { $0.takeAll(where: isSpent) }) where turn.end > axis {
+        for turn in turns.update(id, { $0.takeAll(where: isSpent) }) where turn.end > axis && turn.id != 0 {
             let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
             reserved.add(turn.id, time: turn.end - max(turn.start, axis), of: id, usage: usage, axis: axis)
         }

@@ -82,6 +82,7 @@ struct Tenure: ~Copyable {
     var receipts = Receipts()
     var reserved = ReservedTokens()
     var turns = Turns()
+    var queues = OpenQueues()
     /// Until this axis time, a key's usage may include what a crash has cost.
     var crashedUntil: AxisTime = .never
     var crashCosts = CrashCosts()
@@ -124,8 +125,8 @@ struct Tenure: ~Copyable {
     var proposedBounds: UInt64 = 0
     /// The numbers of those that are their keys' first, and are not applied yet. They will take places in the log.
     var firstBounds: [UInt64] = []
-    /// The number of each key's last bound that only names another plan, until it is applied. It may equal the log's.
-    var renamingBounds: [BucketID: UInt64] = [:]
+    /// The number of each key's last bound that may equal the log's, until it is applied.
+    var repeatedBounds: [BucketID: UInt64] = [:]
     /// Until this axis time, slow buckets request the bound for their next token in advance.
     var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []

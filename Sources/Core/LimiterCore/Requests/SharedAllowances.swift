@@ -23,7 +23,7 @@ public struct PendingRequest: Sendable {
     public var isDemand = true
     /// Whether an admission of its whole cost needs no ``Decision/account``. All other decisions of accounts have it.
     package var isBrief: Bool = false
-    /// Whether the caller of a charge reads its debt. Only then does the answer wait for calls that may return tokens.
+    /// Whether the caller of a charge reads its debt. Only then does its node look at that a second time.
     package var needsDebt: Bool = true
     /// What its decision means for its caller.
     package var question: Question = .take
