@@ -19,9 +19,11 @@ extension Mutant {
             "charges.skip-the-log",
             "An owner confirms a charge that the log does not cover, so the debt ends with the owner.",
             .expression(
-                "coveredEnd(of: bucket, log: log, axis: axis)",
-                becomes: "group.purpose == .charge ? allowed : coveredEnd(of: bucket, log: log, axis: axis)",
-                within: "let covered = coveredEnd(of: bucket, log: log, axis: axis) let limit", in: grants)),
+                "coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)",
+                becomes:
+                    "group.purpose == .charge ? allowed : coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)",
+                within: "let covered = coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) let limit",
+                in: grants)),
         Mutant(
             "charges.takeover-forgives",
             "A new owner starts a bucket with a debt of one second at most.",

@@ -280,7 +280,8 @@ extension Mutant {
             "coordination.denies-everything",
             "An owner refuses every request and lends nothing (section 1).",
             .expression(
-                "max(0, min(Int64(group.count), (free + (allowed - start)) / group.time))", becomes: "0", in: granting),
+                "max(0, min(Int64(group.count), (allFree + (allowed - start)) / group.time))", becomes: "0",
+                in: granting),
             .expression("time > 0", becomes: "false", in: granting)),
         Mutant(
             "coordination.reserves-past-empty",

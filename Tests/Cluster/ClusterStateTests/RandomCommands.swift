@@ -103,6 +103,12 @@ struct CommandWriter {
                     range: range, epoch: generator.chance(oneIn: 10) ? 1 : epochs[range.index], stamp: stamp,
                     horizon: stamp + 750_000_000, bounds: bounds(after: stamp),
                     firstBound: isUpgraded ? proposedBounds[range.index] : 0))
+            if isUpgraded {
+                covers[covers.count - 1].queues = covers.last!.bounds.prefix(2).map {
+                    generator.queue(of: $0.id, after: stamp)
+                }
+                covers[covers.count - 1].followed = request
+            }
             if covers.last!.epoch == epochs[range.index] {
                 proposedBounds[range.index] += UInt64(covers.last!.bounds.count)
             }
@@ -236,6 +242,10 @@ extension SplitMix64 {
                         bounds: $0.bounds(), firstBound: $0.number()
                     )
                     cover.axisLag = AxisLag(since: $0.number(), time: $0.within(-1_000...1_000))
+                    for bound in cover.bounds.prefix(2) {
+                        cover.queues.append($0.queue(of: bound.id, after: AxisTime(ns: 0)))
+                    }
+                    cover.followed = $0.number()
                     return cover
                 }, RequestID(incarnation: number(), number: number()))
         case 4:
@@ -252,6 +262,13 @@ extension SplitMix64 {
                     range: range(), epoch: number(), chunk: (number(), of: number()), stamp: axis(), tats: bounds(),
                     floors: floors))
         }
+    }
+
+    mutating func queue(of key: BucketID, after axis: AxisTime) -> LoggedQueue {
+        let turns = (0..<below(4)).map {
+            LoggedQueue.Turn(id: number(), time: within(1...1_000), due: axis + Int64($0) * 9_000_000_000)
+        }
+        return LoggedQueue(of: key, turns: chance(oneIn: 3) ? nil : turns)
     }
 
     mutating func member() -> ClusterMember {

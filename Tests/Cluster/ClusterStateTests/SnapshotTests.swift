@@ -36,6 +36,8 @@ struct SnapshotTests {
                 let (a, b) = (original.apply(command, at: index), copy.apply(command, at: index))
                 #expect(a == b, "seed \(seed), entry \(index)")
                 for range in CommandWriter.ranges {
+                    let isSame = original[range].queues.all == copy[range].queues.all
+                    #expect(isSame && original[range].followed == copy[range].followed, "seed \(seed)")
                     // Every bucket has the same bound on both nodes.
                     for id in CommandWriter.ids where original.bound(of: id, in: range) != copy.bound(of: id, in: range)
                     {

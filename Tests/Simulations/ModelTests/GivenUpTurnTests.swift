@@ -109,6 +109,17 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [owner, owner]) == next)
     }
 
+    /// The range has been idle, so the log covers nothing when the call comes.
+    @Test func aCallThatFitsBelowATurnWaitsForTheLog() {
+        put(burst: 10)
+        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 5), life: 3_600))
+        for (cost, node) in [(10, 2), (5, 0)] { run.take(cost, at: node) }
+        run.perform(.hangUp(node: 2))
+        run.call(.commit(id: 1, actual: 0))
+        run.perform(.wait(seconds: 20))
+        #expect(run.take(2).dueIn == 0 && run.disagreement == nil)
+    }
+
     @Test func thoseBehindMoveUpAsFarAsTheBurstAllows() throws {
         put(burst: 3)
         #expect(try turns(at: [1, 1, 1, 0, 0, 0, 1, 1]) == [0, 0, 0, 1, 2, 3, 4, 5])

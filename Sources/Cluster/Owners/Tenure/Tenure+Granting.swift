@@ -53,9 +53,13 @@ extension Tenure {
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let covered = coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)
         let limit = min(allowed, covered)
-        let free = returned.isEmpty || group.needsOwnSpans ? 0 : returned.time(of: bucket.id, upTo: limit, at: axis)
+        let usesReturned: Bool = !returned.isEmpty && !group.needsOwnSpans
+        let free: Int64 = usesReturned ? returned.time(of: bucket.id, upTo: limit, at: axis) : 0
+        // Returned time that the log does not cover now is a reason to wait, and not to refuse.
+        let allFree: Int64 =
+            usesReturned && covered < allowed ? returned.time(of: bucket.id, upTo: allowed, at: axis) : free
         // If the bucket is in debt, returned spans pay the debt first.
-        let fitting = max(0, min(Int64(group.count), (free + (allowed - start)) / group.time))
+        let fitting = max(0, min(Int64(group.count), (allFree + (allowed - start)) / group.time))
         let admitted = max(0, min(fitting, (free + (covered - start)) / group.time))
         if admitted > 0 {
             let time = admitted * group.time
@@ -79,7 +83,7 @@ extension Tenure {
         let waiting: Int64 = awaitsRate(bucket, log: log, axis: axis) ? Int64(group.count) : fitting - admitted
         return GroupRuling(
             admitted: admitted, waiting: waiting, refused: Int64(group.count) - fitting,
-            end: min(allowed, start + (fitting * group.time - free)))
+            end: min(allowed, start + (fitting * group.time - allFree)))
     }
 
     /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed or

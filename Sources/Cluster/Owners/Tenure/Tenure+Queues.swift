@@ -118,15 +118,15 @@ extension Tenure {
     mutating func inheritQueues(isReleased: Bool, log: borrowing RangeState) {
         let axis: AxisTime = axis(at: since)
         for queue in log.queues.all {
-            if isReleased {
+            if queue.turns == nil {
                 queues.entries[queue.key] = OpenQueues.Entry(bounds: 0, changedAt: axis - OpenQueues.quietTime)
-            } else if let bucket = bucket(of: queue.key, log: log, axis: axis) {
-                let placed: [Handover.Turn] = places(in: queue, of: bucket, log: log, axis: axis)
-                guard let first = placed.first else { continue }
-                let piece = Handover.Piece(key: queue.key, kind: .held, start: first.start, end: bucket.tat)
-                inherit([piece], of: queue.key, log: log, axis: axis)
-                inherit(turns: placed, lag: nil)
             }
+            guard !isReleased, let bucket = bucket(of: queue.key, log: log, axis: axis),
+                case let placed = places(in: queue, of: bucket, log: log, axis: axis), let first = placed.first
+            else { continue }
+            let piece = Handover.Piece(key: queue.key, kind: .held, start: first.start, end: bucket.tat)
+            inherit([piece], of: queue.key, log: log, axis: axis)
+            inherit(turns: placed, lag: nil)
         }
         inheritedUntil = max(inheritedUntil, turns.incompleteUntil)
     }
