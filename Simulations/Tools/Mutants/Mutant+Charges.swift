@@ -20,10 +20,10 @@ extension Mutant {
             "An owner confirms a charge that the log does not cover, so the debt ends with the owner.",
             .expression(
                 "coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)",
-                becomes:
-                    "group.purpose == .charge ? allowed : coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)",
-                within: "let covered = coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) let limit",
-                in: grants)),
+                becomes: """
+                    group.purpose == .charge
+                        ? allowed : coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)
+                    """, in: grants)),
         Mutant(
             "charges.takeover-forgives",
             "A new owner starts a bucket with a debt of one second at most.",
