@@ -72,6 +72,18 @@ struct CrashedQueueTests {
         #expect(turn(10, at: staying) == 20 && run.disagreement == nil)
     }
 
+    /// An owner that is cut off could still use the first seconds of its place.
+    @Test func aTurnThatIsDueSoonKeepsSomeTime() throws {
+        let exact = run.now + 600
+        turn(10, at: staying)
+        run.perform(.wait(seconds: 488))
+        #expect(try #require(run.take(5, at: leaving).dueIn) < 12)
+        run.perform(.crash([owner]))
+        run.perform(.hangUp(node: leaving))
+        let due = try #require(run.answers(to: call(6), at: staying)[0].dueIn)
+        #expect((2...15).contains(run.now + due - exact))
+    }
+
     @Test func aLongQueueKeepsItsLastTurns() {
         turn(10, at: staying)
         run.perform(.call(call(1), node: staying, times: 34))

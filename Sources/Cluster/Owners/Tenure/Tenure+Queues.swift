@@ -135,17 +135,17 @@ extension Tenure {
     private func places(
         in queue: LoggedQueue, of bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime
     ) -> [Handover.Turn] {
-        // An owner that is cut off may still hand out the place of an earlier turn.
-        let soonest: AxisTime = slackEnd(of: bucket.terms, log: log)
+        // Until then, earlier tenures may hand out or spend what lay in a turn's place or above it.
+        let soonest: AxisTime = max(slackEnd(of: bucket.terms, log: log), inheritsAt)
         var end: AxisTime = bucket.tat
         var placed: [Handover.Turn] = []
-        for turn in (queue.turns ?? [LoggedQueue.Turn(id: 0, time: .max, due: end)]).reversed() {
-            guard turn.due > axis, end > axis else { break }
-            let start: AxisTime = end - min(turn.time, end - axis)
-            placed.append(
-                Handover.Turn(
-                    key: queue.key, id: turn.due < soonest ? 0 : turn.id, start: start, end: end, due: turn.due))
-            end = start
+        for turn in (queue.turns ?? [LoggedQueue.Turn(id: 0, time: .max, due: end)]).reversed() where turn.due > axis {
+            let kept: Int64 = min(turn.time, max(0, soonest - turn.due))
+            for (id, time) in [(turn.id, turn.time - kept), (0, kept)] where time > 0 && end > axis {
+                let start: AxisTime = end - min(time, end - axis)
+                placed.append(Handover.Turn(key: queue.key, id: id, start: start, end: end, due: turn.due))
+                end = start
+            }
         }
         return placed.reversed()
     }

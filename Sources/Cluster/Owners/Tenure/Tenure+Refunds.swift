@@ -24,6 +24,7 @@ extension Tenure {
         func time(of tokens: Int64) -> Int64 { (Amount(max(0, tokens) / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
         if let freed = giveUpTurn(refund.reservation, of: &bucket, axis: axis) {
+            noteKeptTurns(of: bucket)
             leaveQueue(of: &bucket, log: log, axis: axis)
             update(bucket, axis: axis)
             return (freed, bucket.terms)
@@ -41,15 +42,18 @@ extension Tenure {
         // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
         let own: Int64 = ownSpentTime(of: bucket, axis: axis)
         let freed: Int64 = free(min(due, max(own, due - max(0, inheritsAt - axis))), of: &bucket, axis: axis)
-        // The log had no list of the turns that wait above it.
-        if freed < due, turns[bucket.id].contains(where: { $0.id == 0 }) {
-            crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
-        }
+        if freed < due { noteKeptTurns(of: bucket) }
         if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
         if known == nil { reserved.advance(of: refund.key, by: freed, takenAt: refund.takenAt) }
         keepSpent(of: bucket.id, in: &bucket.record, axis: axis)
         if refund.reservation != 0 { lowerAfterReturn(&bucket, axis: axis) }
         update(bucket, axis: axis)
         return (freed, bucket.terms)
+    }
+
+    /// Turns that a crash has left without a name may keep a refund's tokens. That must block nobody.
+    private mutating func noteKeptTurns(of bucket: OwnedBucket) {
+        guard turns[bucket.id].contains(where: { $0.id == 0 }) else { return }
+        crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
     }
 }
