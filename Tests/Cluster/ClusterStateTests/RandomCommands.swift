@@ -104,8 +104,9 @@ struct CommandWriter {
                     horizon: stamp + 750_000_000, bounds: bounds(after: stamp),
                     firstBound: isUpgraded ? proposedBounds[range.index] : 0))
             if isUpgraded {
+                var own = SplitMix64(seed: UInt64(truncatingIfNeeded: stamp.ns))
                 covers[covers.count - 1].queues = covers.last!.bounds.prefix(2).map {
-                    generator.queue(of: $0.id, after: stamp)
+                    own.queue(of: $0.id, after: stamp)
                 }
                 covers[covers.count - 1].followed = request
             }
