@@ -66,13 +66,16 @@ struct ShadowRuleTests {
         #expect(used(run) == 1 && run.disagreement == nil)
     }
 
-    @Test(arguments: [false, true]) func callsAtOnceUseUpAQuotaThatCountsRefusals(hasIDs: Bool) throws {
+    @Test(arguments: [false, true], [1, 2])
+    func callsAtOnceUseUpAQuotaThatCountsRefusals(hasIDs: Bool, permits: Int) throws {
         var rule = Model.Rule("r", rate: daily(10), quotas: monthly(10))
         (rule.isShadow, rule.quotas[0].countsRefused) = (true, true)
-        let (run, call) = (ModelRun(rule), Model.Call.acquire([Model.Permit("r", "k", cost: 8)]))
+        let run = ModelRun(rule, Model.Rule("s", quotas: monthly(10)))
+        let call = Model.Call.acquire(Array([Model.Permit("r", "k", cost: 8), Model.Permit("s", "k")][..<permits]))
         for i in 0..<3 { try run.begin(hasIDs ? .once(id: "\(i)", call) : call, as: i, at: 0) }
         let decisions = run.decisions(3)
-        #expect(decisions.count { $0.isShadowed } == 2 && !decisions.contains { $0.isReplayed })
+        #expect(decisions.count { $0.isAllowed && !$0.isReplayed } == 3)
+        if permits == 1 { #expect(decisions.count { $0.isShadowed } == 2) }
         #expect(run.look()?.quotas.map(\.used) == [16])
     }
 }

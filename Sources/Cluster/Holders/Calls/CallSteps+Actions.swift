@@ -39,6 +39,12 @@ extension CallSteps {
         case .rates where permits.count > 1 && permits.contains(where: \.needsRate):
             guard goesInOrder else { return all(where: \.needsRate).mapped(Action.take) }
             return refusing.isEmpty ? nextInOrder.mapped(Action.take) : refuse()
+        case .rates where permits.count > 1 && refusing.isEmpty && !staleShadows.isEmpty:
+            phase = .pauseBeforeReads
+            return [.pause]
+        case .pauseBeforeReads:
+            defer { (phase, hasReadAgain) = (.rates, true) }
+            return staleShadows.mapped(Action.read)
         case .copy:
             (phase, hasAskedRates) = (.recallOfCopy, false)
             return returns + all(where: \.hasAccount).mapped(Action.recall)

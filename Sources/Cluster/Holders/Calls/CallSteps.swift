@@ -38,6 +38,7 @@ struct CallSteps {
             check, lastLooks, lastReads, replay
         /// A copy of the call has the rate's tokens.
         case copy, recallOfCopy
+        case pauseBeforeReads
     }
 
     var phase: Phase = .start
@@ -108,15 +109,20 @@ struct CallSteps {
             && permits.contains { $0.request.purpose == .charge && $0.hasAccount && $0.rate?.outcome == .limited }
     }
 
-    /// Whether a shadow rule's quota must be read again, because it counts refusals and other calls may have filled it.
-    var readsAgain: Bool {
-        guard isShadowed, !hasReadAgain else { return false }
-        return permit(0) { permit in
-            guard permit.isOverRate, let account = permit.account, !account.isRefused else { return false }
+    /// The permits of shadow rules whose quotas must be read again: they count refusals, and other calls may have
+    /// filled them.
+    var staleShadows: ShortList<Int> {
+        guard !hasReadAgain else { return [] }
+        return all { permit in
+            guard permit.request.bucket.isShadow, permit.isOverRate, let account = permit.account, !account.isRefused
+            else { return false }
             return account.view.countsRefused
                 && account.view.remaining(after: account.spent) / permit.request.cost <= permit.callsAtOnce
         }
     }
+
+    /// Whether its only permit is one of those.
+    var readsAgain: Bool { isShadowed && !staleShadows.isEmpty }
 
     /// Whether its recall stores its idempotency key, because it passes without a count.
     var recallRemembers: Bool { isShadowed && !chargesAgain && !readsAgain }
