@@ -71,7 +71,7 @@ extension Tenure {
     mutating func reviewActivities(log: borrowing RangeState, axis: AxisTime) {
         guard activities.count > 0, axis >= nextReview else { return }
         nextReview = axis + Tenure.reviewInterval
-        let awaited = Set(waiting.compactMap { recordID(of: $0.bucket) })
+        let awaited: Set<BucketID> = awaitedKeys()
         var watched: [(id: BucketID, activity: Activity)] = []
         activities.forEach { id, activity in if !awaited.contains(id) { watched.append((id, activity)) } }
         for (id, activity) in watched {

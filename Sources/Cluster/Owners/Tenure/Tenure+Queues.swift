@@ -85,7 +85,7 @@ extension Tenure {
     mutating func closeQueues(log: borrowing RangeState, axis: AxisTime) {
         guard !queues.entries.isEmpty, axis >= queues.nextReview, queues.closedAt <= log.appliedBounds else { return }
         queues.nextReview = axis + OpenQueues.quietTime / 2
-        let (awaited, applied) = (Set(waiting.compactMap { recordID(of: $0.bucket) }), log.appliedBounds)
+        let (awaited, applied): (Set<BucketID>, UInt64) = (awaitedKeys(), log.appliedBounds)
         let quiet: [BucketID] = queues.entries.compactMap { id, entry in
             entry.bounds <= applied && axis - entry.changedAt >= OpenQueues.quietTime ? id : nil
         }

@@ -85,6 +85,9 @@ extension Tenure {
         noteActivity(of: bucket, from: before, axis: axis)
     }
 
+    /// The keys for which requests wait for the log.
+    func awaitedKeys() -> Set<BucketID> { Set(waiting.compactMap { recordID(of: $0.bucket) }) }
+
     func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
 
     /// Creates the record of a key without a bound, which has yet to pass its slack; nil if there is no room.
@@ -200,7 +203,7 @@ extension Tenure {
         // tenure's last cover, such a bound would lengthen the pause of an empty bucket.
         guard axis >= log.floor - parameters.horizon + parameters.margin else { return }
         var ids: [BucketID] = []
-        let awaited: Set<BucketID> = Set(waiting.compactMap { recordID(of: $0.bucket) })
+        let awaited: Set<BucketID> = awaitedKeys()
         // What a crash has cost drains by itself. As a bound, it would pause its key after the next one.
         let start: AxisTime = max(axis, log.floor + parameters.margin)
         buckets.forEach(inCells: sweptCells..<sweptCells + min(steps, buckets.size)) { id, record in
