@@ -39,23 +39,21 @@ extension CallSteps {
         case .rates where permits.count > 1 && permits.contains(where: \.needsRate):
             guard goesInOrder else { return all(where: \.needsRate).mapped(Action.take) }
             return refusing.isEmpty ? nextInOrder.mapped(Action.take) : refuse()
-        case .rates where permits.count > 1 && refusing.isEmpty && !staleShadows.isEmpty:
-            phase = .pauseBeforeReads
-            return [.pause]
-        case .pauseBeforeReads:
+        // Calls that have passed the rate need one round of the log to reach it, and are decided after the next.
+        case .rates where !staleShadows.isEmpty && (refusing.isEmpty || isShadowed), .firstRound:
+            phase = phase == .rates ? .firstRound : .secondRound
+            return staleShadows.mapped(Action.recall)
+        case .secondRound:
             defer { (phase, hasReadAgain) = (.rates, true) }
             return staleShadows.mapped(Action.read)
         case .copy:
             (phase, hasAskedRates) = (.recallOfCopy, false)
             return returns + all(where: \.hasAccount).mapped(Action.recall)
         case .recall where chargesAgain, .recallOfCopy: return tryAgain() + [.pause]
-        case .recall where readsAgain:
-            (phase, hasReadAgain) = (.looks, true)
-            return [.read(0)]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
-        case .looks where chargesAgain || readsAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
+        case .looks where chargesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
             return [.pause]
         case .looks where hasID, .pauseBeforeRecall: return recall()

@@ -38,7 +38,8 @@ struct CallSteps {
             check, lastLooks, lastReads, replay
         /// A copy of the call has the rate's tokens.
         case copy, recallOfCopy
-        case pauseBeforeReads
+        /// The log decides the calls that may have filled a shadow rule's quota.
+        case firstRound, secondRound
     }
 
     var phase: Phase = .start
@@ -121,11 +122,8 @@ struct CallSteps {
         }
     }
 
-    /// Whether its only permit is one of those.
-    var readsAgain: Bool { isShadowed && !staleShadows.isEmpty }
-
     /// Whether its recall stores its idempotency key, because it passes without a count.
-    var recallRemembers: Bool { isShadowed && !chargesAgain && !readsAgain }
+    var recallRemembers: Bool { isShadowed && !chargesAgain && phase == .recall }
 
     /// See ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool { hasID && !all(where: \.request.bucket.isForRepeats).isEmpty }
