@@ -29,6 +29,10 @@ package struct Histories {
         for i in judges.indices { judges[i].restarted(at: time, afterCrash: afterCrash) }
     }
 
+    package mutating func willCrash(after call: Model.Call) {
+        for i in judges.indices { judges[i].willCrash(after: call) }
+    }
+
     package func closesWindowOfTurn(during times: ClosedRange<Double>) -> Bool {
         judges.contains { $0.closesWindowOfTurn(during: times) }
     }

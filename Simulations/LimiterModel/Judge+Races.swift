@@ -214,7 +214,7 @@ extension Judge {
             Doubt(
                 fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), crashed: min($0.crashed, $1.crashed),
                 seconds: max($0.seconds, $1.seconds),
-                unlogged: max($0.unlogged, $1.unlogged), hasGaps: $0.hasGaps || $1.hasGaps)
+                unlogged: max($0.unlogged, $1.unlogged), hasUnlistedTurns: $0.hasUnlistedTurns || $1.hasUnlistedTurns)
         }
         return true
     }

@@ -17,8 +17,8 @@ package struct Judge {
         /// The part of `more` that short allowances may have, and when a slower rate has got it back.
         var lent: Double = 0
         var returnsAt: Double = .infinity
-        /// Whether tokens have come back below turns, so that a later call may get an earlier one.
-        var hasGaps: Bool = false
+        /// Whether a crash has come too soon after a call for the log to list the key's turns.
+        var hasUnlistedTurns: Bool = false
     }
 
     var model = Model()
@@ -34,8 +34,6 @@ package struct Judge {
     /// Whether the next call's refusal leaves each key's rate in force.
     private var keepsRates: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
-    /// The turns that callers were told, under their keys' present limits.
-    var queues: [Model.Name: Queue] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
@@ -96,9 +94,15 @@ package struct Judge {
     mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
         let turns: [Int] = model.turns(of: permit.name)
         guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, at: time) else { return }
+        let isFromBeforeCrash: Bool = model.reservations[turn]!.takenAt < crashedAt
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
-        // The due times behind it are fixed. So the bucket may be full when its turn passes unused.
-        if turn != turns.last { doubts[permit.name]?.more += Double(permit.cost) }
+        guard isFromBeforeCrash, turn != turns.last || doubt(of: permit.name).hasUnlistedTurns else { return }
+        doubts[permit.name]?.more += Double(permit.cost)
+    }
+
+    /// Notes that nodes will be killed as soon as this call has been answered.
+    mutating func willCrash(after call: Model.Call) {
+        for name in names(of: call) { doubts[name]?.hasUnlistedTurns = true }
     }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
@@ -118,6 +122,7 @@ package struct Judge {
             doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision
             // The reports on them were in the owner's memory.
             if afterCrash { doubts[name]!.lent = 0 }
+            if afterCrash { doubts[name]!.more += gaps(in: model[name].bucket) }
         }
         guard afterCrash else { return }
         // A busy key may also lose what it has spent in its busiest two seconds.
@@ -193,7 +198,6 @@ package struct Judge {
                     for name in names(of: call) { model[name].windows = before[name].windows }
                 }
                 addDoubts(after: call, before: before)
-                if let excess = noteTurn(of: call, answer, within: 4 * precision) { return excess }
                 continue
             }
             if mayLackLoans, expected.status != .neverPasses { continue }
@@ -219,7 +223,9 @@ package struct Judge {
         let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call), through: changed).map {
             reading in
             var model: Model = reading
+            model.toldTurn = answer.status == .ok ? answer.dueIn : nil
             let answer: Model.Answer = model.apply(call, at: model.now)
+            model.toldTurn = nil
             return (model, answer)
         }
         let late: Double = names(of: call).map { model[$0].blockedUntil }.contains(where: isLateBlock) ? 1 : 0
@@ -262,8 +268,12 @@ package struct Judge {
             mayBeRefused = true
         }
         let last: Double = mayBeRefused ? .infinity : times.max()!
-        let hasGaps: Bool = names(of: call).contains { doubt(of: $0).hasGaps }
-        return due <= last + 2 * precision && (hasGaps || due >= first - 2 * precision)
+        return (first - 2 * precision...last + 2 * precision).contains(due)
+    }
+
+    /// The refill that a bucket has no room for before its turns come.
+    private func gaps(in bucket: Model.Bucket) -> Double {
+        bucket.hasTurns ? bucket.freeTurns(for: bucket.burst).last! * bucket.perSecond - bucket.used : 0
     }
 
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
@@ -272,7 +282,7 @@ package struct Judge {
     /// have drained at the rates of `changed` too.
     func readings(of names: [Model.Name], through changed: Model) -> [Model] {
         var exact: Model = model
-        (exact.extraUsage, exact.sparedKeys) = ({ _, _ in 0 }, [])
+        (exact.extraUsage, exact.leeways, exact.sparedKeys) = ({ _, _ in 0 }, [:], [])
         return names.reduce([exact]) { readings, name in
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
@@ -295,6 +305,8 @@ package struct Judge {
                         let cost: Double = choice.seconds * rate.perSecond
                         return choice.tokens + (choice.isSpared && cost > 0 ? max(cost, logged) : cost) - less
                     }
+                    // After a restart, turns may come early, so nobody may go ahead of them.
+                    new.leeways[name] = choice.isSpared && choice.seconds > 0 ? -.infinity : -4 * choice.seconds
                     if choice.isSpared { new.sparedKeys.insert(name) }
                     return new
                 }
@@ -326,7 +338,7 @@ package struct Judge {
                 continue
             }
             // The refill that a full bucket has had no room for.
-            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
+            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used - gaps(in: bucket))
             let isBack: Bool = time >= doubt.returnsAt
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
@@ -334,13 +346,13 @@ package struct Judge {
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
                 unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),
-                returnsAt: isBack ? .infinity : doubt.returnsAt, hasGaps: doubt.hasGaps && spilled == 0)
+                returnsAt: isBack ? .infinity : doubt.returnsAt,
+                hasUnlistedTurns: doubt.hasUnlistedTurns && spilled == 0)
         }
         model.advance(to: time)
     }
 
     mutating func addDoubts(after call: Model.Call, before: Model) {
-        reviewQueues()
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             // Two permits for one key reach its owner as two requests.
@@ -371,8 +383,9 @@ package struct Judge {
         guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
-        if !model.turns(of: name).isEmpty { doubt.hasGaps = true }
-        if id > 0 { doubt.more += tokensBelowTurns(of: name) }
+        if reservation.takenAt < crashedAt {
+            doubt.more += max(0, gaps(in: model[name].bucket) - gaps(in: before[name].bucket))
+        }
         // What has drained of it depends on what was ahead of it.
         doubt.fewer += precision * fastest[id]! + doubt.more
         doubt.more += precision * fastest[id]!

@@ -89,9 +89,39 @@ extension ScriptGenerator {
         }
         let faults: [ScriptStep] = (0..<pick([0, 1, 1, 2])).map { _ in pick([.crash([node]), .restart([node])]) }
         calls.insert(contentsOf: faults + [.wait(seconds: 20), .call(.commit(id: id, actual: pick([0, 1])))], at: 3)
+        if chance(30), case .call(let call, let at, _) = calls[2] {
+            calls[2] = .crashAfter(call, node: at, killed: pick([[node], [0, 1, 2]]))
+        }
         if chance(50) { calls.insert(.hangUp(node: pick([0, 1, 2])), at: pick([3, 5])) }
         steps += calls
         return steps + [.call(.key(rule: rule.name, key: "queue", .look))]
+    }
+
+    /// Callers that disconnect in the middle of a queue, and new ones that may not wait until its end.
+    mutating func freeTurns() -> [ScriptStep] {
+        var rule: Model.Rule = rules[pick(["r", "s"])]!
+        (rule.rate, rule.delay) = (Model.Rate(1, per: 60, burst: pick([3, 5, 10])), 3_600)
+        (rule.criticalPercent, rule.isShadow, rule.blockFor) = (0, false, pick([nil, 3_600]))
+        if chance(70) { rule.quotas = [] }
+        guard rule.isValid else { return [] }
+        let (name, burst, node): (String, Int, Int) = (rule.name, rule.rate!.burst, pick([0, 1, 2]))
+        func permit(_ cost: Int) -> Model.Permit { Model.Permit(name, "queue", cost: cost) }
+        var steps: [ScriptStep] = [.call(.put(rule)), .call(.acquire([permit(burst)]))]
+        steps += (0..<5).map { _ in .call(.acquire([permit(pick([1, 2, 3]))]), node: pick([node, 0, 1, 2])) }
+        rule.delay = pick([150, 270, 390, 3_600])
+        rules[name] = rule
+        steps += [pick([.hangUp(node: node), .hangUp(node: node), .restart([node])]), .call(.put(rule))]
+        for _ in 0..<5 {
+            lastReservation += 1
+            let asked: Model.Permit = permit(pick([1, 1, 2, 3]))
+            let others: [ScriptStep] = [
+                .call(.charge(asked)), .call(.reserve(id: lastReservation, asked, life: 3_600)),
+                .wait(seconds: pick([45, 200])), .hangUp(node: pick([0, 1, 2])),
+                .call(.acquire([asked]), node: node, times: 3),
+            ]
+            steps.append(chance(50) ? pick(others) : .call(.acquire([asked]), node: pick([0, 1, 2])))
+        }
+        return steps + [.call(.key(rule: name, key: "queue", .look))]
     }
 
     /// Calls that make a node borrow tokens, and then one that needs about all that is left.

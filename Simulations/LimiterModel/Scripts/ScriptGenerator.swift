@@ -41,7 +41,9 @@ package struct ScriptGenerator {
             return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
         guard !isInRealTime else { return first + middle + looks }
-        guard chance(50) else { return first + middle + looks + (chance(40) ? returnBelowQueue() : []) }
+        guard chance(50) else {
+            return first + middle + looks + (chance(40) ? returnBelowQueue() : chance(60) ? freeTurns() : [])
+        }
         return first + middle + looks + (chance(75) ? lastWord() : lastTokens()) + looks
     }
 

@@ -13,6 +13,8 @@ extension Model {
         var rate: Double = 0
         /// The wait for its rate, if that is within the delay.
         var turn: Double = 0
+        /// Whether its key's queue has room ahead of a turn.
+        var hasFreeTurn: Bool = false
 
         var longest: Double { max(block, quota, rate) }
         /// A request that its account refuses does not reach its rate.
@@ -50,7 +52,8 @@ extension Model {
                 ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
             let held: (id: Int, life: Double)? = reserving ?? turn
             if answer.status == .ok, waits.longest == 0 {
-                if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id) }
+                let dueIn: Double = turn == nil ? waits.turn : toldTurn ?? waits.turn
+                if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id, dueIn: dueIn) }
                 windows = count(cost, for: name, waits.limits)
             } else if waits.quota > 0, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
                 answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity
@@ -69,7 +72,7 @@ extension Model {
                     callers: [now], finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
-            let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !sparedKeys.contains(name)
+            let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !waits.hasFreeTurn && !sparedKeys.contains(name)
             if answer.status == .refused, isOver, waits.block == 0, !waits.rule.isShadow, let time = waits.rule.blockFor
             {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
@@ -94,11 +97,22 @@ extension Model {
         }
         if let rate = limits.rate {
             let burst: Int = rule.burst(of: rate, isCritical: isCritical)
-            let wait: Double = wait(of: permit.name, for: permit.cost, rate, burst: burst)
-            waits.rate = permit.cost > burst ? .infinity : wait > delay ? wait : 0
-            waits.turn = min(wait, delay)
+            var times: [Double] = [wait(of: permit.name, for: permit.cost, rate, burst: burst)]
+            // Only a call that may wait goes ahead of those that do.
+            if times[0] > 0, delay > 0, waits.longest == 0 {
+                times = freeTurns(of: permit.name, for: permit.cost, limits)
+            }
+            waits.rate = permit.cost > burst ? .infinity : times[0] > delay ? times.last! : 0
+            waits.turn = min(times[0], delay)
+            waits.hasFreeTurn = freeTurns(of: permit.name, for: 1, limits).count > 1
         }
         return waits
+    }
+
+    private func freeTurns(of name: Name, for cost: Int, _ limits: Limits) -> [Double] {
+        var bucket: Bucket = self[name].bucket
+        bucket.follow(limits)
+        return bucket.freeTurns(for: cost, extra: extraUsage(name, limits.rate!), leeway: leeways[name] ?? 0)
     }
 
     private func wait(of name: Name, for cost: Int, _ rate: Rate, burst: Int) -> Double {

@@ -1,41 +1,4 @@
 extension Model {
-    /// What a key has used of its rate. Tokens drain in the order in which they were taken.
-    struct Bucket: Equatable {
-        private(set) var used: Double = 0
-        /// The rate in force, and the plan that it belongs to.
-        private(set) var perSecond: Double = 0
-        private(set) var burst: Int = 0
-        private(set) var plan: String?
-        /// For each reservation, how many tokens must still drain until its own are gone.
-        private var ends: [Int: Double] = [:]
-
-        mutating func follow(_ limits: Limits) {
-            if let rate = limits.rate { (perSecond, burst, plan) = (rate.perSecond, rate.burst, limits.plan) }
-        }
-
-        mutating func drain(for seconds: Double) {
-            let drained: Double = seconds * perSecond
-            (used, ends) = (max(0, used - drained), ends.mapValues { max(0, $0 - drained) })
-        }
-
-        mutating func take(_ tokens: Int, reserving id: Int?) {
-            used = max(0, used + Double(tokens))
-            if let id { ends[id] = used }
-        }
-
-        /// Takes back as much of a reservation's rest as has not drained.
-        mutating func giveBack(_ rest: Int, ofReservation id: Int) {
-            guard let end = ends.removeValue(forKey: id) else { return }
-            let back: Double = min(Double(rest), end)
-            (used, ends) = (used - back, ends.mapValues { $0 > end ? $0 - back : $0 })
-        }
-
-        /// Whether a reservation or a turn still counts.
-        func has(_ id: Int) -> Bool { ends[id] != nil }
-
-        mutating func reset() { (used, ends) = (0, [:]) }
-    }
-
     /// What a key has used of a quota.
     struct Window: Equatable {
         var used: Int = 0

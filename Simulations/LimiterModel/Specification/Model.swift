@@ -47,9 +47,12 @@ package struct Model {
     var reservations: [Int: Reservation] = [:]
     private(set) var now: Double = 0
     /// A judge knows neither the exact time of a call nor what a crash has cost. So it tries out more or fewer used
-    /// tokens of a rate, and refusals that block nobody.
+    /// tokens of a rate, more or less room between turns, and refusals that block nobody.
     var extraUsage: (Name, Rate) -> Double = { _, _ in 0 }
+    var leeways: [Name: Double] = [:]
     var sparedKeys: Set<Name> = []
+    /// The turn that the present call's caller was told.
+    var toldTurn: Double?
     /// The periods that have counted the present call already.
     var countedIn: Set<Period.Counter> = []
 

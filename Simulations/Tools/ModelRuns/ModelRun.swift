@@ -120,7 +120,10 @@ package final class ModelRun {
             crash(nodes)
         case .crashAfter(let call, let node, let killed):
             catchUp()
-            defer { crash(killed) }
+            defer {
+                judge.willCrash(after: call)
+                crash(killed)
+            }
             return judged(call, at: node, times: 1)
         case .wrongClocks(let days):
             catchUp()

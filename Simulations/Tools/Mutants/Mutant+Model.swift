@@ -86,6 +86,13 @@ extension Mutant {
                 "tenures[range].inheritQueues(isReleased: handovers[range] != nil, log: state[range])",
                 in: "Sources/Cluster/Owners/Owner/Owner.swift")),
         Mutant(
+            "model.free-turn-ignores-the-burst",
+            "A call goes ahead of turns that then exceed the rate (statement 9).",
+            .expression(
+                "max(0, min(room, turn.due + bucket.terms.tolerance - turn.end))", becomes: "room",
+                within: "room = turn.end == start ? max(0, min(room, turn.due + bucket.terms.tolerance - turn.end))",
+                in: "Sources/Cluster/Owners/Tenure/Tenure+FreeTurns.swift")),
+        Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",
             .expression("part.time", becomes: "clock.time", within: "countedAt: part.time", in: accountCalls)),

@@ -13,12 +13,27 @@ package struct LoggedQueue: Hashable, Sendable {
     }
 
     package var key: BucketID
-    /// In the order of their due times. Nil while the queue is open: its owner may then change it without a word.
-    package var turns: [Turn]?
+    /// The lowest end of the places of the turns that it does not list. They lie below the others.
+    package var unlistedEnd: AxisTime
+    /// In the order of their places.
+    package var turns: [Turn]
 
     package static let maximumTurns: Int = 32
 
-    package init(of key: BucketID, turns: [Turn]?) { (self.key, self.turns) = (key, turns) }
+    package init(of key: BucketID, unlistedEnd: AxisTime = .never, turns: [Turn] = []) {
+        (self.key, self.unlistedEnd, self.turns) = (key, unlistedEnd, turns)
+    }
+
+    /// Whether it lists no turn. Its owner may then change it without a word, within its ``unlistedEnd``.
+    package var isOpen: Bool { turns.isEmpty }
+
+    /// The same queue without its list. No turn's place may begin before it is due.
+    package var opened: LoggedQueue {
+        let end: AxisTime = turns.reduce(unlistedEnd) { max($0, $1.due) + $1.time }
+        return LoggedQueue(of: key, unlistedEnd: end.isPoint ? end : AxisTime(ns: 1 << 62 - 1))
+    }
+
+    fileprivate var lastDue: AxisTime { turns.reduce(unlistedEnd) { max($0, $1.due) } }
 }
 
 /// The queues of a range. Only keys with a bound have one.
@@ -34,23 +49,20 @@ package struct LoggedQueues: Sendable {
     package subscript(key: BucketID) -> LoggedQueue? { queues.isEmpty ? nil : queues[key] }
 
     mutating func set(_ queue: LoggedQueue) {
-        turnCount -= queues.removeValue(forKey: queue.key)?.turns?.count ?? 0
-        guard queue.turns?.isEmpty != true else { return }
-        let fits: Bool = turnCount + (queue.turns?.count ?? 0) <= LoggedQueues.maximumTurns
-        queues[queue.key] = fits ? queue : LoggedQueue(of: queue.key, turns: nil)
-        if fits { turnCount += queue.turns?.count ?? 0 }
+        turnCount -= queues.removeValue(forKey: queue.key)?.turns.count ?? 0
+        guard queue.lastDue > .never else { return }
+        let fits: Bool = turnCount + queue.turns.count <= LoggedQueues.maximumTurns
+        queues[queue.key] = fits ? queue : queue.opened
+        if fits { turnCount += queue.turns.count }
     }
 
     /// A release may have changed any of them.
-    mutating func openAll() {
-        for at in queues.values.indices { queues.values[at].turns = nil }
-        turnCount = 0
-    }
+    mutating func openAll() { (queues, turnCount) = (queues.mapValues(\.opened), 0) }
 
     /// Drops the queues whose turns have all come.
     mutating func dropPassed(_ axis: AxisTime, bounds: borrowing BoundTable) {
-        for queue in queues.values where queue.turns?.last?.due ?? bounds.bound(queue.key) <= axis {
-            set(LoggedQueue(of: queue.key, turns: []))
+        for queue in queues.values where min(queue.lastDue, bounds.bound(queue.key)) <= axis {
+            set(LoggedQueue(of: queue.key))
         }
     }
 }

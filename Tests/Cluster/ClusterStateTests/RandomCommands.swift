@@ -269,7 +269,7 @@ extension SplitMix64 {
         let turns = (0..<below(4)).map {
             LoggedQueue.Turn(id: number(), time: within(1...1_000), due: axis + Int64($0) * 9_000_000_000)
         }
-        return LoggedQueue(of: key, turns: chance(oneIn: 3) ? nil : turns)
+        return LoggedQueue(of: key, unlistedEnd: chance(oneIn: 3) ? axis + 5_000_000_000 : .never, turns: turns)
     }
 
     mutating func member() -> ClusterMember {

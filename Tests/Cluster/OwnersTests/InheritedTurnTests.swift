@@ -26,7 +26,7 @@ struct InheritedTurnTests {
             record: BucketRecord(tat: turns.last!.end))
         for turn in turns { tenure.turns.add(turn) }
         tenure.returned.add(.init(start: axis(start), free: axis(start), end: turns[0].start), to: &bucket, at: axis(0))
-        return tenure.firstGap(for: time, of: bucket, axis: axis(0)) != nil
+        return tenure.firstFreePlace(for: time, of: bucket, axis: axis(0))?.next == 0
     }
 
     @Test func aRequestLeavesRoomForTheTurnsBehindItToComeEarly() {

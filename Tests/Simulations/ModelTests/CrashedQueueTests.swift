@@ -44,14 +44,44 @@ struct CrashedQueueTests {
         #expect(try #require(turn(10, at: staying)) >= 19 && run.disagreement == nil)
     }
 
-    @Test func aRestThatAnOpenQueueKeepsBlocksNobody() {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), blockFor: 86_400)
-        rule.delay = 300
-        run.call(.put(rule))
+    /// The log has had no time to list the turn.
+    @Test(arguments: [0, 1]) func aRestComesBackBelowAnOpenQueue(furtherCrashes: Int) throws {
         run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
         run.perform(.crashAfter(call(1), node: staying, killed: [owner]))
+        for _ in 0..<furtherCrashes { run.perform(.crash([try run.owner()])) }
         cancel()
-        #expect(run.answers(to: call(8), at: staying)[0].blocked == [false])
+        #expect([turn(8, at: staying), turn(5, at: staying)] == [0, 5] && run.disagreement == nil)
+    }
+
+    /// The second turn needs the whole burst, so the log must hear of it although the queue is open.
+    @Test func aLargerTurnKeepsItsPlaceInAnOpenQueue() {
+        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
+        run.perform(.hurriedCall(call(1), node: staying))
+        run.perform(.crashAfter(call(10), node: staying, killed: [owner]))
+        cancel()
+        #expect(turn(10, at: staying) == 21 && run.disagreement == nil)
+    }
+
+    @Test func aRestComesBackBelowALongQueue() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 50, burst: 10))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
+        run.perform(.call(call(1), node: staying, times: 50))
+        run.perform(.crash([owner]))
+        cancel()
+        #expect(turn(1, at: staying) == 21 && run.disagreement == nil)
+    }
+
+    @Test func aRestThatAnOpenQueueKeepsBlocksNobody() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), blockFor: 86_400)
+        rule.delay = 900
+        run.call(.put(rule))
+        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
+        run.perform(.crashAfter(call(8), node: staying, killed: [owner]))
+        cancel()
+        let answer = run.answers(to: call(8), at: staying)[0]
+        #expect(answer.status == .refused && answer.blocked == [false])
     }
 
     @Test func aSmallTurnMovesIntoThePlaceOfAReservation() {

@@ -120,12 +120,19 @@ struct GivenUpTurnTests {
         #expect(run.take(2).dueIn == 0 && run.disagreement == nil)
     }
 
-    @Test func thoseBehindMoveUpAsFarAsTheBurstAllows() throws {
+    /// The turns at 400 and 500 seconds stay. After a handover, they need room to come early.
+    @Test(
+        arguments: [
+            ([.hangUp(node: 0)], [1, 2, 3, 6]), ([.hangUp(node: 0), .wait(seconds: 390)], [0, 0, 2, 3]),
+            ([.restart([0])], [1, 2, 5, 6]),
+        ] as [([ScriptStep], [Int])])
+    func laterRequestsGoAheadAsFarAsTheBurstAllows(steps: [ScriptStep], next: [Int]) throws {
         put(burst: 3)
-        #expect(try turns(at: [1, 1, 1, 0, 0, 0, 1, 1]) == [0, 0, 0, 1, 2, 3, 4, 5])
-        run.perform(.restart([0]))
-        // With those at 4 and 5, no more than three may pass at once.
-        #expect(try turns(at: [2, 2, 2, 2]) == [1, 4, 5, 6])
+        for node in [1, 1, 1, 0, 0, 0, 1, 1] {
+            run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: node))
+        }
+        for step in steps { run.perform(step) }
+        #expect(try turns(at: [2, 2, 2, 2]) == next)
     }
 
     @Test func aTurnComesBackAtTheKeysNewRate() throws {
@@ -367,13 +374,13 @@ struct GivenUpTurnTests {
         #expect(run.look()?.blockedUntil != nil && run.disagreement == nil)
     }
 
-    @Test func aChargeBehindATurnMovesIntoItsPlace() throws {
-        put(burst: 1)
-        try turns(at: [1, 0])
-        _ = run.answers(to: .charge(Model.Permit("r", "k", cost: 3)), at: 1)
+    @Test(arguments: [1, 3]) func aChargeBehindATurnMovesIntoItsPlace(cost: Int) throws {
+        put(burst: 2)
+        try turns(at: [1, 1, 0])
+        _ = run.answers(to: .charge(Model.Permit("r", "k", cost: cost)), at: 1)
         run.cluster.act(0) { runtime, now in runtime.abandon(turns: [1], now: now) }
         run.cluster.run(for: 100_000_000)
-        #expect(try turns(at: [1]) == [4])
+        #expect(try turns(at: [1]) == [1 + cost])
     }
 
     @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {

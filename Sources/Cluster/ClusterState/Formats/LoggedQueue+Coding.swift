@@ -5,9 +5,8 @@ extension ByteWriter {
     mutating func write(queues: [LoggedQueue]) {
         write(each: queues) { writer, queue in
             writer.write(queue.key)
-            writer.write(queue.turns != nil)
-            guard let turns = queue.turns else { return }
-            writer.write(each: turns) { writer, turn in
+            writer.write(queue.unlistedEnd.ns)
+            writer.write(each: queue.turns) { writer, turn in
                 writer.write(turn.id)
                 writer.write(turn.time)
                 writer.write(turn.due.ns)
@@ -18,8 +17,8 @@ extension ByteWriter {
 
 extension ByteReader {
     mutating func readQueues(limit: Int) throws(DecodingFailure) -> [LoggedQueue] {
-        try readEach(limit: limit, bytesEach: 17) { (reader: inout ByteReader) throws(DecodingFailure) -> LoggedQueue in
-            LoggedQueue(of: try reader.readBucketID(), turns: try reader.readBool() ? reader.readTurns() : nil)
+        try readEach(limit: limit, bytesEach: 24) { (reader: inout ByteReader) throws(DecodingFailure) -> LoggedQueue in
+            try LoggedQueue(of: reader.readBucketID(), unlistedEnd: reader.readPoint(), turns: reader.readTurns())
         }
     }
 

@@ -60,6 +60,8 @@ extension CallSteps {
             return
         }
         if phase == .check, let refusal = permits[i].rate {
+            // The refusal may have been the holder's own, which knows less than the owner.
+            if isDoubtful { permits[i].isDoubtful = true }
             // Only tokens that have come back clear or shorten a refusal. The refill of the pause does not.
             let hasFallen: Bool = look.resetAfter - look.borrowed < refusal.resetAfter - 2 * (time - askedAt)
             // The refusal did not count what calls were holding, and they may have spent it.

@@ -205,8 +205,8 @@ extension Owner {
             rest.group.count -= atOnce
         }
         while rest.group.count > 0 {
-            let gap: Tenure.Reuse = tenures[range].takeGap(
-                for: rest.group, of: bucket, closed: closed, in: state.format, log: state[range], axis: axis)
+            let gap: Tenure.Reuse = tenures[range].takeFreeTurn(
+                for: rest.group, of: &bucket, closed: closed, in: state.format, log: state[range], axis: axis)
             if case .uncovered(let end) = gap {
                 wait(rest, in: range, &bucket, upTo: end, state: state, now: now)
                 return isAnyRefused
@@ -230,8 +230,8 @@ extension Owner {
         // Requests that need their own spans get the bucket's real `tat`, where those spans end. A waiting request
         // computes its due time from it. Other requests get the `tat` less the returned time.
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
-        let tat = group.needsOwnSpans && (ruling.admitted > 0 || !group.gathers) ? bucket.tat : shown
-        let standing = group.gathers ? shown : tat
+        let tat = group.needsOwnSpans && ruling.admitted > 0 ? bucket.tat : shown
+        let standing = group.mayWaitForTurn ? bucket.tat : shown
         if ruling.admitted > 0 {
             noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, bucket, state: state, now: now)
         }
@@ -310,14 +310,12 @@ extension Owner {
         let isFirst: Bool =
             !tenures[range].isLegacy && !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
         let proposed: UInt64 = tenures[range].proposedBounds
-        let opens: Bool =
-            waiter.group.mayWaitForTurn && state.format >= .calls
-            && tenures[range].mustOpenQueue(of: bucket, upTo: end, log: state[range], axis: axis)
-        if opens { tenures[range].openQueue(of: bucket.id, axis: axis) }
         tenures[range].requestBound(
             upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: commitTime)
-        if opens, tenures[range].proposedBounds == proposed {
-            tenures[range].repeatBound(of: bucket.id, &bucket.record)
+        if waiter.group.mayWaitForTurn, state.format >= .calls {
+            let hasBound: Bool = tenures[range].proposedBounds > proposed
+            tenures[range].requestQueue(
+                for: waiter.group, upTo: end, of: &bucket, hasBound: hasBound, log: state[range], axis: axis)
         }
         guard isFirst, tenures[range].proposedBounds > proposed, parameters.slack(of: bucket.terms) == 0 else { return }
         tenures[range].waiting[tenures[range].waiting.count - 1].neededBounds = tenures[range].proposedBounds

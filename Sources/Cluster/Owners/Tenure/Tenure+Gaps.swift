@@ -1,10 +1,8 @@
-import Basics
 import ClusterState
 import Holders
 import LimiterCore
 
-// Free time below requests that wait. They move down into it, and later requests get the rest
-// (docs/internals/proof.md, "Waiting").
+// Time that comes back below requests that wait. They move down into it (docs/internals/proof.md, "Waiting").
 
 extension Tenure {
     /// Moves a key's turns down into the free time below them.
@@ -42,54 +40,40 @@ extension Tenure {
             let (old, start): (Handover.Turn, AxisTime) = (turns[i], max(gap.start, turns[i].due, axis))
             guard old.start == gap.end, start < old.start else { break }
             if start > gap.start { gaps.append(AxisSpan(start: gap.start, end: start)) }
-            (turns[i].start, turns[i].end) = (start, start + (old.end - old.start))
+            turns[i].move(to: start)
             gap = AxisSpan(start: turns[i].end, end: old.end)
         }
         return gaps + [gap]
     }
 
-    /// Gives the first request of a group the earliest gap between turns that is long enough. There is none if the
-    /// key has used too much for the request's wait.
-    mutating func takeGap(
-        for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, in format: Format, log: borrowing RangeState,
-        axis: AxisTime
-    ) -> Reuse {
-        guard group.mayWaitForTurn, !returned.isEmpty, !turns[bucket.id].isEmpty else { return .nothing }
-        let allowed: AxisTime = allowedEnd(
-            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        guard shownTat(of: bucket, axis: axis) + group.time <= allowed,
-            let span = firstGap(for: group.time, of: bucket, axis: axis), span.end <= allowed
-        else { return .nothing }
-        guard span.end <= coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) else {
-            return .uncovered(end: span.end)
+    /// Lets tokens that were spent above turns change places with them, so that the turns can move up again.
+    mutating func sinkSpent(of bucket: inout OwnedBucket, axis: AxisTime) {
+        guard bucket.record.mayFall, let lowest = turns[bucket.id].first(where: { $0.due > axis }) else { return }
+        if bucket.record.spentStart > lowest.start { fileSpent(of: &bucket, axis: axis) }
+        while let (spent, below) = firstSpentAboveTurns(of: bucket.id, from: lowest.start, axis: axis) {
+            let start: AxisTime = turns[bucket.id][below.lowerBound].start
+            returned.takeSpent(from: spent.start, of: bucket.id, at: axis)
+            turns.update(bucket.id) { for i in below { $0[i].move(to: $0[i].start + spent.length) } }
+            disinherit(AxisSpan(start: start, end: spent.end), of: bucket.id)
+            takeBack(SettledSpan(start: start, end: start + spent.length, used: spent.length), to: &bucket, axis: axis)
         }
-        returned.take(span, of: bucket.id, at: axis)
-        noteSpent(group.time, of: bucket.id, bucket.record, axis: axis)
-        lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
-        return .admitted(end: span.end)
     }
 
-    /// The first free span between a key's turns that leaves enough room for those behind it to come early.
-    func firstGap(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> AxisSpan? {
-        var behind: ArraySlice<Handover.Turn> = turns[bucket.id][...]
-        let (first, tolerance): (AxisTime, Int64) = (behind[0].start, bucket.terms.tolerance)
-        let lag: Int64 = behind.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
-        let inheritedEnd: AxisTime = behind.last { $0.lag > 0 }?.end ?? .never
-        // Short waits may have no notes.
-        let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait
-        for gap in returned.parts(of: bucket.id, at: axis) where gap.end >= first {
-            let span = AxisSpan(start: max(gap.free, axis), end: max(gap.free, axis) + time)
-            let (room, due): (Int64, AxisTime) = (gap.end - span.end, max(span.end - tolerance, axis))
-            behind = behind.drop { $0.start < gap.end }
-            guard !behind.isEmpty, room >= 0 else { continue }
-            func hasRoom(_ turn: Handover.Turn) -> Bool {
-                let (moved, later): (Int64, Int64) = (turn.due + tolerance - turn.end, max(0, turn.due - span.start))
-                return turn.due <= due
-                    || turn.lag <= room + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
+    private func firstSpentAboveTurns(of id: BucketID, from lowest: AxisTime, axis: AxisTime) -> (AxisSpan, Range<Int>)?
+    {
+        let all: [Handover.Turn] = turns[id]
+        for part in returned.parts(of: id, at: axis) where lowest < part.start && part.start < part.free {
+            guard let last = all.lastIndex(where: { $0.end == part.start }) else { continue }
+            var (first, start): (Int, AxisTime) = (last + 1, part.start)
+            while first > 0, case let turn = all[first - 1], turn.end == start, turn.due > axis, !turn.mayComeAnyTime {
+                (first, start) = (first - 1, turn.start)
             }
-            if lag <= room || due >= unnotedUntil && span.start >= inheritedEnd { return span }
-            if due >= unnotedUntil + lag, behind.allSatisfy(hasRoom) { return span }
+            if first <= last { return (AxisSpan(start: part.start, end: part.free), first..<last + 1) }
         }
         return nil
     }
+}
+
+extension Handover.Turn {
+    mutating func move(to place: AxisTime) { (start, end) = (place, place + (end - start)) }
 }

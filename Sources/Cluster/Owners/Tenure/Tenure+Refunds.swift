@@ -41,7 +41,9 @@ extension Tenure {
         settleInherited(for: due, of: &bucket, axis: axis)
         // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
         let own: Int64 = ownSpentTime(of: bucket, axis: axis)
-        let freed: Int64 = free(min(due, max(own, due - max(0, inheritsAt - axis))), of: &bucket, axis: axis)
+        let safe: Int64 = min(due, max(own, due - max(0, inheritsAt - axis)))
+        var freed: Int64 = free(safe, of: &bucket, axis: axis)
+        freed += shortenUnlisted(by: safe - freed, of: &bucket, axis: axis)
         if freed < due { noteKeptTurns(of: bucket) }
         if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
         if known == nil { reserved.advance(of: refund.key, by: freed, takenAt: refund.takenAt) }
@@ -53,7 +55,7 @@ extension Tenure {
 
     /// Turns that a crash has left without a name may keep a refund's tokens. That must block nobody.
     private mutating func noteKeptTurns(of bucket: OwnedBucket) {
-        guard turns[bucket.id].contains(where: { $0.id == 0 }) else { return }
+        guard turns[bucket.id].contains(where: { !$0.hasName }) else { return }
         crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
     }
 }

@@ -13,6 +13,9 @@ struct Turns {
     /// Until then, a request may wait that has no note.
     var incompleteUntil: AxisTime = .never
 
+    /// The id of a key's usage from before a crash, if that has turns which the log did not list. It cannot move, but
+    /// its end can fall to its due time.
+    static let unlisted: UInt64 = .max
     /// Further turns of a range stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
 
@@ -71,7 +74,9 @@ extension Tenure {
                     || due > axis && turns.hasRoomForShortWait
                         && (waiter.group.mayRefund || mayGetTimeBack(bucket, axis: axis))
             else { continue }
-            if due - axis > Decision.shortWait { queues.entries[bucket.id]?.changedAt = axis }
+            if due - axis > Decision.shortWait {
+                queues.entries[bucket.id]?.noteTurn(of: waiter.group.time, due: due, at: axis)
+            }
             let id: AdmissionID = waiter.admission(Int(k), axis: axis)
             turns.add(Handover.Turn(key: bucket.id, id: id.value, start: end - waiter.group.time, end: end, due: due))
         }
@@ -111,12 +116,27 @@ extension Tenure {
 
     /// Takes back a turn that nobody has used, and returns its time. Nil if it knows no such turn.
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64? {
-        guard id != 0, let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.end > axis }) else { return nil }
+        guard let at = turns[bucket.id].lastIndex(where: { $0.id == id && $0.hasName && $0.end > axis }) else {
+            return nil
+        }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
-        disinherit(AxisSpan(start: turn.start, end: turn.end), of: bucket.id)
-        takeBack(SettledSpan(start: turn.start, end: turn.end, used: 0), to: &bucket, axis: axis)
-        noteSpent(turn.start - turn.end, of: bucket.id, bucket.record, axis: axis)
-        return turn.end - turn.start
+        return free(place: AxisSpan(start: turn.start, end: turn.end), of: &bucket, axis: axis)
+    }
+
+    /// Frees up to `time` of the usage that has a key's unlisted turns, and returns how much.
+    mutating func shortenUnlisted(by time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
+        guard let turn = turns[bucket.id].first, turn.id == Turns.unlisted,
+            case let end = max(turn.end - time, turn.due, axis), end < turn.end
+        else { return 0 }
+        turns.update(bucket.id) { $0[0].end = end }
+        return free(place: AxisSpan(start: end, end: turn.end), of: &bucket, axis: axis)
+    }
+
+    private mutating func free(place: AxisSpan, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
+        disinherit(place, of: bucket.id)
+        takeBack(SettledSpan(start: place.start, end: place.end, used: 0), to: &bucket, axis: axis)
+        noteSpent(-place.length, of: bucket.id, bucket.record, axis: axis)
+        return place.length
     }
 
     /// These places will belong to others, so they must not come to count as spent.
@@ -131,11 +151,18 @@ extension Tenure {
 
     /// Takes out turns that now count as spent. From then on, they come back as reservations do.
     mutating func reserveTurns(of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool) {
-        for turn in turns.update(id, { $0.takeAll(where: isSpent) }) where turn.end > axis && turn.id != 0 {
+        for turn in turns.update(id, { $0.takeAll(where: isSpent) }) where turn.end > axis && turn.hasName {
             let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
             reserved.add(turn.id, time: turn.end - max(turn.start, axis), of: id, usage: usage, axis: axis)
         }
     }
+}
+
+extension Handover.Turn {
+    /// Whether it can be given up.
+    var hasName: Bool { id != 0 && id != Turns.unlisted }
+    /// Whether nobody knows how early it may come, as after a crash.
+    var mayComeAnyTime: Bool { lag >= AxisLag.longest }
 }
 
 extension [Handover.Turn] {

@@ -1,0 +1,129 @@
+import Basics
+import ClusterState
+import Holders
+import LimiterCore
+
+// A request that waits gets the first turn that is free. Its place is a gap, or one that later turns leave by moving
+// up again (docs/internals/proof.md, "Waiting").
+
+extension Tenure {
+    /// Where a request can go ahead of some turns.
+    private struct FreeTurn {
+        /// The free time there, which may be none.
+        var gap: AxisSpan
+        /// The first of those turns.
+        var next: Int
+    }
+
+    /// Gives the first request of a group the first free turn ahead of others, if it may wait for that long.
+    mutating func takeFreeTurn(
+        for group: WaitingGroup, of bucket: inout OwnedBucket, closed: Int64, in format: Format,
+        log: borrowing RangeState, axis: AxisTime
+    ) -> Reuse {
+        let (id, empty): (BucketID, AxisTime) = (bucket.id, bucket.terms.emptyTat(at: axis))
+        guard group.mayWaitForTurn, !turns[id].isEmpty, bucket.tat + group.time > empty else { return .nothing }
+        sinkSpent(of: &bucket, axis: axis)
+        let allowed: AxisTime = allowedEnd(
+            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
+        guard let (span, next) = firstFreePlace(for: group.time, of: bucket, axis: axis), span.end <= allowed else {
+            return .nothing
+        }
+        let moved: [Handover.Turn] = movedUp(turns[id][next...], above: span.end).prefix(while: \.hasMoved).map(\.turn)
+        let top: AxisTime = moved.last?.end ?? span.end
+        guard top <= coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) else {
+            return .uncovered(end: top)
+        }
+        for gap in gaps(of: id, axis: axis) where gap.end > span.start && gap.start < top {
+            returned.take(AxisSpan(start: gap.start, end: min(gap.end, top)), of: id, at: axis)
+        }
+        turns.update(id) { $0.replaceSubrange(next..<next + moved.count, with: moved) }
+        disinherit(AxisSpan(start: span.start, end: top), of: id)
+        (bucket.tat, bucket.record.mayFall, wasUsed) = (max(bucket.tat, top), true, true)
+        if span.end <= empty {
+            takeBack(SettledSpan(start: span.start, end: span.end, used: span.length), to: &bucket, axis: axis)
+        }
+        noteSpent(group.time, of: id, bucket.record, axis: axis)
+        lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
+        return .admitted(end: span.end)
+    }
+
+    /// Whether a key's queue has room for one more token, or nobody can tell. Then a refusal does not show that the key
+    /// is over its limit.
+    func mayHaveFreeTurn(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
+        guard !turns[bucket.id].isEmpty else { return false }
+        return turns[bucket.id].first { $0.due > axis }?.mayComeAnyTime == true
+            || !freeTurns(for: bucket.terms.emissionInterval, of: bucket, axis: axis).isEmpty
+    }
+
+    /// The first place ahead of a turn that leaves enough room for those behind it to come early, and the first of them.
+    func firstFreePlace(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> (span: AxisSpan, next: Int)? {
+        let freeTurns: [FreeTurn] = freeTurns(for: time, of: bucket, axis: axis)
+        guard !freeTurns.isEmpty else { return nil }
+        let (all, tolerance): ([Handover.Turn], Int64) = (turns[bucket.id], bucket.terms.tolerance)
+        let lag: Int64 = all.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
+        let inheritedEnd: AxisTime = all.last { $0.lag > 0 }?.end ?? .never
+        // Short waits may have no notes.
+        let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait
+        for free in freeTurns.reversed() {
+            let span = AxisSpan(start: free.gap.start, end: free.gap.start + time)
+            let (room, due): (Int64, AxisTime) = (max(0, free.gap.end - span.end), max(span.end - tolerance, axis))
+            func hasRoom(_ turn: Handover.Turn) -> Bool {
+                let (moved, later): (Int64, Int64) = (turn.due + tolerance - turn.end, max(0, turn.due - span.start))
+                return turn.due <= due
+                    || turn.lag <= room + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
+            }
+            if lag <= room || due >= unnotedUntil && span.start >= inheritedEnd
+                || due >= unnotedUntil + lag
+                    && movedUp(all[free.next...], above: span.end).allSatisfy({ hasRoom($0.turn) })
+            {
+                return (span, free.next)
+            }
+        }
+        return nil
+    }
+
+    /// Where `time` fits ahead of a turn, the latest first. No turn's place may end over a burst after it is due.
+    private func freeTurns(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> [FreeTurn] {
+        let all: [Handover.Turn] = turns[bucket.id]
+        guard let last = all.last, last.due > axis else { return [] }
+        var gaps: [AxisSpan] = gaps(of: bucket.id, axis: axis).filter { $0.end >= all[0].start }
+        // All from `start` on can move up by `room`, and only free time and turns can.
+        var (next, start, room): (Int, AxisTime, Int64) = (all.count, bucket.tat, bucket.terms.tolerance)
+        var found: [FreeTurn] = []
+        while next > 0 && room >= time || !gaps.isEmpty {
+            let place: AxisSpan
+            if next == 0 || gaps.last?.start ?? .never >= all[next - 1].end {
+                place = gaps.removeLast()
+                room = place.length + (place.end == start ? room : 0)
+            } else {
+                next -= 1
+                let turn: Handover.Turn = all[next]
+                guard turn.start >= axis, !turn.mayComeAnyTime || turn.due <= axis else { break }
+                room = turn.end == start ? max(0, min(room, turn.due + bucket.terms.tolerance - turn.end)) : 0
+                place = AxisSpan(start: turn.start, end: turn.start)
+            }
+            start = place.start
+            if room >= time, next < all.count { found.append(FreeTurn(gap: place, next: next)) }
+        }
+        return found
+    }
+
+    private func gaps(of id: BucketID, axis: AxisTime) -> [AxisSpan] {
+        returned.parts(of: id, at: axis).filter { $0.free < $0.end }.map {
+            AxisSpan(start: max($0.free, axis), end: $0.end)
+        }
+    }
+
+    /// The turns as they lie once all below `end` is taken.
+    private func movedUp(_ turns: ArraySlice<Handover.Turn>, above end: AxisTime)
+        -> some Sequence<(turn: Handover.Turn, hasMoved: Bool)>
+    {
+        sequence(state: (rest: turns, end: end)) { state in
+            guard var turn = state.rest.popFirst() else { return nil }
+            let moves: Bool = turn.start < state.end
+            if moves { turn.move(to: state.end) }
+            state.end = turn.end
+            return (turn, moves)
+        }
+    }
+}

@@ -1,0 +1,70 @@
+import LimiterCore
+import LimiterModel
+import Testing
+
+@testable import ModelRuns
+@testable import Simulator
+
+/// A key has used its burst of five, and three calls wait for 100, 200 and 300 seconds. The second one disconnects.
+struct FreeTurnTests {
+    private let run = ModelRun(seed: 1, start: february20, rho: DriftBound.standard.partsPerBillion)
+
+    init() {
+        put(delay: 3_600)
+        for (cost, node) in [(5, 0), (1, 0), (1, 1), (1, 2)] { run.take(cost, at: node) }
+        run.perform(.hangUp(node: 1))
+    }
+
+    private func put(delay: Double) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), blockFor: 86_400)
+        rule.delay = delay
+        run.call(.put(rule))
+    }
+
+    /// When a new call's turn comes, in hundreds of seconds from now.
+    private func turn(_ cost: Int = 1) -> Int? {
+        let answer = run.take(cost)
+        return answer.status == .ok ? answer.dueIn.map { Int(($0 / 100).rounded()) } : nil
+    }
+
+    @Test func theNextCallGetsTheFreeTurnAndTheOneAfterItQueuesUp() {
+        #expect([turn(), turn()] == [2, 4] && run.disagreement == nil)
+    }
+
+    @Test func aCallThatCannotWaitForTheEndOfTheQueueGetsIt() {
+        put(delay: 250)
+        #expect(turn() == 2 && run.take(1).blocked == [true] && run.disagreement == nil)
+    }
+
+    @Test func aLargerCallWouldMakeTheLastTurnExceedTheRate() {
+        #expect(turn(2) == 4 && run.disagreement == nil)
+    }
+
+    @Test func aTurnThatHasPassedUnusedIsDueAtOnce() {
+        run.perform(.wait(seconds: 220))
+        #expect([turn(), turn()] == [0, 2] && run.disagreement == nil)
+    }
+
+    @Test func aChargeUsesUpOnlyItsOwnTokens() {
+        run.take(1, at: 1)
+        run.perform(.hangUp(node: 0))
+        run.perform(.hangUp(node: 1))
+        run.call(.charge(Model.Permit("r", "k")))
+        #expect([turn(), turn()] == [2, 4] && run.disagreement == nil)
+    }
+
+    /// A reservation does not wait, so it goes ahead of nobody.
+    @Test func aRefusalBlocksNobodyWhileATurnIsFree() {
+        func isBlocked(_ id: Int) -> [Bool] {
+            run.perform(.call(.reserve(id: id, Model.Permit("r", "k"), life: 60)))[0].blocked
+        }
+        #expect(isBlocked(1) == [false] && turn() == 2 && isBlocked(2) == [true] && run.disagreement == nil)
+    }
+
+    @Test(arguments: [ScriptStep.restart([1]), .crash([0, 1, 2])])
+    func aTurnThatANewOwnerCannotOfferBlocksNobody(step: ScriptStep) {
+        run.perform(step)
+        put(delay: 250)
+        #expect(!run.take(1).blocked.contains(true) && run.disagreement == nil)
+    }
+}
