@@ -37,6 +37,8 @@ package struct Judge {
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     private var crashedAt: Double = -.infinity
+    /// When each key's bucket was last not full.
+    private var usedUntil: [Model.Name: Double] = [:]
     /// The keys that were in use then, so that the log may have covered tokens ahead for them.
     private var usedAtCrash: Set<Model.Name> = []
     /// The tokens that keys have taken of their rates.
@@ -64,14 +66,17 @@ package struct Judge {
 
     private func isBusy(_ name: Model.Name) -> Bool { lastCalls.count { $0.name == name } >= Judge.busyCalls }
 
-    /// Whether a window, a block or a reservation ends too near to say what a call at this time must get.
+    /// Whether a window, a block, a wait or a reservation ends too near to say what a call at this time must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
         let margin: Double = 4 * precision
-        let ends: [Double] = model.keys.values.flatMap { key in
+        var ends: [Double] = model.keys.values.flatMap { key in
             // A look shows a window until the next one would end.
             key.windows.flatMap { period, window in
                 window.taken?.keys.map { $0 + period.length } ?? [window.end, window.end + period.length]
             } + [key.blockedUntil]
+        }
+        for turn in model.reservations.values where turn.dueAt > turn.takenAt && !turn.windows.isEmpty {
+            ends.append(turn.dueAt)
         }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
@@ -109,7 +114,10 @@ package struct Judge {
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         // They went down soon after the last call.
         let recent = recent.filter { $0.time > model.now - 5 }
-        if afterCrash { usedAtCrash = Set(doubts.keys.filter { model[$0].bucket.used > 0 }) }
+        if afterCrash {
+            usedAtCrash = Set(
+                doubts.keys.filter { model[$0].bucket.used > 0 || usedUntil[$0] ?? 0 > model.now - Judge.slack })
+        }
         for name in doubts.keys where afterCrash {
             let bucket: Model.Bucket = model[name].bucket
             let used: Double = min(bucket.used, Judge.slack * bucket.perSecond)
@@ -187,6 +195,9 @@ package struct Judge {
                 isLent && answer.status == .refused && !answer.blocked.contains(true)
                 && (0...Judge.shortLife).contains(answer.retryAfter)
             let isAlone: Bool = isAlone && answers.count == 1 && !isLent
+            model.laterRefusals =
+                answer.blocked.contains(true) ? ordered[(number + 1)...].count { $0.status == .refused } : 0
+            defer { model.laterRefusals = 0 }
             guard let expected = follow(call, answer, isAlone: isAlone, takesOtherCount: number >= otherCountFrom)
             else {
                 if keepsRates, answer.status == .refused {
@@ -337,6 +348,7 @@ package struct Judge {
                 doubts[name] = nil
                 continue
             }
+            if bucket.used > 0 { usedUntil[name] = min(time, model.now + bucket.used / bucket.perSecond) }
             // The refill that a full bucket has had no room for.
             let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used - gaps(in: bucket))
             let isBack: Bool = time >= doubt.returnsAt

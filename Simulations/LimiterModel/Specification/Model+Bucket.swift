@@ -11,10 +11,12 @@ extension Model {
         private var spent: Double = 0
         /// In the order of their times.
         private var turns: [Turn] = []
+        /// The tokens that were refused while calls waited, less those that calls have given up since.
+        private var refused: Double = 0
         /// The rate in force, and the plan that it belongs to.
         private(set) var perSecond: Double = 0
         private(set) var burst: Int = 0
-        private(set) var plan: String?
+        var plan: String?
         /// For each reservation, how many tokens must still drain until its own are gone.
         private var ends: [Int: Double] = [:]
 
@@ -39,6 +41,7 @@ extension Model {
 
         mutating func take(_ tokens: Int, reserving id: Int?, dueIn: Double = 0) {
             let turn = Turn(id: id, tokens: Double(tokens), dueIn: dueIn)
+            if !hasTurns { refused = 0 }
             if dueIn > 0 { turns.insert(turn, at: turns.count { $0.dueIn <= dueIn }) } else { spend(turn) }
         }
 
@@ -47,9 +50,16 @@ extension Model {
             if let id = turn.id { ends[id] = spent }
         }
 
+        mutating func refuse(_ tokens: Int) { if hasTurns { refused += Double(tokens) } }
+
+        /// What it would have used if the refused calls had the turns; nil if nobody waits.
+        var usedByRefused: Double? { hasTurns ? spent + refused : nil }
+
         /// Takes back a turn, or as much of a reservation's rest as has not drained.
         mutating func giveBack(_ rest: Int, ofReservation id: Int) {
-            turns.removeAll { $0.id == id }
+            if let at = turns.firstIndex(where: { $0.id == id }) {
+                refused = max(0, refused - turns.remove(at: at).tokens)
+            }
             guard let end = ends.removeValue(forKey: id) else { return }
             let back: Double = min(Double(rest), end)
             (spent, ends) = (spent - back, ends.mapValues { $0 > end ? $0 - back : $0 })

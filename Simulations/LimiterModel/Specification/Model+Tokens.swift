@@ -13,8 +13,9 @@ extension Model {
         var rate: Double = 0
         /// The wait for its rate, if that is within the delay.
         var turn: Double = 0
-        /// Whether its key's queue has room ahead of a turn.
-        var hasFreeTurn: Bool = false
+        /// Whether these would refuse it even if all calls that wait gave up.
+        var isOverQuota: Bool = false
+        var isOverRate: Bool = false
 
         var longest: Double { max(block, quota, rate) }
         /// A request that its account refuses does not reach its rate.
@@ -42,7 +43,10 @@ extension Model {
         if answer.retryAfter > 0 { answer.status = answer.retryAfter < .infinity ? .refused : .neverPasses }
         for waits in all {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
-            if waits.reachesRate, enforced.allSatisfy(\.reachesRate) { self[name].bucket.follow(waits.limits) }
+            if waits.reachesRate, enforced.allSatisfy(\.reachesRate) {
+                self[name].bucket.follow(waits.limits)
+                if waits.rate > 0 { self[name].bucket.refuse(cost) }
+            }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits
             let found: Window? = waits.limits.longestQuota.map { window(of: name, $0.period, tokens: $0.tokens) }
@@ -51,11 +55,11 @@ extension Model {
                 waits.delay > 0 && !waits.rule.isShadow
                 ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
             let held: (id: Int, life: Double)? = reserving ?? turn
+            let dueIn: Double = turn == nil ? waits.turn : toldTurn ?? waits.turn
             if answer.status == .ok, waits.longest == 0 {
-                let dueIn: Double = turn == nil ? waits.turn : toldTurn ?? waits.turn
                 if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id, dueIn: dueIn) }
                 windows = count(cost, for: name, waits.limits)
-            } else if waits.quota > 0, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
+            } else if waits.isOverQuota, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
                 answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity
             {
                 count(cost, for: name, waits.limits)
@@ -69,10 +73,10 @@ extension Model {
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
                     credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, found: found,
                     plan: waits.limits.plan,
-                    callers: [now], finalAt: finalAt)
+                    callers: [now], dueAt: now + dueIn, finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
-            let isOver: Bool = waits.quota > 0 || waits.rate > 0 && !waits.hasFreeTurn && !sparedKeys.contains(name)
+            let isOver: Bool = waits.isOverQuota || waits.isOverRate && !sparedKeys.contains(name)
             if answer.status == .refused, isOver, waits.block == 0, !waits.rule.isShadow, let time = waits.rule.blockFor
             {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
@@ -87,33 +91,45 @@ extension Model {
         var waits = Waits(
             permit: permit, rule: rule, limits: limits, delay: delay,
             block: max(0, self[permit.name].blockedUntil - now))
+        // Quotas have counted these, but get them back if their callers leave.
+        let waiting: [Reservation] = turns(of: permit.name).map { reservations[$0]! }
+            .filter { $0.dueAt > now && !$0.windows.isEmpty }
         for quota in limits.quotas {
             let window: Window = window(of: permit.name, quota.period, tokens: quota.tokens)
             let credits: Int = quota.period == limits.longest ? self[permit.name].credits : 0
             guard permit.cost > window.room(quota.tokens) + credits else { continue }
             let mayPass: Bool =
                 quota.tokens == 0 || permit.cost <= max(quota.tokens, window.limit(quota.tokens)) + credits
-            waits.quota = max(waits.quota, mayPass ? window.end(for: permit.cost, quota) - now : .infinity)
+            var wait: Double = window.end(for: permit.cost, quota) - now
+            if permit.cost > window.room(quota.tokens) + credits + waiting.reduce(0, { $0 + $1.permit.cost }) {
+                waits.isOverQuota = true
+            } else {
+                wait = min(wait, waiting.map { $0.dueAt - now }.reduce(Model.shortWait, max))
+            }
+            waits.quota = max(waits.quota, mayPass ? wait : .infinity)
         }
         if let rate = limits.rate {
             let burst: Int = rule.burst(of: rate, isCritical: isCritical)
+            let extra: Double = extraUsage(permit.name, rate)
+            var bucket: Bucket = self[permit.name].bucket
+            bucket.follow(limits)
             var times: [Double] = [wait(of: permit.name, for: permit.cost, rate, burst: burst)]
             // Only a call that may wait goes ahead of those that do.
             if times[0] > 0, delay > 0, waits.longest == 0 {
-                times = freeTurns(of: permit.name, for: permit.cost, limits)
+                times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)
             }
             waits.rate = permit.cost > burst ? .infinity : times[0] > delay ? times.last! : 0
             waits.turn = min(times[0], delay)
-            waits.hasFreeTurn = freeTurns(of: permit.name, for: 1, limits).count > 1
+            // Refused calls may be the retries of callers that have left. So they are over the limit only if they would not
+            // fit in place of all turns.
+            let asked: Double = extra + Double(permit.cost * (1 + laterRefusals) - burst)
+            waits.isOverRate = waits.rate > 0 && (bucket.usedByRefused ?? .infinity) + asked > delay * rate.perSecond
         }
         return waits
     }
 
-    private func freeTurns(of name: Name, for cost: Int, _ limits: Limits) -> [Double] {
-        var bucket: Bucket = self[name].bucket
-        bucket.follow(limits)
-        return bucket.freeTurns(for: cost, extra: extraUsage(name, limits.rate!), leeway: leeways[name] ?? 0)
-    }
+    /// The soonest time to ask again for a quota's tokens that may come back.
+    private static let shortWait: Double = 0.8
 
     private func wait(of name: Name, for cost: Int, _ rate: Rate, burst: Int) -> Double {
         max(0, (usage(of: name, rate) + Double(cost - burst)) / rate.perSecond)

@@ -38,6 +38,7 @@ package struct Model {
         /// For a turn: its idempotency key, and when each of the calls that wait for it was made.
         var id: String?
         var callers: [Double]
+        var dueAt: Double
         /// When the bill of each window becomes final. A turn that is given up later stays on it.
         var finalAt: [Period.Counter: Double]
     }
@@ -53,6 +54,8 @@ package struct Model {
     var sparedKeys: Set<Name> = []
     /// The turn that the present call's caller was told.
     var toldTurn: Double?
+    /// How many equal calls are refused together with the present one, after it.
+    var laterRefusals: Int = 0
     /// The periods that have counted the present call already.
     var countedIn: Set<Period.Counter> = []
 
@@ -125,6 +128,7 @@ package struct Model {
             guard rule.known(new) == new else { return Answer(.invalid) }
             self[name].storedPlan = new
             putRateInForce(of: name, plan: rule.plan(ofAddress: name.key))
+            self[name].bucket.plan = new ?? rule.plan(ofAddress: name.key)
         case .grant(let tokens):
             guard !limits.fixedQuotas.isEmpty else { return Answer(.invalid) }
             for quota in limits.fixedQuotas {

@@ -1,7 +1,8 @@
 package import Basics
 import LimiterCore
 
-/// A copy of all accounts, for a snapshot. Nothing that is over is encoded, so equal states give equal bytes.
+/// A copy of all accounts, for a snapshot. It leaves out what only some replicas have swept, so equal states give equal
+/// bytes.
 package struct AccountImage: Sendable {
     fileprivate var clock: ClusterClock
     fileprivate var counters: ShardedTable<Counter>
@@ -18,6 +19,8 @@ package struct AccountImage: Sendable {
     fileprivate var ids: RememberedCalls
     fileprivate var turns: SharedTurns
     fileprivate var closing: WindowClosing
+    fileprivate var loans: OpenLoans
+    fileprivate var waitingCalls: OpenLoans
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
@@ -84,6 +87,8 @@ package struct AccountImage: Sendable {
         turns.encode(into: &writer, at: clock, ids: ids)
         writer.write(closing.haltedAt)
         writer.write(closing.heldUntil)
+        loans.encode(into: &writer)
+        waitingCalls.encode(into: &writer)
     }
 }
 
@@ -110,7 +115,7 @@ extension AccountTable {
         AccountImage(
             clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
             reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
-            books: books, ids: ids, turns: turns, closing: closing)
+            books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -165,6 +170,8 @@ extension AccountTable {
         try ids.read(from: &reader)
         try turns.read(from: &reader)
         closing = WindowClosing(haltedAt: try reader.readTime(), heldUntil: try reader.read())
+        try loans.read(from: &reader)
+        try waitingCalls.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {

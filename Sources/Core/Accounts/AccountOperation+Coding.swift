@@ -12,8 +12,9 @@ private struct RequestParts: OptionSet {
     static let needsLog = RequestParts(rawValue: 4)
     static let key = RequestParts(rawValue: 8)
     static let id = RequestParts(rawValue: 16)
-    /// It comes with any of the last four.
+    /// It comes with any but the first.
     static let isNew = RequestParts(rawValue: 32)
+    static let wait = RequestParts(rawValue: 64)
 }
 
 extension ByteWriter {
@@ -43,6 +44,7 @@ extension ByteWriter {
             if request.needsLog { parts.insert([.isNew, .needsLog]) }
             if request.key != nil { parts.insert([.isNew, .key]) }
             if request.id != nil { parts.insert([.isNew, .id]) }
+            if request.wait > 0 { parts.insert([.isNew, .wait]) }
             write(parts.rawValue)
             write(request.account)
             write(request.limits)
@@ -54,6 +56,7 @@ extension ByteWriter {
             if request.call != 0 { write(request.call) }
             if let key = request.key { write(key) }
             request.id?.encode(into: &self)
+            if request.wait > 0 { write(varying: request.wait - 1) }
         case .putBack(let returned): write(returned)
         case .lockOut(let account, let rule, let key):
             write(UInt8(key == nil ? 3 : 10))
@@ -138,10 +141,12 @@ extension ByteWriter {
         let countsLoans: Bool = answer.borrowed > 0 && answer.borrowed < .max
         let parts: UInt8 =
             (answer.particulars == nil ? 0 : 0x80) | (countsLoans ? 0x40 : 0) | (answer.counters.isEmpty ? 0 : 0x20)
+            | (answer.lastTurn > 0 ? 0x10 : 0)
         write(answer.refusal.rawValue | parts)
         write(answer.plan.rawValue)
         write(answer.isPlanStored)
         if countsLoans { write(varying: answer.borrowed - 1) } else { write(answer.borrowed > 0) }
+        if answer.lastTurn > 0 { write(varying: answer.lastTurn - 1) }
         write(answer.allowsRefusals)
         write(answer.time)
         write(answer.admitted)
@@ -197,7 +202,7 @@ extension ByteReader {
 
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
-        case let kind where kind <= 1 || (34..<64).contains(kind):
+        case let kind where kind <= 1 || (34..<64).contains(kind) || (96..<128).contains(kind):
             let (account, limits) = (try readBucketID(), try readAccountLimits())
             guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
             let mayDrain: Bool = try readBool()
@@ -210,6 +215,7 @@ extension ByteReader {
             if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
             if parts.contains(.key) { request.key = try readKey() }
             if parts.contains(.id) { request.id = try CallID(from: &self) }
+            if parts.contains(.wait) { request.wait = try readVarying(upTo: Rule.maximumDelay - 1) + 1 }
             return .request(request)
         case let kind where kind == 2 || kind == 13: return .putBack(try readReturn(kind: kind))
         case 3: return .lockOut(try readBucketID(), rule: try read())
@@ -288,13 +294,14 @@ extension ByteReader {
 
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
         let first: UInt8 = try read()
-        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x1F) else {
+        guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x0F) else {
             throw DecodingFailure("an unknown refusal")
         }
         var answer = AccountAnswer(refusal)
         answer.plan = PlanID(rawValue: try read())
         answer.isPlanStored = try readBool()
         answer.borrowed = try first & 0x40 != 0 ? readVarying(upTo: .max - 2) + 1 : readBool() ? .max : 0
+        if first & 0x10 != 0 { answer.lastTurn = try readVarying(upTo: ByteReader.latestEnd) + 1 }
         answer.allowsRefusals = try readBool()
         (answer.time, answer.admitted, answer.counted) = (try readTime(), try read(), try read())
         guard (-2 * Quota.maximumTokens...2 * Quota.maximumTokens).contains(answer.counted) else {

@@ -23,6 +23,8 @@ public struct AccountRequest: Hashable, Sendable {
     /// The name of a rule's account.
     package var key: KeyBytes?
     package var id: CallID?
+    /// How long the call must still wait for its turn, in nanoseconds. Its repeats wait for that too.
+    package var wait: Int64 = 0
 
     /// The maximum number of requests in a group.
     package static let maximumCount: UInt32 = 65_536
@@ -31,7 +33,7 @@ public struct AccountRequest: Hashable, Sendable {
         (self.account, self.limits, self.purpose, self.cost, self.count) = (account, limits, purpose, cost, count)
     }
 
-    mutating func reduceToFormat11() { (key, needsLog) = (nil, false) }
+    mutating func reduceToFormat11() { (key, needsLog, wait) = (nil, false, 0) }
 }
 
 /// Tokens that were counted and not used. An allowance that was used up returns none, to say that it has ended.
@@ -128,7 +130,8 @@ public enum AccountOperation: Hashable, Sendable {
     /// Whether log format 11 has it.
     var isOfFormat11: Bool {
         switch self {
-        case .request(let request): call == 0 && !request.needsLog && request.key == nil && request.id == nil
+        case .request(let request):
+            call == 0 && !request.needsLog && request.key == nil && request.id == nil && request.wait == 0
         case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11

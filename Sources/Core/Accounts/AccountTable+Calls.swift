@@ -42,13 +42,19 @@ extension AccountTable {
             guard tried.admitted == 0, tried.refusal != .notYet else { return .answer(AccountAnswer(.withheld)) }
             guard case .request(let request) = operation else { return .answer(tried) }
             // Only a permit that is over its limit by itself blocks its key, or counts although it is refused.
-            let alone: Ruling = ruling(on: request, at: clock, drift: drift)
-            var answer: AccountAnswer = alone.answer.admitted == 0 ? alone.answer : tried
-            if alone.answer.admitted == 0 {
-                store(alone, about: request)
-            } else {
-                (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
+            var answer: AccountAnswer = tried
+            (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
+            guard ruling(on: request, at: clock, drift: drift).answer.admitted == 0 else { return .answer(answer) }
+            // The permits of one key add up.
+            var whole: AccountRequest = request
+            whole.cost = operations.reduce(0) { sum, other in
+                guard case .request(let other) = other, other.account == request.account else { return sum }
+                return min(sum + other.cost, Quota.maximumTokens)
             }
+            let refusal: Ruling = ruling(on: whole, at: clock, drift: drift)
+            store(refusal, about: whole)
+            answer = refusal.answer
+            answer.counted = min(answer.counted, request.cost)
             return .answer(answer)
         }
     }

@@ -33,6 +33,7 @@ extension AccountTable {
             moved.until = block.until.moved(by: step)
             store(block.until > old.time ? moved : nil, as: id)
         }
+        waitingCalls = OpenLoans()
         plain.move(by: step, from: old)
         books.move(by: step, from: old)
         reservations.updateAll { reserved in

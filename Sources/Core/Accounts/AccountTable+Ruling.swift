@@ -104,7 +104,12 @@ extension AccountTable {
             }
         }
         ruling.returnsUntil = returnsUntil
-        if returnsUntil > 0 { answer.borrowed = loans.tokens(of: request.account, since: lentSince, at: clock) }
+        answer.borrowed = waitingCalls.tokens(of: request.account, at: clock.time) ?? 0
+        if answer.borrowed > 0 { answer.lastTurn = waitingCalls.lastEnd(of: request.account) }
+        if returnsUntil > 0 {
+            let lent: Int64? = loans.tokens(of: request.account, since: lentSince, at: clock.steady)
+            answer.borrowed += min(lent ?? .max, .max - answer.borrowed)
+        }
         if !isOrdinary { answer.particulars = windows.compactMap(\.particulars) }
         answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
         if let call = request.id {
@@ -152,8 +157,9 @@ extension AccountTable {
             }
         }
         record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
-        // While allowances are out, a refusal may be wrong. It blocks nobody, nor does a cost that can never pass.
+        // A refusal for tokens that may come back blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, returnsUntil == 0,
+            answer.borrowed == 0 || request.cost - (room - Int64(answer.admitted) * request.cost) > answer.borrowed,
             !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {

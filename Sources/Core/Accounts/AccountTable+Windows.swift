@@ -84,6 +84,7 @@ extension AccountTable {
     @discardableResult
     mutating func putBack(_ returned: AccountReturn) -> [BucketID] {
         loans.end(lentAt: returned.time, of: returned.account)
+        waitingCalls.end(lentAt: returned.time, of: returned.account)
         let named: [BucketID] = returned.counters.map { CounterTerms.id(ofCounter: $0, in: returned.account) }
         // The clock was set back since, so nobody knows their window.
         if knowsCalls, returned.time > clock.time { return named }

@@ -26,7 +26,10 @@ package struct AccountTable: ~Copyable {
     var clockSteps: [ClockStep] = []
     var era: UInt8 = 0
     /// False while the log has format 11, whose entries keep their meaning.
-    package var knowsCalls: Bool = true
+    package var knowsCalls: Bool = true {
+        // Earlier snapshots have no loans, so replicas may know different ones.
+        didSet { if knowsCalls != oldValue { loans = OpenLoans() } }
+    }
     var history = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
@@ -38,7 +41,10 @@ package struct AccountTable: ~Copyable {
     /// The number of each rule's counters whose keys have no name.
     private(set) var unnamedByLimit = WorkTable<LimitNumber, Int>()
     private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
+    /// Allowances, by steady time.
     var loans = OpenLoans()
+    /// The calls that wait for their turn, by the cluster's time.
+    var waitingCalls = OpenLoans()
     /// No part of the state: it is kept for its memory.
     private var spareRuling: Ruling?
 
@@ -90,6 +96,8 @@ package struct AccountTable: ~Copyable {
         _ = reservations.takeExpired(at: clock.steady)
         // About 250,000 values a second, and more than new keys can add.
         sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12)))
+        loans.sweep(from: before.steady, to: clock.steady)
+        waitingCalls.sweep(from: before.time, to: clock.time)
         // A snapshot of format 11 would lack what a batch of format 12 does.
         guard batch.deadline.map({ knowsCalls && clock.steady <= $0 }) ?? true, accept(batch, at: index) else {
             return nil
@@ -135,7 +143,12 @@ package struct AccountTable: ~Copyable {
             let until: Int64 = ruling.windows.reduce(0) { max($0, $1.counter.lentUntil) } + AccountAnswer.returningTime
             loans.add(
                 OpenLoans.Loan(time: ruling.answer.time, tokens: ruling.answer.lent, until: until),
-                to: request.account, earlierUntil: ruling.returnsUntil, at: clock)
+                to: request.account, earlierUntil: ruling.returnsUntil, at: clock.steady)
+        }
+        if request.wait > 0, ruling.answer.admitted > 0, ruling.answer.counted > 0 {
+            waitingCalls.add(
+                OpenLoans.Loan(time: clock.time, tokens: ruling.answer.counted, until: clock.time + request.wait),
+                to: request.account, at: clock.time)
         }
         guard let block = ruling.block, let customer else { return }
         store(block, as: request.account)
@@ -285,7 +298,6 @@ package struct AccountTable: ~Copyable {
         books.sweep(steps, at: clock)
         ids.sweep(steps, at: clock)
         turns.sweep(steps, at: clock, ids: ids)
-        loans.sweep(at: clock)
         for (limit, unnamed) in freed {
             keysByLimit.move(from: limit, to: nil)
             unnamedByLimit.move(from: unnamed, to: nil)

@@ -1,42 +1,43 @@
+import Basics
 import LimiterCore
 
-/// The allowances of accounts that have not come back. They tell a refused caller whether to try again soon.
-///
-/// No stored result depends on them, so snapshots leave them out. Where this replica does not know an account's loans,
-/// any number of its tokens may be borrowed.
+/// Tokens that accounts have counted and may get back. A refusal for lack of them is not final.
 struct OpenLoans: Sendable {
     struct Loan: Sendable {
-        /// The ``AccountAnswer/time`` at which it was lent; `.max` if it stands for several.
+        /// The ``AccountAnswer/time`` at which it was counted; `.max` if it stands for several.
         var time: Int64
         var tokens: Int64
-        /// The steady time from which it no longer comes back.
+        /// From when on it no longer comes back.
         var until: Int64
     }
 
     /// An account stays until its last loan would have ended.
     private var accounts: [BucketID: (loans: [Loan], until: Int64)] = [:]
-    private var nextSweep: Int64 = 0
 
     static let maximumAccounts: Int = 65_536
     static let maximumPerAccount: Int = 64
 
-    /// The tokens of an account's loans since `start`.
-    func tokens(of account: BucketID, since start: Int64, at clock: ClusterClock) -> Int64 {
-        guard let known = accounts[account], clock.steady < known.until else { return .max }
+    /// The tokens of an account's loans since `start`; nil if it knows of none.
+    func tokens(of account: BucketID, since start: Int64 = 0, at now: Int64) -> Int64? {
+        guard !accounts.isEmpty, let known = accounts[account], now < known.until else { return nil }
         return known.loans.reduce(0) { sum, loan in
-            loan.time >= start && clock.steady < loan.until ? (Amount(sum) + loan.tokens).value : sum
+            loan.time >= start && now < loan.until ? (Amount(sum) + loan.tokens).value : sum
         }
     }
 
-    /// Notes a loan. The account's earlier ones may be out until `earlierUntil`.
-    mutating func add(_ loan: Loan, to account: BucketID, earlierUntil: Int64, at clock: ClusterClock) {
+    /// When the last of an account's loans ends; 0 if it has none.
+    func lastEnd(of account: BucketID) -> Int64 { accounts[account]?.loans.lazy.map(\.until).max() ?? 0 }
+
+    /// Notes a loan. The account's earlier ones may be out until `earlierUntil`, also if it does not know them.
+    mutating func add(_ loan: Loan, to account: BucketID, earlierUntil: Int64 = 0, at now: Int64) {
         let known: (loans: [Loan], until: Int64)? = accounts[account]
         guard known != nil || accounts.count < OpenLoans.maximumAccounts else { return }
-        var loans: [Loan] = known?.loans.filter { clock.steady < $0.until } ?? []
-        if earlierUntil > known?.until ?? 0 || loans.count >= OpenLoans.maximumPerAccount {
-            loans = [Loan(time: .max, tokens: .max, until: earlierUntil)]
+        var loans: [Loan] = known?.loans.filter { now < $0.until } ?? []
+        let until: Int64 = max(earlierUntil, known?.until ?? 0)
+        if until > known?.until ?? 0 || loans.count >= OpenLoans.maximumPerAccount {
+            loans = [Loan(time: .max, tokens: .max, until: until)]
         }
-        accounts[account] = (loans + [loan], max(loan.until, earlierUntil))
+        accounts[account] = (loans + [loan], max(loan.until, until))
     }
 
     /// Ends the loan of this time. A holder returns tokens of an answer only when it has given up its allowance.
@@ -44,9 +45,33 @@ struct OpenLoans: Sendable {
         if !accounts.isEmpty { accounts[account]?.loans.removeAll { $0.time == time } }
     }
 
-    mutating func sweep(at clock: ClusterClock) {
-        guard clock.steady >= nextSweep, !accounts.isEmpty else { return }
-        nextSweep = clock.steady + AccountAnswer.maximumLife
-        accounts = accounts.filter { clock.steady < $0.value.until }
+    /// Sweeps about once a second, at the same entries on all replicas.
+    mutating func sweep(from before: Int64, to now: Int64) {
+        if !accounts.isEmpty, before >> 30 != now >> 30 { accounts = accounts.filter { now < $0.value.until } }
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(each: accounts.sorted { $0.key < $1.key }) { writer, account in
+            writer.write(account.key)
+            writer.write(account.value.until)
+            writer.write(each: account.value.loans) { writer, loan in
+                for number in [loan.time, loan.tokens, loan.until] { writer.write(varying: number) }
+            }
+        }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(limit: OpenLoans.maximumAccounts, bytesEach: 24)) {
+            let (account, until): (BucketID, Int64) = (try reader.readBucketID(), try reader.read())
+            let loans: [Loan] = try reader.readEach(limit: OpenLoans.maximumPerAccount, bytesEach: 3) {
+                (reader: inout ByteReader) throws(DecodingFailure) -> Loan in
+                try Loan(
+                    time: reader.readVarying(upTo: .max), tokens: reader.readVarying(upTo: .max),
+                    until: reader.readVarying(upTo: .max))
+            }
+            accounts[account] = (loans, until)
+        }
     }
 }

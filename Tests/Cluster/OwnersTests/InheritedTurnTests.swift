@@ -25,7 +25,9 @@ struct InheritedTurnTests {
             id: Self.key, terms: BucketTerms(emissionInterval: time, tolerance: burst * time, unit: 1, isExact: false),
             record: BucketRecord(tat: turns.last!.end))
         for turn in turns { tenure.turns.add(turn) }
-        tenure.returned.add(.init(start: axis(start), free: axis(start), end: turns[0].start), to: &bucket, at: axis(0))
+        for (free, turn) in zip([axis(start)] + turns.map(\.end), turns) where free < turn.start {
+            tenure.returned.add(.init(start: free, free: free, end: turn.start), to: &bucket, at: axis(0))
+        }
         return tenure.firstFreePlace(for: time, of: bucket, axis: axis(0))?.next == 0
     }
 
@@ -40,6 +42,11 @@ struct InheritedTurnTests {
         #expect(fits(from: 3_000, below: [moved], burst: 2))
         #expect(fits(from: 3_000, below: [moved, turn(start: 5_000, due: 4_000, lag: 0)], burst: 2))
         #expect(!fits(from: 3_000, below: [moved, turn(start: 5_000, due: 4_000, lag: 6)], burst: 2))
+    }
+
+    @Test(arguments: [5_005, 5_006] as [Int64]) func aLaterGapIsRoomForTheTurnsBehindIt(start: Int64) {
+        let turns = [turn(start: 4_000, due: 4_000, lag: 6), turn(start: start, due: start - 1_000, lag: 6)]
+        #expect(fits(from: 3_000, below: turns, burst: 2) == (start == 5_006))
     }
 
     /// 500 ppm of 100 seconds are 50 ms.

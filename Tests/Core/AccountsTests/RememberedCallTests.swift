@@ -57,7 +57,7 @@ struct RememberedCallTests {
     /// Counts 3 tokens under the id "a", with a turn in a minute. Returns what its first caller and a repeat give up.
     private func wait(in ledger: inout Ledger) -> (first: GivenUpTurn, repeated: GivenUpTurn) {
         var request = ledger.named(3, id: "a")
-        request.id!.wait = 60 * second
+        request.wait = 60 * second
         guard case .answer(let answer) = ledger.apply(.request(request)) else { preconditionFailure("no answer") }
         let repeated = GivenUpTurn(IdempotencyKey("a"), of: request.account, due: answer.firstResult)
         var first = repeated

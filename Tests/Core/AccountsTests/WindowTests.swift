@@ -96,11 +96,23 @@ struct WindowTests {
         #expect(ledger.ask().borrowed == 3)
     }
 
-    @Test(arguments: [true, false])
-    func loansThatAReplicaDoesNotKnowMayHaveAnySize(isFromSnapshot: Bool) throws {
+    /// Otherwise the replicas would differ in which refusals they count.
+    @Test func aSnapshotHasTheLoansAndTheCallsThatWait() throws {
         var ledger = Ledger(rule(quota(10_000)))
-        for _ in 0..<(isFromSnapshot ? 1 : OpenLoans.maximumPerAccount) { _ = ledger.ask(want: 10) }
-        if isFromSnapshot { try ledger.restart() }
+        var request = ledger.named(3, id: "a")
+        request.wait = 60 * second
+        _ = (ledger.apply(.request(request)), ledger.ask(want: 10))
+        try ledger.restart()
+        #expect(ledger.ask().borrowed == 13)
+        ledger.wait(59 * second)
+        #expect(ledger.ask().borrowed == 3)
+        ledger.wait(2 * second)
+        #expect(ledger.ask().borrowed == 0)
+    }
+
+    @Test func tooManyLoansMayHaveAnySize() {
+        var ledger = Ledger(rule(quota(10_000)))
+        for _ in 0..<OpenLoans.maximumPerAccount { _ = ledger.ask(want: 10) }
         ledger.wait(second)
         #expect(ledger.ask(want: 3).lent == 3 && ledger.ask().borrowed == .max)
         ledger.wait(second / 2)
@@ -111,6 +123,7 @@ struct WindowTests {
     func aClientHearsWhatIsBorrowed(borrowed: Int64) throws {
         var (answer, writer) = (AccountAnswer(.blocked), ByteWriter())
         (answer.borrowed, answer.counters) = (borrowed, borrowed % 2 == 0 ? [] : [5, .max])
+        answer.lastTurn = borrowed % 7
         writer.write(answer)
         var reader = ByteReader(writer.bytes)
         #expect(try reader.readAccountAnswer() == answer)

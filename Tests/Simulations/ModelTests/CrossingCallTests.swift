@@ -150,4 +150,13 @@ struct CrossingCallTests {
         #expect(run.decisions(12).count(where: \.isAllowed) == 10)
         #expect(run.cluster.time - start < 150_000_000)
     }
+
+    @Test func aRefusalThatCountsHasAllPermitsOfItsKey() throws {
+        var rule = Model.Rule("r", quotas: monthly(40))
+        rule.quotas[0].countsRefused = true
+        let run = ModelRun(rule)
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 25), Model.Permit("r", "k", cost: 8)])
+        for i in 0..<2 { try run.begin(call, as: i, at: i) }
+        #expect(run.decisions(2).count(where: \.isAllowed) == 1 && run.look()?.quotas.map(\.used) == [66])
+    }
 }

@@ -33,7 +33,7 @@ struct FreeTurnTests {
 
     @Test func aCallThatCannotWaitForTheEndOfTheQueueGetsIt() {
         put(delay: 250)
-        #expect(turn() == 2 && run.take(1).blocked == [true] && run.disagreement == nil)
+        #expect([turn(), turn()] == [2, nil] && run.disagreement == nil)
     }
 
     @Test func aLargerCallWouldMakeTheLastTurnExceedTheRate() {
@@ -45,6 +45,13 @@ struct FreeTurnTests {
         #expect([turn(), turn()] == [0, 2] && run.disagreement == nil)
     }
 
+    @Test func callsAtOnceGetTheRefillAndThenTheFreeTurn() {
+        run.perform(.hangUp(node: 0))
+        run.perform(.wait(seconds: 220))
+        let answers = run.perform(.call(.acquire([Model.Permit("r", "k")]), times: 3))
+        #expect(answers.count { $0.dueIn == 0 } == 2 && run.disagreement == nil)
+    }
+
     @Test func aChargeUsesUpOnlyItsOwnTokens() {
         run.take(1, at: 1)
         run.perform(.hangUp(node: 0))
@@ -54,11 +61,10 @@ struct FreeTurnTests {
     }
 
     /// A reservation does not wait, so it goes ahead of nobody.
-    @Test func aRefusalBlocksNobodyWhileATurnIsFree() {
-        func isBlocked(_ id: Int) -> [Bool] {
-            run.perform(.call(.reserve(id: id, Model.Permit("r", "k"), life: 60)))[0].blocked
-        }
-        #expect(isBlocked(1) == [false] && turn() == 2 && isBlocked(2) == [true] && run.disagreement == nil)
+    @Test func aCallThatCannotWaitIsNotBlockedForThoseThatDo() {
+        run.perform(.wait(seconds: 220))
+        let answer = run.perform(.call(.reserve(id: 1, Model.Permit("r", "k"), life: 60)))[0]
+        #expect(answer.status == .refused && answer.blocked == [false] && run.disagreement == nil)
     }
 
     @Test(arguments: [ScriptStep.restart([1]), .crash([0, 1, 2])])

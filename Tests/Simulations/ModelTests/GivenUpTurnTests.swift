@@ -342,19 +342,22 @@ struct GivenUpTurnTests {
 
     @Test(.slow, arguments: Blocking.allCases, [nil, "a"])
     func aLockOutEndsWithTheTurnThatAStoppedNodeHadKept(blocking: Blocking, id: String?) throws {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(2))
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 20, burst: 2), quotas: monthly(3))
         (rule.delay, rule.blockFor) = (3_600, 3_600)
         run.call(.put(rule))
-        try turns(at: [0])
+        try turns(at: [0, 0])
         try turns(at: [2], id: id)
-        func take() -> Model.Answer { run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0)[0] }
-        if blocking == .lockOutBeforeTheStop { #expect(take().blocked == [true]) }
+        func take(_ cost: Int = 1) -> Model.Answer {
+            run.answers(to: .acquire([Model.Permit("r", "k", cost: cost)]), at: 0)[0]
+        }
+        if blocking == .lockOutBeforeTheStop { #expect(take(2).blocked == [true]) }
         for node in 0..<3 {
             run.stop([node])
             run.waitUntilStopped([node])
         }
         for node in [0, 1] { run.cluster.start(node) }
-        run.cluster.run(for: 2_000_000_000)
+        // Until it is due, the turn blocks nobody.
+        run.cluster.run(for: 25_000_000_000)
         if blocking == .operatorAfterIt {
             _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: 3_600)), at: 0)
         }
@@ -369,7 +372,7 @@ struct GivenUpTurnTests {
         (rule.delay, rule.blockFor) = (700, 3_600)
         run.call(.put(rule))
         run.perform(.wait(seconds: 5))
-        for _ in 0..<3 { run.perform(.call(.acquire([Model.Permit("r", "k")]), node: 1)) }
+        for _ in 0..<4 { run.perform(.call(.acquire([Model.Permit("r", "k")]), node: 1)) }
         run.perform(.restart([0, 1, 2]))
         #expect(run.look()?.blockedUntil != nil && run.disagreement == nil)
     }

@@ -241,4 +241,17 @@ struct PlanRateTests {
         run.perform(.wait(seconds: 20))
         #expect(run.look(plan: "a")?.rateRemaining == 37 && run.disagreement == nil)
     }
+
+    @Test func aPlanThatWasRemovedDoesNotKeepALaterRateAway() {
+        var rule = Model.Rule("r", quotas: monthly(100))
+        rule.plans = ["slow": Model.Plan(rate: Model.Rate(20, per: 86_400))]
+        let run = ModelRun(rule)
+        run.change(.plan("slow"))
+        run.take(10)
+        run.change(.plan(nil))
+        rule.rate = Model.Rate(1, per: 5, burst: 50)
+        run.call(.put(rule))
+        run.perform(.wait(seconds: 60))
+        #expect(run.look()?.rateRemaining == 50 && run.disagreement == nil)
+    }
 }

@@ -143,11 +143,13 @@ extension Holder {
         if !requests.isEmpty {
             let first: Waiting = requests[0]
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
-            (request.mayDrain, request.id) = (first.request.isDemand, first.id)
+            (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.wait)
             // A call has read the replica before it counts.
             request.needsLog = first.needsLog || first.step?.kind == .count
             // A look has numbers of its own, and a reset must leave the key unused.
-            mayBorrow = mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
+            mayBorrow =
+                mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
+                && request.wait == 0
             accounts.open[at: at].operationsWithRequests += 1
         }
         if mayBorrow { request.want = accounts.open[at: at].demand.want }
@@ -296,6 +298,7 @@ extension Holder.Waiting {
         let (a, b) = (request, other.request)
         return a.purpose == .take && b.purpose == .take && a.cost > 0 && a.cost == b.cost && a.isDemand == b.isDemand
             && a.bucket.id == b.bucket.id && a.bucket.hasSameAccountLimits(as: b.bucket) && !a.bucket.saturates
-            && isRead == other.isRead && needsLog == other.needsLog && !hasID && !other.hasID
+            && isRead == other.isRead && needsLog == other.needsLog && !hasID && !other.hasID && wait == 0
+            && other.wait == 0
     }
 }

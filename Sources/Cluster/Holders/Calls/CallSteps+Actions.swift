@@ -185,8 +185,8 @@ extension CallSteps {
         for (i, permit) in permits.enumerated() {
             permits[i].isBlocking = isValid && permit.deservesBlock
             if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
-                account.view.countsRefused, case let left = account.view.remaining(after: account.spent), left > 0,
-                permit.totalCost - left > account.view.answer.borrowed,
+                account.view.countsRefused, account.view.remaining(after: account.spent) > 0,
+                permit.lacksMoreThanMayReturn,
                 isValid && !permit.neverPasses || account.view.neverAdmits(permit.totalCost)
             {
                 permits[i].account!.tokens = permit.request.cost

@@ -60,8 +60,6 @@ extension CallSteps {
             return
         }
         if phase == .check, let refusal = permits[i].rate {
-            // The refusal may have been the holder's own, which knows less than the owner.
-            if isDoubtful { permits[i].isDoubtful = true }
             // Only tokens that have come back clear or shorten a refusal. The refill of the pause does not.
             let hasFallen: Bool = look.resetAfter - look.borrowed < refusal.resetAfter - 2 * (time - askedAt)
             // The refusal did not count what calls were holding, and they may have spent it.
@@ -69,7 +67,9 @@ extension CallSteps {
         }
         // A rate that has admitted the request was not over its limit.
         let hasAdmitted: Bool = sharingKey(with: i).allSatisfy { permits[$0].rate?.isAllowed == true }
-        (permits[i].rate, permits[i].isDoubtful) = (hasAdmitted ? look : judged, isDoubtful)
+        (permits[i].rate, permits[i].isDoubtful) = (
+            hasAdmitted ? look : judged, isDoubtful || permits[i].isDoubtful && permits[i].isOverRate
+        )
     }
 
     /// Notes that the call no longer has a permit's tokens.

@@ -142,7 +142,7 @@ extension Holder.Waiting {
         step.map { $0.call?.id != nil && !$0.call!.steps.checksDebt } ?? (request.idempotencyKey != nil)
     }
     /// Whether neither an allowance nor the node's replica may answer it.
-    var needsLog: Bool { step?.kind == .recall || hasID && step?.kind != .read }
+    var needsLog: Bool { step?.kind == .recall || hasID && step?.kind != .read || wait > 0 }
 
     /// The id that it takes to its account. An alternative has none: it counts earlier.
     var id: CallID? {
@@ -151,8 +151,13 @@ extension Holder.Waiting {
         guard var id = step.call?.id, step.kind != .count || step.call!.steps.permits[step.permit].need != .alternative
         else { return nil }
         if step.kind == .read || step.kind == .recall && !step.call!.steps.recallRemembers { id.use = .check }
-        id.wait = min(step.call!.steps.waitForTurn(now: step.since), Rule.maximumDelay)
         return id
+    }
+
+    /// See ``AccountRequest/wait``.
+    var wait: Int64 {
+        guard let step, let call = step.call, step.kind == .count || step.kind == .remember else { return 0 }
+        return min(call.steps.waitForTurn(now: step.since), Rule.maximumDelay)
     }
 
     var reservation: UInt64 { step?.reservation ?? 0 }

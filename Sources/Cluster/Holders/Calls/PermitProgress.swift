@@ -25,7 +25,7 @@ struct PermitProgress {
     /// Set while it has the tokens of its rate.
     var taken: Taken?
     var admission: AdmissionID?
-    /// Whether a crash may have caused its rate's refusal.
+    /// Whether a crash, or calls that may no longer wait, may have caused its rate's refusal.
     var isDoubtful: Bool = false
     /// The decision that was made without the cluster: an error, or that of `onIsolation`.
     var alone: Decision?
@@ -58,7 +58,12 @@ struct PermitProgress {
             || account?.isRefused == true && account!.view.neverAdmits(totalCost)
     }
 
-    /// Whether its caller is certainly over a quota.
+    /// Whether its quotas would refuse it even if allowances and the tokens of waiting calls came back.
+    var lacksMoreThanMayReturn: Bool {
+        account.map { totalCost - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
+    }
+
+    /// Whether its caller is over a quota.
     var isOverQuota: Bool {
         guard takes, let account, account.isRefused else { return false }
         return account.view.answer.blockedUntil == 0 && account.view.answer.refusal == .quota
@@ -80,7 +85,7 @@ struct PermitProgress {
     var deservesBlock: Bool {
         guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }
         // The log blocks those that it refuses.
-        return isOverQuota && answer.borrowed == 0 && !isCounted || isOverRate && !isDoubtful
+        return isOverQuota && lacksMoreThanMayReturn && !isCounted || isOverRate && !isDoubtful
     }
 
     /// Whether it is a charge in debt, on a key where the log may refuse calls that have passed the rate. A short debt

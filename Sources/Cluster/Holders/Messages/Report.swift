@@ -253,7 +253,7 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     package enum CrashCost: UInt8, Sendable, BitwiseCopyable {
         /// Up to six seconds of its refill, if there was a crash.
         case time = 0
-        /// Any part, since its rate has changed or a turn has stayed used. A free turn blocks nobody either.
+        /// Any part, since its rate has changed or a turn has stayed used. Or the callers of turns may have left.
         case tokens = 8
         case nothing = 16
     }

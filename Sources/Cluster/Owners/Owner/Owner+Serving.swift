@@ -246,7 +246,10 @@ extension Owner {
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
-                verdict.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
+                let mayBeRetries: Bool = tenures[range].noteRefusals(ruling.refused, of: group, by: bucket, axis: axis)
+                verdict.crashCost =
+                    mayBeRetries && state.format >= .calls
+                    ? .tokens : tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }

@@ -49,7 +49,6 @@ extension Tenure {
     /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value.
     func crashCost(of bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Verdict.CrashCost {
         guard format >= .calls else { return .time }
-        if crashCosts.hasTokens(of: bucket.id, at: axis) || mayHaveFreeTurn(bucket, axis: axis) { return .tokens }
-        return bucket.record.isEstimate ? .time : .nothing
+        return crashCosts.hasTokens(of: bucket.id, at: axis) ? .tokens : bucket.record.isEstimate ? .time : .nothing
     }
 }

@@ -47,14 +47,6 @@ extension Tenure {
         return .admitted(end: span.end)
     }
 
-    /// Whether a key's queue has room for one more token, or nobody can tell. Then a refusal does not show that the key
-    /// is over its limit.
-    func mayHaveFreeTurn(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard !turns[bucket.id].isEmpty else { return false }
-        return turns[bucket.id].first { $0.due > axis }?.mayComeAnyTime == true
-            || !freeTurns(for: bucket.terms.emissionInterval, of: bucket, axis: axis).isEmpty
-    }
-
     /// The first place ahead of a turn that leaves enough room for those behind it to come early, and the first of them.
     func firstFreePlace(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> (span: AxisSpan, next: Int)? {
         let freeTurns: [FreeTurn] = freeTurns(for: time, of: bucket, axis: axis)
@@ -62,15 +54,19 @@ extension Tenure {
         let (all, tolerance): ([Handover.Turn], Int64) = (turns[bucket.id], bucket.terms.tolerance)
         let lag: Int64 = all.reduce(0) { $1.due > axis ? max($0, $1.lag) : $0 }
         let inheritedEnd: AxisTime = all.last { $0.lag > 0 }?.end ?? .never
+        let gaps: [AxisTime: AxisSpan] = gaps(of: bucket.id, axis: axis).reduce(into: [:]) { $0[$1.end] = $1 }
         // Short waits may have no notes.
         let unnotedUntil: AxisTime = self.axis(at: since) + Decision.shortWait
         for free in freeTurns.reversed() {
             let span = AxisSpan(start: free.gap.start, end: free.gap.start + time)
             let (room, due): (Int64, AxisTime) = (max(0, free.gap.end - span.end), max(span.end - tolerance, axis))
+            var (below, end): (Int64, AxisTime) = (room, max(span.end, free.gap.end))
             func hasRoom(_ turn: Handover.Turn) -> Bool {
                 let (moved, later): (Int64, Int64) = (turn.due + tolerance - turn.end, max(0, turn.due - span.start))
+                if let gap = gaps[turn.start] { below += max(0, gap.end - max(gap.start, end)) }
+                end = turn.end
                 return turn.due <= due
-                    || turn.lag <= room + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
+                    || turn.lag <= below + moved + Amount(later).share(parameters.rho, of: 1_000_000_000)
             }
             if lag <= room || due >= unnotedUntil && span.start >= inheritedEnd
                 || due >= unnotedUntil + lag

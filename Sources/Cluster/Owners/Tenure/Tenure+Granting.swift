@@ -67,7 +67,7 @@ extension Tenure {
             if time > free { bucket.tat = start + (time - free) }
             if group.reservation != 0 { spendDueTurns(of: &bucket, upTo: start, axis: axis) }
             // The turns below a charge may be given up.
-            if group.purpose == .charge, !turns[bucket.id].isEmpty { bucket.record.mayFall = true }
+            if group.purpose == .charge, hasWaitingTurns(bucket.id, axis: axis) { bucket.record.mayFall = true }
             // A new spent span begins here, but the record has room for only one.
             let keepsSpent = group.reservation != 0 || bucket.record.mayFall || bucket.record.hearsOfSpending
             if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {

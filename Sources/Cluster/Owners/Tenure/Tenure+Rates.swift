@@ -69,13 +69,13 @@ extension Tenure {
         return loans
     }
 
-    /// Notes that a key has another plan with the same rate.
-    mutating func rename(_ bucket: inout OwnedBucket, to tag: LimitTag, axis: AxisTime) {
-        let old: UInt32 = bucket.record.tag
-        bucket.record.tag = tags.add(tag)
+    /// Notes that a key has another plan with the same rate, or with none.
+    mutating func rename(_ id: BucketID, _ record: inout BucketRecord, to tag: LimitTag, axis: AxisTime) {
+        let old: UInt32 = record.tag
+        record.tag = tags.add(tag)
         tags.remove(old)
-        if bucket.record.proposed > axis { repeatBound(of: bucket.id, &bucket.record) }
-        buckets[buckets.find(bucket.id)!] = bucket.record
+        if record.proposed > axis { repeatBound(of: id, &record) }
+        buckets[buckets.find(id)!] = record
     }
 
     /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
@@ -159,11 +159,17 @@ extension Tenure {
     mutating func putRateInForce(
         of id: BucketID, plan: PlanID?, by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime
     ) {
-        guard let record = record(of: id, log: log, axis: axis),
-            let (tag, terms) = rules.rate(of: id, writtenIn: tags[record.tag], plan: plan), tag != tags[record.tag]
-        else { return }
+        guard var record = record(of: id, log: log, axis: axis), case let old = tags[record.tag] else { return }
+        guard let (tag, terms) = rules.rate(of: id, writtenIn: old, plan: plan) else {
+            // Its usage drains as before, but no longer follows the changes of its old plan.
+            var tag: LimitTag = old
+            if let plan, old.plan != 0 { tag.plan = plan.number }
+            if tag != old { rename(id, &record, to: tag, axis: axis) }
+            return
+        }
+        guard tag != old else { return }
+        guard !tag.hasSameRate(as: old) else { return rename(id, &record, to: tag, axis: axis) }
         var bucket = OwnedBucket(id: id, terms: terms, record: record, bound: log.bounds.bound(id))
-        guard !tag.hasSameRate(as: tags[record.tag]) else { return rename(&bucket, to: tag, axis: axis) }
         convert(&bucket, to: tag, log: log, axis: axis)
     }
 }

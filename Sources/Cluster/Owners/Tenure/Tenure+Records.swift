@@ -53,7 +53,7 @@ extension Tenure {
             // If its callers take turns with their rates, each one's allowances would refuse the others.
             if record.hasLent || record.lendingPause > 0 { bucket.record.lendingPause = Tenure.lendingPause }
         } else if tag.plan != 0, !isLegacy, intent == .change, tags[record.tag].plan != tag.plan {
-            rename(&bucket, to: tag, axis: axis)
+            rename(bucket.id, &bucket.record, to: tag, axis: axis)
         }
         if log.bounds.tags.hasUntagged { passLegacyBound(of: named, &bucket, log: log) }
         if !named.predecessors.isEmpty { carryOver(from: named.predecessors, to: &bucket, log: log, axis: axis) }

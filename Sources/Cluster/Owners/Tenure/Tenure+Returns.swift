@@ -162,12 +162,13 @@ extension Tenure {
         returned.forget(id)
     }
 
-    /// How many of the group's requests can skip their wait by using returned time.
+    /// How many of the group's requests can skip their wait by using returned time, or must not be decided together
+    /// with those that may get a free turn.
     func dueAtOnce(_ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> UInt32 {
-        guard !returned.isEmpty, group.needsOwnSpans, !group.gathers else { return 0 }
+        guard !returned.isEmpty || !turns.isEmpty, group.mayWaitForTurn else { return 0 }
         let end = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
         let free = returned.time(of: bucket.id, upTo: end, at: axis)
-        guard free > 0 else { return 0 }
+        guard free > 0 || hasWaitingTurns(bucket.id, axis: axis) else { return 0 }
         return min(group.count, UInt32(clamping: (free + (end - max(bucket.tat, axis))) / group.time))
     }
 

@@ -10,6 +10,8 @@ struct Turns {
     /// By the key's identity, in ascending order.
     private var lists: [BucketID: [Handover.Turn]] = [:]
     private var count: Int = 0
+    /// The time of the requests that were refused while a key had turns, less that of the turns given up since.
+    var refused: [BucketID: Int64] = [:]
     /// Until then, a request may wait that has no note.
     var incompleteUntil: AxisTime = .never
 
@@ -38,7 +40,10 @@ struct Turns {
     mutating func update<Result>(_ key: BucketID, _ body: (inout [Handover.Turn]) -> Result) -> Result {
         var list: [Handover.Turn] = lists.removeValue(forKey: key) ?? []
         count -= list.count
-        defer { (lists[key], count) = (list.isEmpty ? nil : list, count + list.count) }
+        defer {
+            (lists[key], count) = (list.isEmpty ? nil : list, count + list.count)
+            if list.isEmpty { refused[key] = nil }
+        }
         return body(&list)
     }
 
@@ -66,6 +71,7 @@ extension Tenure {
         _ count: Int64, of waiter: Waiter, upTo end: AxisTime, in bucket: OwnedBucket, axis: AxisTime
     ) {
         guard waiter.group.mayWaitForTurn, !isLegacy else { return }
+        if !turns.refused.isEmpty, !hasWaitingTurns(bucket.id, axis: axis) { turns.refused[bucket.id] = nil }
         for k in 0..<count {
             let end: AxisTime = end - (count - 1 - k) * waiter.group.time
             let due: AxisTime = end - bucket.terms.tolerance
@@ -80,6 +86,21 @@ extension Tenure {
             let id: AdmissionID = waiter.admission(Int(k), axis: axis)
             turns.add(Handover.Turn(key: bucket.id, id: id.value, start: end - waiter.group.time, end: end, due: due))
         }
+    }
+
+    func hasWaitingTurns(_ id: BucketID, axis: AxisTime) -> Bool { turns[id].last { $0.due > axis } != nil }
+
+    /// Notes refused requests. Returns whether they, and those before them, would fit in place of the key's turns. Then
+    /// they may be the retries of callers that have left.
+    mutating func noteRefusals(_ count: Int64, of group: WaitingGroup, by bucket: OwnedBucket, axis: AxisTime) -> Bool {
+        guard group.purpose == .take, hasWaitingTurns(bucket.id, axis: axis) else { return false }
+        let refused: Int64 = (Amount(group.time) * count + (turns.refused[bucket.id] ?? 0)).value
+        turns.refused[bucket.id] = refused
+        let allowed: AxisTime = allowedEnd(
+            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: 0, axis: axis)
+        guard axis + refused <= allowed else { return false }
+        let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.due > axis ? $1.end - $1.start : 0) }
+        return shownTat(of: bucket, axis: axis) - waiting + refused <= allowed
     }
 
     private func mayGetTimeBack(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
@@ -120,6 +141,7 @@ extension Tenure {
             return nil
         }
         let turn: Handover.Turn = turns.update(bucket.id) { $0.remove(at: at) }
+        turns.refused[bucket.id] = turns.refused[bucket.id].map { max(0, $0 - (turn.end - turn.start)) }
         return free(place: AxisSpan(start: turn.start, end: turn.end), of: &bucket, axis: axis)
     }
 

@@ -45,7 +45,7 @@ extension AccountTable {
     @discardableResult
     mutating func remember(_ request: AccountRequest) -> UInt64 {
         guard let call = request.id, call.use == .record else { return 0 }
-        let result: UInt64 = call.wait > 0 ? UInt64(clamping: (Amount(clock.time) + call.wait).value) : call.reservation
+        let result: UInt64 = request.wait > 0 ? UInt64(clamping: clock.time + request.wait) : call.reservation
         remember(call, in: request.account, rule: request.limits.rule, result: result)
         return result
     }

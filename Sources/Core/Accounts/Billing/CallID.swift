@@ -18,8 +18,6 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
     package var use: Use = .record
     /// The reservation that the call makes; 0 if it makes none.
     private(set) var reservation: UInt64 = 0
-    /// How long the call must still wait for its turn, in nanoseconds. Its repeats wait for that too.
-    package var wait: Int64 = 0
 
     private enum Kind: UInt64 { case take, charge, reserve, end, change }
 
@@ -66,19 +64,15 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
     func encode(into writer: inout ByteWriter) {
         key.encode(into: &writer)
         writer.write(fingerprint)
-        writer.write(use.rawValue << 1 | (reservation == 0 ? 0 : 1) | (wait > 0 ? 0x80 : 0))
+        writer.write(use.rawValue << 1 | (reservation == 0 ? 0 : 1))
         if reservation != 0 { writer.write(reservation) }
-        if wait > 0 { writer.write(varying: wait) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
         (key, fingerprint) = (try IdempotencyKey(from: &reader), try reader.read())
         let bits: UInt8 = try reader.read()
-        guard let known = Use(rawValue: (bits & 0x7F) >> 1) else { throw DecodingFailure("an unknown use of an id") }
+        guard let known = Use(rawValue: bits >> 1) else { throw DecodingFailure("an unknown use of an id") }
         use = known
         if bits & 1 == 1 { reservation = try reader.read(UInt64.self, otherThan: 0) }
-        guard bits & 0x80 != 0 else { return }
-        wait = try reader.readVarying(upTo: Rule.maximumDelay)
-        guard wait > 0 else { throw DecodingFailure("an id with a wait of 0") }
     }
 }

@@ -68,8 +68,10 @@ public struct AccountAnswer: Hashable, Sendable {
     package var life: Int64 = 0
     /// 0 if the key is not blocked.
     package var blockedUntil: Int64 = 0
-    /// The used tokens that holders may still return; `.max` if their number is not known.
+    /// The used tokens that holders or waiting calls may still return; `.max` if their number is not known.
     package var borrowed: Int64 = 0
+    /// When the last of those calls is due; 0 if none waits.
+    package var lastTurn: Int64 = 0
     /// Whether a holder may refuse what does not fit. If not, the log must hear of each refusal.
     package var allowsRefusals: Bool = true
     package var windows = ShortList<Window>()
@@ -88,9 +90,9 @@ public struct AccountAnswer: Hashable, Sendable {
 
     package init(_ refusal: Refusal = .quota) { self.refusal = refusal }
 
-    /// The wait for tokens that a window lacks. It is short if holders may return them.
-    static func wait(_ wait: Int64, lacking tokens: Int64, borrowed: Int64) -> Int64 {
-        tokens <= borrowed ? min(wait, maximumLife) : wait
+    /// The wait for tokens that a window lacks. If they may come back, it ends when that is known.
+    static func wait(_ wait: Int64, lacking tokens: Int64, borrowed: Int64, lastTurnIn: Int64 = 0) -> Int64 {
+        tokens <= borrowed ? min(wait, max(maximumLife, lastTurnIn)) : wait
     }
 
     /// Whether the log knew the call's idempotency key.
@@ -99,7 +101,7 @@ public struct AccountAnswer: Hashable, Sendable {
     /// The answer for a client that knows no particulars. Credits look like a grant to it.
     package var inFormat11: AccountAnswer {
         var answer: AccountAnswer = self
-        (answer.borrowed, answer.counters) = (borrowed > 0 ? .max : 0, [])
+        (answer.borrowed, answer.lastTurn, answer.counters) = (borrowed > 0 ? .max : 0, 0, [])
         for (i, known) in (answer.particulars.take() ?? []).enumerated() {
             let paid: Int64 = (Amount(windows[i].limit) + known.fromCredits).value
             answer.windows[i].limit =

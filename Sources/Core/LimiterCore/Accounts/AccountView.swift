@@ -106,7 +106,8 @@ package final class AccountView: @unchecked Sendable {
             guard missing > 0 else { continue }
             let short: LimitStanding = standing(of: i, after: after, now: now)
             let whole: Int64 = wait(for: cost, in: i, short, now: now)
-            let wait: Int64 = AccountAnswer.wait(whole, lacking: missing, borrowed: answer.borrowed)
+            let wait: Int64 = AccountAnswer.wait(
+                whole, lacking: missing, borrowed: answer.borrowed, lastTurnIn: time(until: answer.lastTurn, now: now))
             guard decision.retryAfter >= 0, cost > largestCost(in: i, after: spent) || wait >= decision.retryAfter
             else {
                 continue

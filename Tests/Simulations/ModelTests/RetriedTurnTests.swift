@@ -1,0 +1,54 @@
+import LimiterCore
+import LimiterModel
+import NodeRuntime
+import Testing
+
+@testable import ModelRuns
+@testable import Simulator
+
+/// Callers that leave their turns and ask again before the cluster knows that. One token takes 100 seconds.
+struct RetriedTurnTests {
+    private let run = ModelRun(seed: 1, start: february20, rho: DriftBound.standard.partsPerBillion)
+    private let call = Model.Call.acquire([Model.Permit("r", "k")])
+
+    /// One call passes, and two wait at the returned node, which does not own the key.
+    private func fill(delay: Double, quotas: [Model.Quota] = [], hasIDs: Bool = false) throws -> Int {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 1), quotas: quotas, blockFor: 3_600)
+        rule.delay = delay
+        run.call(.put(rule))
+        let node = (try run.owner() + 1) % 3
+        for i in 0..<3 { run.perform(.call(hasIDs ? .once(id: "\(i)", call) : call, node: node)) }
+        return node
+    }
+
+    @Test(arguments: [false, true]) func eachTurnExcusesOneRefusal(nodeDies: Bool) throws {
+        let node = try fill(delay: 250)
+        if nodeDies { run.cluster.crash(node, parts: 3) }
+        let answers = (0..<3).map { _ in run.answers(to: call, at: (node + 1) % 3)[0] }
+        #expect(answers.map(\.status) == [.refused, .refused, .refused])
+        #expect(answers.map(\.blocked) == [[false], [false], [true]])
+    }
+
+    @Test func aFloodIsBlockedAtOnce() throws {
+        let node = try fill(delay: 250)
+        #expect(run.perform(.call(call, node: node, times: 10)).contains { $0.blocked == [true] })
+        #expect(run.disagreement == nil)
+    }
+
+    @Test(arguments: [false, true]) func aRetryForAQuotasLastTokensWaitsOnlyForTheLastTurn(hasIDs: Bool) throws {
+        let node = try fill(delay: 3_600, quotas: monthly(3), hasIDs: hasIDs)
+        let turn = try #require(run.turns.last).decision.turnNumber
+        run.cluster.act(node) { runtime, now in runtime.abandon(turns: [turn], now: now) }
+        let answer = run.answers(to: call, at: (node + 1) % 3)[0]
+        #expect(answer.status == .refused && answer.blocked == [false] && (190..<200).contains(answer.retryAfter))
+        run.cluster.run(for: 3_100_000_000)
+        #expect(run.answers(to: call, at: node)[0].status == .ok)
+    }
+
+    @Test func aQuotaBlocksOnceItsTurnsHaveCome() throws {
+        _ = try fill(delay: 3_600, quotas: monthly(3))
+        #expect(run.take(1).blocked == [false])
+        run.perform(.wait(seconds: 200))
+        #expect(run.take(1).blocked == [true] && run.disagreement == nil)
+    }
+}
