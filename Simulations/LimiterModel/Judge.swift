@@ -75,7 +75,7 @@ package struct Judge {
                 window.taken?.keys.map { $0 + period.length } ?? [window.end, window.end + period.length]
             } + [key.blockedUntil]
         }
-        for turn in model.reservations.values where turn.dueAt > turn.takenAt && !turn.windows.isEmpty {
+        for turn in model.reservations.values where turn.dueAt > turn.takenAt {
             ends.append(turn.dueAt)
         }
         // Reservations and ids age by steady time, which stands still while no node leads.

@@ -43,10 +43,10 @@ extension Model {
         if answer.retryAfter > 0 { answer.status = answer.retryAfter < .infinity ? .refused : .neverPasses }
         for waits in all {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
-            if waits.reachesRate, enforced.allSatisfy(\.reachesRate) {
-                self[name].bucket.follow(waits.limits)
-                if waits.rate > 0 { self[name].bucket.refuse(cost) }
-            }
+            let reachesRate: Bool = waits.reachesRate && enforced.allSatisfy(\.reachesRate)
+            let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !self[name].bucket.hasTurns
+            if reachesRate { self[name].bucket.follow(waits.limits) }
+            if reachesRate, waits.rate > 0 { self[name].bucket.refuse(cost) }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits
             let found: Window? = waits.limits.longestQuota.map { window(of: name, $0.period, tokens: $0.tokens) }
@@ -76,7 +76,7 @@ extension Model {
                     callers: [now], dueAt: now + dueIn, finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
-            let isOver: Bool = waits.isOverQuota || waits.isOverRate && !sparedKeys.contains(name)
+            let isOver: Bool = waits.isOverQuota || isOverRate && !sparedKeys.contains(name)
             if answer.status == .refused, isOver, waits.block == 0, !waits.rule.isShadow, let time = waits.rule.blockFor
             {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))

@@ -242,6 +242,19 @@ struct PlanRateTests {
         #expect(run.look(plan: "a")?.rateRemaining == 37 && run.disagreement == nil)
     }
 
+    @Test func aRequestThatHasWaitedForANewOwnerComesAfterARemoval() throws {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(40, per: 10), plans: ["a": Model.Plan(rate: daily(40))]))
+        let owner = try run.owner()
+        run.change(.plan(nil))
+        run.cluster.crash(owner, parts: 3)
+        #expect(
+            run.answers(to: .acquire([Model.Permit("r", "k", cost: 3, plan: "a")]), at: (owner + 1) % 3)[0].status
+                == .ok)
+        run.cluster.run(for: 20_000_000_000)
+        let look = Model.Call.key(rule: "r", key: "k", plan: "a", .look)
+        #expect(run.answers(to: look, at: (owner + 1) % 3)[0].state?.rateRemaining == 37)
+    }
+
     @Test func aPlanThatWasRemovedDoesNotKeepALaterRateAway() {
         var rule = Model.Rule("r", quotas: monthly(100))
         rule.plans = ["slow": Model.Plan(rate: Model.Rate(20, per: 86_400))]

@@ -35,18 +35,29 @@ struct RetriedTurnTests {
         #expect(run.disagreement == nil)
     }
 
-    @Test(arguments: [false, true]) func aRetryForAQuotasLastTokensWaitsOnlyForTheLastTurn(hasIDs: Bool) throws {
-        let node = try fill(delay: 3_600, quotas: monthly(3), hasIDs: hasIDs)
+    /// The caller of the last turn disconnects and asks again at once.
+    private func retry(after node: Int) throws -> Model.Answer {
         let turn = try #require(run.turns.last).decision.turnNumber
         run.cluster.act(node) { runtime, now in runtime.abandon(turns: [turn], now: now) }
-        let answer = run.answers(to: call, at: (node + 1) % 3)[0]
+        return run.answers(to: call, at: (node + 1) % 3)[0]
+    }
+
+    @Test(arguments: [[], monthly(3)]) func aPromptRetryGetsItsTurnAgain(quotas: [Model.Quota]) throws {
+        let answer = try retry(after: try fill(delay: 250, quotas: quotas))
+        #expect(answer.status == .ok && (190..<200).contains(answer.dueIn ?? 0))
+    }
+
+    /// A turn with an id is kept for its repeat.
+    @Test func anotherCallWaitsOnlyUntilAKeptTurnIsDue() throws {
+        let node = try fill(delay: 3_600, quotas: monthly(3), hasIDs: true)
+        let answer = try retry(after: node)
         #expect(answer.status == .refused && answer.blocked == [false] && (190..<200).contains(answer.retryAfter))
         run.cluster.run(for: 3_100_000_000)
         #expect(run.answers(to: call, at: node)[0].status == .ok)
     }
 
     @Test func aQuotaBlocksOnceItsTurnsHaveCome() throws {
-        _ = try fill(delay: 3_600, quotas: monthly(3))
+        _ = try fill(delay: 250, quotas: monthly(3))
         #expect(run.take(1).blocked == [false])
         run.perform(.wait(seconds: 200))
         #expect(run.take(1).blocked == [true] && run.disagreement == nil)

@@ -49,11 +49,11 @@ extension CallSteps {
         case .copy:
             (phase, hasAskedRates) = (.recallOfCopy, false)
             return returns + all(where: \.hasAccount).mapped(Action.recall)
-        case .recall where chargesAgain, .recallOfCopy: return tryAgain() + [.pause]
+        case .recall where triesAgain, .recallOfCopy: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
-        case .looks where chargesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
+        case .looks where triesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
             return [.pause]
         case .looks where hasID, .pauseBeforeRecall: return recall()
@@ -152,7 +152,7 @@ extension CallSteps {
         let hasOthers: Bool = refusing.count > 1
         return all { permit in
             guard permit.isOverRate, permit.account?.isRefused != true else { return false }
-            return permit.deservesBlock || hasOthers || hasID || room ?? .max <= permit.callsAtOnce
+            return permit.blockFor != nil || hasOthers || hasID || room ?? .max <= permit.callsAtOnce
         }
     }
 

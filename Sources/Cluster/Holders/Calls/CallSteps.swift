@@ -104,10 +104,13 @@ struct CallSteps {
         permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty && !onlyRecalls
     }
 
-    /// Whether it is a charge that gets a second attempt. Calls that the log then refuses may have taken its room.
-    var chargesAgain: Bool {
+    /// Whether it gets a second attempt. Calls that the log then refuses may have taken a charge's room, and a call that
+    /// may wait may be the retry of one whose tokens are on their way back.
+    var triesAgain: Bool {
         attempts == 1
-            && permits.contains { $0.request.purpose == .charge && $0.hasAccount && $0.rate?.outcome == .limited }
+            && permits.contains {
+                $0.request.purpose == .charge ? $0.hasAccount && $0.rate?.outcome == .limited : $0.mayFollowOwnTurn
+            }
     }
 
     /// The permits of shadow rules whose quotas must be read again: they count refusals, and other calls may have
@@ -123,7 +126,7 @@ struct CallSteps {
     }
 
     /// Whether its recall stores its idempotency key, because it passes without a count.
-    var recallRemembers: Bool { isShadowed && !chargesAgain && phase == .recall }
+    var recallRemembers: Bool { isShadowed && !triesAgain && phase == .recall }
 
     /// See ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool { hasID && !all(where: \.request.bucket.isForRepeats).isEmpty }

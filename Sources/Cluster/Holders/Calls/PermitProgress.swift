@@ -63,6 +63,11 @@ struct PermitProgress {
         account.map { totalCost - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
     }
 
+    /// Whether it may wait, and its quotas lack only what waiting calls have.
+    var mayFollowOwnTurn: Bool {
+        request.maximumWait > 0 && isOverQuota && account!.view.answer.lastTurn > 0 && !lacksMoreThanMayReturn
+    }
+
     /// Whether its caller is over a quota.
     var isOverQuota: Bool {
         guard takes, let account, account.isRefused else { return false }

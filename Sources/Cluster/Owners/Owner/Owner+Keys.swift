@@ -39,6 +39,18 @@ extension Owner {
         noteConversions(in: range)
     }
 
+    /// Makes the changes of plans that no owner may have seen. They come before all requests of this tenure.
+    private mutating func followMissedPlans(in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime) {
+        guard !tenures[range].isLegacy else { return }
+        for (id, plan, index) in replanned[range.index].takeAll() {
+            // Once an owner has seen that a stored plan was removed, requests may have named others.
+            let recent: PlanID? = index > state[range].followed ? plan : nil
+            tenures[range].putRateInForce(
+                of: id, plan: state.accounts.storedPlan(of: id) ?? recent, by: rules, log: state[range], axis: axis)
+        }
+        noteConversions(in: range)
+    }
+
     /// The range's ``RangeState/followed``, once the log has all that its tenure has proposed.
     func followed(in range: RangeID, state: borrowing ReplicatedState) -> LogIndex {
         state.format >= .calls && replanned[range.index].isEmpty ? state.applied : 0
@@ -63,6 +75,7 @@ extension Owner {
         axis: AxisTime
     ) -> Tenure.Opening? {
         guard let id = tenures[range].recordID(of: named) else { return nil }
+        if !replanned[range.index].isEmpty { followMissedPlans(in: range, state: state, axis: axis) }
         let proposed = tenures[range].proposedBounds
         let opening = tenures[range].open(
             named, id: id, to: intent, budget: KeyBudget(state), log: state[range],
@@ -97,11 +110,7 @@ extension Owner {
             unsearched &= ~range.bit
             if !tenures[range].isLegacy {
                 cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
-                for (id, plan, index) in replanned[range.index].takeAll() {
-                    // Once an owner has seen that a stored plan was removed, requests may have named others.
-                    let recent: PlanID? = index > state[range].followed ? plan : nil
-                    follow(state.accounts.storedPlan(of: id) ?? recent, of: id, in: range, state: state, now: now)
-                }
+                followMissedPlans(in: range, state: state, axis: tenures[range].axis(at: now))
             }
             if !tenures[range].outdated.isEmpty { converting |= range.bit }
             if unsearched & served == 0 { rules.forgetNewRates() }

@@ -176,7 +176,9 @@ extension Owner {
             // What later calls hold must not uphold a refusal either.
             if waiter.group.awaitsCalls { look.tat = tenures[range].withoutHeld(look.tat, of: bucket.id, axis: axis) }
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
-            look.crashCost = tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
+            look.crashCost = tenures[range].crashCost(
+                of: bucket, blamesTurns: tenures[range].hasWaitingTurns(bucket.id, axis: axis), in: state.format,
+                axis: axis)
             give(look, to: waiter.conversation)
             endClaim(waiter.group.claim, to: bucket.id, state: state)
             return false
@@ -247,9 +249,8 @@ extension Owner {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
                 let mayBeRetries: Bool = tenures[range].noteRefusals(ruling.refused, of: group, by: bucket, axis: axis)
-                verdict.crashCost =
-                    mayBeRetries && state.format >= .calls
-                    ? .tokens : tenures[range].crashCost(of: bucket, in: state.format, axis: axis)
+                verdict.crashCost = tenures[range].crashCost(
+                    of: bucket, blamesTurns: mayBeRetries, in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }

@@ -47,8 +47,9 @@ struct CrashCosts {
 
 extension Tenure {
     /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value.
-    func crashCost(of bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Verdict.CrashCost {
+    func crashCost(of bucket: OwnedBucket, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.CrashCost {
         guard format >= .calls else { return .time }
-        return crashCosts.hasTokens(of: bucket.id, at: axis) ? .tokens : bucket.record.isEstimate ? .time : .nothing
+        if blamesTurns || crashCosts.hasTokens(of: bucket.id, at: axis) { return .tokens }
+        return bucket.record.isEstimate ? .time : .nothing
     }
 }
