@@ -56,6 +56,24 @@ struct RetriedTurnTests {
         #expect(run.answers(to: call, at: node)[0].status == .ok)
     }
 
+    @Test func thePermitsOfOneKeyMustFitInPlaceOfTheTurnsTogether() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), blockFor: 3_600)
+        rule.delay = 600
+        run.call(.put(rule))
+        for cost in [9, 3] { run.take(cost) }
+        let answer = run.call(.acquire([Model.Permit("r", "k"), Model.Permit("r", "k", cost: 2)]))
+        #expect(answer.blocked.contains(true) && run.disagreement == nil)
+    }
+
+    @Test func callsAtOnceAreNotBlockedForAQuotaThatOneOfThemWaitsFor() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 5), quotas: monthly(10), blockFor: 3_600)
+        rule.delay = 270
+        run.call(.put(rule))
+        run.take(5)
+        let answers = run.perform(.call(.acquire([Model.Permit("r", "k", cost: 3)]), times: 3))
+        #expect(answers.count { $0.blocked == [false] } == 2 && run.disagreement == nil)
+    }
+
     @Test func aQuotaBlocksOnceItsTurnsHaveCome() throws {
         _ = try fill(delay: 250, quotas: monthly(3))
         #expect(run.take(1).blocked == [false])

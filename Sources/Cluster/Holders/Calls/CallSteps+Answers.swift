@@ -67,9 +67,10 @@ extension CallSteps {
         }
         // A rate that has admitted the request was not over its limit.
         let hasAdmitted: Bool = sharingKey(with: i).allSatisfy { permits[$0].rate?.isAllowed == true }
-        (permits[i].rate, permits[i].isDoubtful) = (
-            hasAdmitted ? look : judged, isDoubtful || permits[i].isDoubtful && permits[i].isOverRate
-        )
+        // Only a refusal's verdict knows whether the request would fit in place of its key's turns.
+        permits[i].isDoubtful =
+            permits[i].isOverRate ? permits[i].isDoubtful || phase == .check && isDoubtful : isDoubtful
+        permits[i].rate = hasAdmitted ? look : judged
     }
 
     /// Notes that the call no longer has a permit's tokens.

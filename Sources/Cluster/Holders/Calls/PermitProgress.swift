@@ -90,7 +90,8 @@ struct PermitProgress {
     var deservesBlock: Bool {
         guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }
         // The log blocks those that it refuses.
-        return isOverQuota && lacksMoreThanMayReturn && !isCounted || isOverRate && !isDoubtful
+        if isOverQuota, lacksMoreThanMayReturn, !isCounted { return true }
+        return isOverRate && !isDoubtful && !(isOverQuota && answer.lastTurn > 0)
     }
 
     /// Whether it is a charge in debt, on a key where the log may refuse calls that have passed the rate. A short debt
