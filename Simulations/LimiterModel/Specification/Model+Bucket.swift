@@ -66,7 +66,7 @@ extension Model {
         }
 
         /// The waits after which `cost` more tokens fit, so that all turns keep their times and stay within the rate.
-        /// The last one is behind them all. `extra` more tokens count as spent, and the turns may lack `leeway` seconds.
+        /// The last one is behind them all. `extra` more tokens count as spent, and turns may lack `leeway` seconds.
         func freeTurns(for cost: Int, extra: Double = 0, leeway: Double = 0) -> [Double] {
             // Ends count the tokens that must drain from now on.
             var (end, waits): (Double, [Double]) = (max(0, spent + extra), [])

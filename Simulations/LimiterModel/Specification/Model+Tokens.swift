@@ -120,8 +120,8 @@ extension Model {
             }
             waits.rate = permit.cost > burst ? .infinity : times[0] > delay ? times.last! : 0
             waits.turn = min(times[0], delay)
-            // Refused calls may be the retries of callers that have left. So they are over the limit only if they would not
-            // fit in place of all turns.
+            // Refused calls may be the retries of callers that have left. So they are over the limit only if they
+            // would not fit in place of all turns.
             let asked: Double = extra + Double(permit.cost * (1 + laterRefusals) - burst)
             waits.isOverRate = waits.rate > 0 && (bucket.usedByRefused ?? .infinity) + asked > delay * rate.perSecond
         }

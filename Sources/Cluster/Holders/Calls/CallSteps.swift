@@ -104,8 +104,8 @@ struct CallSteps {
         permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty && !onlyRecalls
     }
 
-    /// Whether it gets a second attempt. Calls that the log then refuses may have taken a charge's room, and a call that
-    /// may wait may be the retry of one whose tokens are on their way back.
+    /// Whether it gets a second attempt. Calls that the log then refuses may have taken a charge's room, and a call
+    /// that may wait may be the retry of one whose tokens are on their way back.
     var triesAgain: Bool {
         attempts == 1
             && permits.contains {

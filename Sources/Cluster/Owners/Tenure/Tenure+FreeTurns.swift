@@ -47,7 +47,7 @@ extension Tenure {
         return .admitted(end: span.end)
     }
 
-    /// The first place ahead of a turn that leaves enough room for those behind it to come early, and the first of them.
+    /// The first place ahead of a turn that leaves room for those behind it to come early, and the first of them.
     func firstFreePlace(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> (span: AxisSpan, next: Int)? {
         let freeTurns: [FreeTurn] = freeTurns(for: time, of: bucket, axis: axis)
         guard !freeTurns.isEmpty else { return nil }
