@@ -59,6 +59,7 @@ extension Model {
         mutating func giveBack(_ rest: Int, ofReservation id: Int) {
             if let at = turns.firstIndex(where: { $0.id == id }) {
                 refused = max(0, refused - turns.remove(at: at).tokens)
+                return
             }
             guard let end = ends.removeValue(forKey: id) else { return }
             let back: Double = min(Double(rest), end)

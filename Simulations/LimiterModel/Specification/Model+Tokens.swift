@@ -44,7 +44,8 @@ extension Model {
         for waits in all {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
             let reachesRate: Bool = waits.reachesRate && enforced.allSatisfy(\.reachesRate)
-            let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !self[name].bucket.hasTurns
+            let blamesTurns: Bool = self[name].bucket.hasTurns || waits.quota > 0 && !waits.isOverQuota
+            let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !blamesTurns
             if reachesRate { self[name].bucket.follow(waits.limits) }
             if reachesRate, waits.rate > 0 { self[name].bucket.refuse(cost) }
             var windows: [Period.Counter: Double] = [:]

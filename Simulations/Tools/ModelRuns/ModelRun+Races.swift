@@ -32,8 +32,10 @@ extension ModelRun {
         let time: Double = now
         guard judge.areFew, !judge.isNearAnEnd(time), let begun = begin(call, at: node) else { return }
         _ = cluster.run(atMost: 5 * ModelRun.second) { !$0.living.contains(node) }
-        let raced = Histories.Concurrent(call, answer: answer(to: begun, mayFail: true), metFault: false)
+        let answer: Model.Answer? = answer(to: begun, mayFail: true)
+        let raced = Histories.Concurrent(call, answer: answer, metFault: false)
         disagreement = disagreement ?? judge.check([raced], at: time)
+        if answer?.blocked.contains(true) != false { judge.blockedLate(by: call) }
     }
 
     private func begin(_ call: Model.Call, at node: Int) -> Begun? {

@@ -386,6 +386,16 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [1]) == [1 + cost])
     }
 
+    @Test func tokensThatALargerBurstHasAdmittedBehindATurnMoveIntoItsPlace() {
+        put(burst: 10)
+        for cost in [5, 10] { run.take(cost) }
+        put(burst: 100)
+        run.take(1, at: 1)
+        run.perform(.hangUp(node: 0))
+        run.perform(.crash([0, 1, 2]))
+        #expect(run.look()?.rateRemaining == 94 && run.disagreement == nil)
+    }
+
     @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
         _ = queue(monthly(10), hasID: true)
         let turn = try #require(run.turns.last).decision.turnNumber

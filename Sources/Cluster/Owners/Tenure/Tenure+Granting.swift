@@ -66,8 +66,8 @@ extension Tenure {
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
             if group.reservation != 0 { spendDueTurns(of: &bucket, upTo: start, axis: axis) }
-            // The turns below a charge may be given up.
-            if group.purpose == .charge, hasWaitingTurns(bucket.id, axis: axis) { bucket.record.mayFall = true }
+            // The turns below these tokens may be given up.
+            if !group.mayWaitForTurn, hasWaitingTurns(bucket.id, axis: axis) { bucket.record.mayFall = true }
             // A new spent span begins here, but the record has room for only one.
             let keepsSpent = group.reservation != 0 || bucket.record.mayFall || bucket.record.hearsOfSpending
             if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {
