@@ -46,7 +46,8 @@ struct CrashCosts {
 }
 
 extension Tenure {
-    /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value.
+    /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value. `blamesTurns`
+    /// says that callers who have left their turns may have caused a refusal.
     func crashCost(of bucket: OwnedBucket, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.CrashCost {
         guard format >= .calls else { return .time }
         if blamesTurns || crashCosts.hasTokens(of: bucket.id, at: axis) { return .tokens }
