@@ -206,6 +206,26 @@ extension ScriptGenerator {
         return permits.map { .call(.key(rule: $0.rule, key: $0.key, .reset)) } + [.race(calls, nil)]
     }
 
+    /// Calls that may all wait for their rate, and of which their quota has room for only some.
+    mutating func lastTurns() -> [ScriptStep] {
+        var rule: Model.Rule = rules["r"]!
+        (rule.rate, rule.delay) = (Model.Rate(1, per: pick([5, 100]), burst: 5), 3_600)
+        let used: Int = pick([0, 3, 5])
+        rule.quotas = [Model.Quota(used + pick([5, 6, 8]), per: .calendar(.month))]
+        guard rule.isValid else { return [] }
+        rules[rule.name] = rule
+        let calls: [Model.Call] = (0..<3).map { _ in
+            let call: Model.Call = .acquire([Model.Permit(rule.name, "k", cost: pick([1, 3, 5, 5]))])
+            guard chance(30) else { return call }
+            repeatable.append(("id\(repeatable.count)", call))
+            return .once(id: repeatable.last!.id, call)
+        }
+        return [
+            .call(.put(rule)), .call(.key(rule: rule.name, key: "k", .reset)),
+            .call(.acquire([Model.Permit(rule.name, "k", cost: used)])), .race(calls, nil),
+        ]
+    }
+
     /// A charge beside two calls that their rate has room for, but their quota has not.
     mutating func lastOfQuota() -> [ScriptStep] {
         var rule: Model.Rule = rules["r"]!

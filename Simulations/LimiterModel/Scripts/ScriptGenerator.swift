@@ -30,7 +30,8 @@ package struct ScriptGenerator {
         let middle: [ScriptStep] = (0..<steps).flatMap { _ in
             if hasRaces {
                 guard chance(12) else { return [step(pick(kinds))] }
-                return (chance(20) ? contest() : chance(10) ? lastOfQuota() : [race()]) + looks
+                return (chance(20) ? contest() : chance(10) ? lastOfQuota() : chance(12) ? lastTurns() : [race()])
+                    + looks
             }
             guard chance(18), !isInRealTime else {
                 let next: ScriptStep = step(pick(kinds))

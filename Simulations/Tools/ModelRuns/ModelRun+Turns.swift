@@ -54,14 +54,8 @@ extension ModelRun {
         let leaves = { (turn: Turn) in turn.process === self.cluster.nodes[node].process && turn.decision.turn > soon }
         let gone: [Turn] = turns.filter(leaves)
         turns.removeAll(where: leaves)
-        cluster.act(node) { runtime, now in runtime.abandon(turns: gone.map(\.decision.turnNumber), now: now) }
-        for hasID in [false, true] {
-            // A repeat has three seconds to take the place.
-            if hasID { cluster.run(for: 3 * ModelRun.second) }
-            for turn in gone.reversed() where (turn.id != nil) == hasID {
-                judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
-            }
-        }
+        cluster.act(node) { runtime, _ in runtime.abandon(turns: gone.map(\.decision.turnNumber)) }
+        for turn in gone.reversed() { judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now) }
         cluster.run(for: ModelRun.second / 10)
     }
 

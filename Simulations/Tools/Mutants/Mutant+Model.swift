@@ -43,6 +43,10 @@ extension Mutant {
             "model.held-tokens-count-as-debt",
             "A charge's debt counts the tokens of a call that its quota has refused (statement 2).",
             .expression("rate.dueIn > 2 * OpenCalls.pause", becomes: "false", in: permit)),
+        Mutant(
+            "model.turn-behind-a-rival",
+            "A turn lies behind a call that its quota has refused (statement 9).",
+            .expression("time - terms.tolerance < request.maximumWait", becomes: "false", in: permit)),
     ]
 
     // MARK: - Windows and rates

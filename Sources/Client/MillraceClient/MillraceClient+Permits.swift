@@ -62,7 +62,6 @@ extension MillraceClient {
             try validate(repeat: answer.decision, about: found, of: permit.rule, plan: permit.plan)
         }
         try validate(answer.decision, about: wanted[answer.deciding], of: permits[answer.deciding].rule)
-        try await waitForTurn(answer.decision)
-        return Decision(rule: permits[answer.deciding].rule, core: answer.decision)
+        return Decision(rule: permits[answer.deciding].rule, core: try await waitForTurn(answer.decision))
     }
 }

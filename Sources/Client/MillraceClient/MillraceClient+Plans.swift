@@ -45,7 +45,7 @@ extension MillraceClient {
                 waited = path.clock() - start
                 continue
             }
-            try await waitForTurn(decision)
+            decision = try await waitForTurn(decision)
             decision.dueIn += waited
             return Decision(rule: rule, core: decision)
         }

@@ -274,13 +274,13 @@ public final class MillraceClient: Service {
         let decision = try await ask(call.idempotent(by: id).request).decision
         try validate(repeat: decision, about: permit, of: rule, plan: plan)
         try validate(decision, about: permit, of: rule)
-        if maximumWait == nil { try await waitForTurn(decision) }
-        return Decision(rule: rule, core: decision)
+        return Decision(rule: rule, core: maximumWait == nil ? try await waitForTurn(decision) : decision)
     }
 
-    /// Waits if a request is admitted but its turn has not come.
-    func waitForTurn(_ decision: LimiterCore.Decision) async throws {
+    /// Waits if a request is admitted but its turn has not come. Returns what it is told then.
+    func waitForTurn(_ decision: LimiterCore.Decision) async throws -> LimiterCore.Decision {
         if decision.isAllowed, decision.dueIn > 0 { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
+        return decision.atItsTurn
     }
 
     /// Submits a call, and waits for its answer.

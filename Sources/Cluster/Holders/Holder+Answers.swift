@@ -146,7 +146,7 @@ extension Holder {
                     }
                     waiting.step?.axis = verdict.axis
                     waiting.step?.heard = now
-                    waiting.step?.crashCost = verdict.crashCost
+                    waiting.step?.doubt = verdict.doubt
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     // Others now wait longer than the table knows, unless this verdict has come with an answer.
@@ -195,10 +195,10 @@ extension Holder {
                     waiting.notBefore = now + Holder.notOwnerPause
                     unrouted.append(waiting)
                     nextLook = min(nextLook, waiting.notBefore)
-                case .copy where waiting.step?.kind == .take && waiting.claim != nil:
-                    waiting.step!.call!.steps.metCopy(isOverdue: waiting.deadline - now < requestTimeout / 2)
+                case .rival where waiting.step?.kind == .take && waiting.step!.call?.steps.yieldsToRivals == true:
+                    waiting.step!.call!.steps.metRival(isOverdue: waiting.deadline - now < requestTimeout / 2)
                     calls.answered(waiting.step!)
-                case .unknown, .copy:
+                case .unknown, .rival:
                     decideAlone(waiting, now: now)
                 }
             }

@@ -9,7 +9,7 @@ extension Holder {
 
     /// Whether a crash may have caused a refusal by a rate.
     func doubts(_ refusal: Decision, by bucket: RequestedBucket, of step: OpenCalls.Step) -> Bool {
-        guard step.crashCost == .time else { return step.crashCost == .tokens }
+        guard step.doubt == .refill else { return step.doubt == .all }
         return doubts(refusal, by: bucket.terms, in: bucket.range, askedAt: step.since, axis: step.axis)
     }
 

@@ -218,6 +218,7 @@ extension WaitingGroup {
         guard knowsCalls, waiting.step != nil else { return }
         mayRefund = gathers || waiting.request.maximumWait > 0
         (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)
+        if maximumWait > 0, waiting.step!.kind == .take { quotaLeft = waiting.step!.call?.steps.quotaLeft }
     }
 }
 

@@ -16,8 +16,8 @@ extension Holder {
         var givenUp: GivenUpTurn
         /// What its quotas have counted, unless `givenUp` has that. It may belong to an allowance.
         var counted: AccountResult?
-        /// When it is given up, because its caller has disconnected.
-        var endsAt: ClockTime?
+        /// Whether its caller has disconnected.
+        var isAbandoned: Bool = false
     }
 
     /// The turns of this process's own callers. Some of them may have come.
@@ -27,13 +27,7 @@ extension Holder {
         fileprivate var sweepsAtCount: Int = 0
         /// Later ones are given up.
         fileprivate var last: ClockTime?
-        /// When the list is next searched for turns whose callers have disconnected.
-        fileprivate var reviewsAt: ClockTime = .distantFuture
-
-        /// How long the turn of a call with an idempotency key stays after its caller has disconnected, so that a
-        /// repeat keeps the place. In nanoseconds.
-        fileprivate static let repeatTime: Int64 = 3_000_000_000
-        fileprivate static let reviewInterval: Int64 = 20_000_000
+        fileprivate var hasAbandoned: Bool = false
 
         /// Whether some have yet to be given up.
         var areEnding: Bool { last != nil && !list.isEmpty }
@@ -74,7 +68,7 @@ extension Holder {
             if call?.id == nil { noted.counted = counted }
         }
         if turns.list.count >= turns.sweepsAtCount {
-            turns.list = turns.list.filter { $0.due > now || $0.endsAt != nil }.suffix(SharedAllowances.maximumTurns)
+            turns.list = turns.list.filter { $0.due > now || $0.isAbandoned }.suffix(SharedAllowances.maximumTurns)
             turns.sweepsAtCount = 2 * turns.list.count
         }
         turns.list.append(noted)
@@ -89,34 +83,28 @@ extension Holder {
     }
 
     /// Takes the turns whose callers have disconnected.
-    package mutating func abandon(turns numbers: [UInt64], now: ClockTime) {
+    package mutating func abandon(turns numbers: [UInt64]) {
         guard !numbers.isEmpty else { return }
         let abandoned: Set<UInt64> = Set(numbers)
-        for i in turns.list.indices where abandoned.contains(turns.list[i].number) {
-            // Its rate must hear of it before it is due, if there is time for that.
-            let (kept, latest): (ClockTime, ClockTime) = (
-                now + Turns.repeatTime, turns.list[i].due + -Decision.shortWait
-            )
-            turns.list[i].endsAt = turns.list[i].givenUp.key == nil ? now : latest > now ? min(kept, latest) : kept
-        }
-        turns.reviewsAt = now
+        for i in turns.list.indices where abandoned.contains(turns.list[i].number) { turns.list[i].isAbandoned = true }
+        turns.hasAbandoned = true
     }
 
     /// Returns whether it has given up any. `now` must be read after the front ends were told. `logTime` is the
     /// cluster's time in this node's replica.
     package mutating func giveUpTurns(logTime: Int64, now: ClockTime) -> Bool {
-        guard turns.reviewsAt <= now || turns.areEnding else { return false }
+        guard turns.hasAbandoned || turns.areEnding else { return false }
         let last: ClockTime? = turns.last
         func hasEnded(_ turn: Turn) -> Bool {
-            guard let last else { return turn.endsAt ?? .distantFuture <= now }
-            return turn.endsAt != nil || !turn.isShort && turn.due > max(last, now)
+            guard let last else { return turn.isAbandoned }
+            return turn.isAbandoned || !turn.isShort && turn.due > max(last, now)
         }
         let ended: [Turn] = turns.list.filter(hasEnded)
         turns.list.removeAll { last != nil || hasEnded($0) }
-        turns.reviewsAt = max(turns.list.lazy.compactMap(\.endsAt).min() ?? .distantFuture, now + Turns.reviewInterval)
+        turns.hasAbandoned = false
         // The latest first, so that few others have to move.
         for var turn in ended.reversed() {
-            if turn.endsAt == nil { turn.givenUp.stoppedAt = logTime }
+            if !turn.isAbandoned { turn.givenUp.stoppedAt = logTime }
             accounts.send(.giveUp(turn.givenUp), OpenAccounts.Asked(concernsLoan: true, since: now))
             if let counted = turn.counted { accounts.unused.append(counted) }
         }

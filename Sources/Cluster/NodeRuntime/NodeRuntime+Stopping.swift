@@ -24,7 +24,7 @@ extension NodeRuntime {
     }
 
     /// Gives up the turns of callers that have disconnected.
-    package mutating func abandon(turns numbers: [UInt64], now: ClockTime) { holder.abandon(turns: numbers, now: now) }
+    package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
 
     /// Returns whether it has given up any.
     mutating func giveUpTurns(now: ClockTime) -> Bool {

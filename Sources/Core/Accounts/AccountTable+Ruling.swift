@@ -159,7 +159,7 @@ extension AccountTable {
         record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
         // A refusal for tokens that may come back blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, returnsUntil == 0,
-            answer.borrowed == 0 || request.cost - (room - Int64(answer.admitted) * request.cost) > answer.borrowed,
+            answer.lacksMoreThanMayReturn(request.cost, room: room),
             !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {
@@ -210,7 +210,7 @@ extension AccountTable {
             // Once a window is used up, counting refusals would cost a log entry each, and change no decision.
             let countsAll: Bool = options.contains(.countsRefused) && request.mayDrain && room > 0
             // One that borrowed tokens may have caused does not count. Entries of log format 11 counted a whole group.
-            let isCertain: Bool = request.cost - (room - admitted) > answer.borrowed
+            let isCertain: Bool = answer.lacksMoreThanMayReturn(request.cost, room: room)
             let refused: Int64 = knowsCalls ? (room > admitted && isCertain ? request.cost : 0) : all
             answer.counted = countsAll ? max(min(all, admitted + refused), admitted) : admitted
         }
@@ -243,5 +243,12 @@ extension AccountTable {
             windows[i].isChanged = isChanged || request.purpose == .reset
         }
         if request.id != nil, !windows.isEmpty, windows.allSatisfy(\.isSpared) { ruling.answer.counted = 0 }
+    }
+}
+
+extension AccountAnswer {
+    /// Whether the first request that it refuses would be refused even if all borrowed tokens came back.
+    fileprivate func lacksMoreThanMayReturn(_ cost: Int64, room: Int64) -> Bool {
+        cost - (room - Int64(admitted) * cost) > borrowed
     }
 }

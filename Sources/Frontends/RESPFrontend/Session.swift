@@ -208,7 +208,7 @@ package struct Session: ~Copyable {
             replies[number] = windowReply(to: awaited, decision)
             return 0
         }
-        let reply = ThrottleReply(decision)
+        let reply = ThrottleReply(decision.atItsTurn)
         guard decision.isAllowed, decision.dueIn > 0 else {
             replies[number] = .throttle(reply)
             return 0

@@ -3,6 +3,16 @@ public import Foundation
 /// The path of another program of this package. It is in the same folder as the running one, in a build and after
 /// installation.
 public func program(_ name: String) -> URL {
-    let own = Bundle.main.executableURL ?? URL(filePath: CommandLine.arguments[0])
+    let own = Bundle.main.executableURL ?? URL(filePath: programArguments[0])
     return own.resolvingSymlinksInPath().deletingLastPathComponent().appending(path: name)
 }
+
+/// The name of the running program, and its arguments. On Linux, Swift finds none if a preloaded library has changed
+/// the environment.
+public let programArguments: [String] = {
+    guard CommandLine.arguments.isEmpty else { return CommandLine.arguments }
+    let bytes: Data = (try? FileHandle(forReadingAtPath: "/proc/self/cmdline")?.readToEnd()) ?? Data()
+    return bytes.dropLast().split(separator: 0, omittingEmptySubsequences: false).map {
+        String(decoding: $0, as: UTF8.self)
+    }
+}()

@@ -1,4 +1,5 @@
 import ArgumentParser
+import CommandLineSupport
 import Foundation
 import MillraceServer
 
@@ -33,9 +34,10 @@ struct Millrace: AsyncParsableCommand {
         ])
 
     static func main() async {
-        if let unknown = UnknownCommand(Array(CommandLine.arguments.dropFirst()), of: Millrace.self) {
+        let arguments: [String] = Array(programArguments.dropFirst())
+        if let unknown = UnknownCommand(arguments, of: Millrace.self) {
             exit(withError: ValidationError(unknown.description))
         }
-        await main(nil)
+        await main(arguments)
     }
 }

@@ -141,6 +141,7 @@ struct SystemTests {
                     return try await group.reduce(into: []) { $0.append($1) }
                 }
                 #expect(waits.allSatisfy { $0.isAllowed })
+                #expect(waits.allSatisfy { $0.resetAfter <= .milliseconds(200) }, "it counts from the turn")
                 let sorted = waits.map(\.waited).sorted()
                 for (a, b) in zip(sorted, sorted.dropFirst()) { #expect(b - a > .milliseconds(20), "\(sorted)") }
                 #expect(sorted.last! > .milliseconds(300))

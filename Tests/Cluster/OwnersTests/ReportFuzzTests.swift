@@ -86,6 +86,7 @@ struct ReportFuzzTests {
             case .giveBack: break
             }
             (group.mayRefund, group.awaitsCalls) = (!random.chance(oneIn: 4), random.chance(oneIn: 4))
+            group.quotaLeft = random.pick([nil, nil, nil, .min, 0, group.time, .max])
             group.reservation = random.pick([0, 0, 1, 2])
             if random.chance(oneIn: 4) { group.claim = IdempotencyKey("\(random.below(4))") }
             return group

@@ -126,7 +126,7 @@ final class SimulatedFrontends {
             }
             switch asker {
             case .body(let answer):
-                _ = answer.response(decision, to: Self.head, waited: decision.dueIn)
+                _ = answer.response(decision.atItsTurn, to: Self.head)
             case .command(let connection, let place):
                 guard connection == self.connection else { continue }
                 let wait = session.decided(place, decision)

@@ -123,8 +123,20 @@ import Testing
             #expect(late.status == 429)
             let answer = try await bench.acquire(#"{"rule":"api","key":"k","waitMs":500}"#)
             #expect(answer.status == 200)
-            #expect(answer.body.hasSuffix(#","waitedMs":500}"#))
+            #expect(answer.body.hasSuffix(#","resetAfterMs":2000,"waitedMs":500}"#))
             #expect(bench.sleeper.asked == [500_000_000])
+        }
+    }
+
+    @Test func allTimesOfAnAnswerCountFromItsTurn() async throws {
+        let rule = try Rule(name: "both", limit: Limit(tokens: 1, per: 10_000_000_000, burst: 1))
+            .with(quotas: [Quota(tokens: 2, per: .duration(600_000_000_000))])
+        try await Bench.run { bench in
+            _ = try await bench.control.apply([rule], by: "test")
+            _ = try await bench.acquire(#"{"rule":"both","key":"k"}"#)
+            let answer = try await bench.acquire(#"{"rule":"both","key":"k","waitMs":60000,"details":true}"#)
+            let seconds = answer.body.matches(of: #/"resetAfterMs":(\d+)/#).map { (Int($0.1)! + 500) / 1_000 }
+            #expect(seconds == [590, 10, 590])
         }
     }
 

@@ -35,8 +35,6 @@ final class FakeWallClock {
         [
             "LD_PRELOAD": library, "FAKETIME_TIMESTAMP_FILE": folder.file("offset"), "FAKETIME_NO_CACHE": "1",
             "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_FORCE_MONOTONIC_FIX": "0", "NO_FAKE_STAT": "1",
-            // The library would add this variable, which moves the environment. Swift then finds no arguments.
-            "FAKETIME_SHARED": "/none /none",
         ]
     }
 

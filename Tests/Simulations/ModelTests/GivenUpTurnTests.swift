@@ -275,8 +275,8 @@ struct GivenUpTurnTests {
         let call = Model.Call.acquire([Model.Permit("r", "k")])
         for asked in [call, hasID ? .once(id: "a", call) : call] { _ = run.answers(to: asked, at: 0) }
         let decision = try #require(run.turns.last).decision
-        run.cluster.act(0) { runtime, now in runtime.abandon(turns: [decision.turnNumber], now: now) }
-        run.cluster.run(for: hasID ? 3_100_000_000 : 100_000_000)
+        run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [decision.turnNumber]) }
+        run.cluster.run(for: 100_000_000)
         let state = run.answers(to: .key(rule: "r", key: "k", .look), at: 1)[0].state
         #expect(decision.dueIn < Decision.shortWait && state?.quotas[0].used == 1)
     }
@@ -332,7 +332,7 @@ struct GivenUpTurnTests {
         run.perform(.call(.acquire([Model.Permit("r", "k")]), times: 15))
         #expect(run.change(change).state?.credits == 0 && run.turns.count == 14)
         for turn in isReversed ? run.turns.reversed() : run.turns {
-            run.cluster.act(0) { runtime, now in runtime.abandon(turns: [turn.decision.turnNumber], now: now) }
+            run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [turn.decision.turnNumber]) }
             run.cluster.run(for: 50_000_000)
         }
         #expect(run.look()?.credits == 5)
@@ -381,7 +381,7 @@ struct GivenUpTurnTests {
         put(burst: 2)
         try turns(at: [1, 1, 0])
         _ = run.answers(to: .charge(Model.Permit("r", "k", cost: cost)), at: 1)
-        run.cluster.act(0) { runtime, now in runtime.abandon(turns: [1], now: now) }
+        run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [1]) }
         run.cluster.run(for: 100_000_000)
         #expect(try turns(at: [1]) == [1 + cost])
     }
@@ -396,14 +396,12 @@ struct GivenUpTurnTests {
         #expect(run.look()?.rateRemaining == 94 && run.disagreement == nil)
     }
 
-    @Test func aPromptRepeatKeepsThePlaceOfACallerThatHasDisconnected() throws {
+    @Test(arguments: [0, 50_000_000, 2_500_000_000]) func aRepeatGetsTheTurnThatItsCallerHasLeft(pause: Int64) throws {
         _ = queue(monthly(10), hasID: true)
         let turn = try #require(run.turns.last).decision.turnNumber
-        run.cluster.act(0) { runtime, now in runtime.abandon(turns: [turn], now: now) }
-        run.cluster.run(for: 2_500_000_000)
-        #expect(try turns(at: [2]) + turns(at: [1], id: "a") == [12, 6])
-        run.cluster.run(for: 1_000_000_000)
-        #expect(try turns(at: [2]) == [18])
+        run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [turn]) }
+        run.cluster.run(for: pause)
+        #expect(try turns(at: [1], id: "a") + turns(at: [2]) == [6, 12])
     }
 
     @Test func aRepeatWithPermitsWaitsForTheTurn() throws {

@@ -38,22 +38,14 @@ struct RetriedTurnTests {
     /// The caller of the last turn disconnects and asks again at once.
     private func retry(after node: Int) throws -> Model.Answer {
         let turn = try #require(run.turns.last).decision.turnNumber
-        run.cluster.act(node) { runtime, now in runtime.abandon(turns: [turn], now: now) }
+        run.cluster.act(node) { runtime, _ in runtime.abandon(turns: [turn]) }
         return run.answers(to: call, at: (node + 1) % 3)[0]
     }
 
-    @Test(arguments: [[], monthly(3)]) func aPromptRetryGetsItsTurnAgain(quotas: [Model.Quota]) throws {
-        let answer = try retry(after: try fill(delay: 250, quotas: quotas))
+    @Test(arguments: [[], monthly(3)], [false, true])
+    func aPromptRetryGetsItsTurnAgain(quotas: [Model.Quota], hasIDs: Bool) throws {
+        let answer = try retry(after: try fill(delay: 250, quotas: quotas, hasIDs: hasIDs))
         #expect(answer.status == .ok && (190..<200).contains(answer.dueIn ?? 0))
-    }
-
-    /// A turn with an id is kept for its repeat.
-    @Test func anotherCallWaitsOnlyUntilAKeptTurnIsDue() throws {
-        let node = try fill(delay: 3_600, quotas: monthly(3), hasIDs: true)
-        let answer = try retry(after: node)
-        #expect(answer.status == .refused && answer.blocked == [false] && (190..<200).contains(answer.retryAfter))
-        run.cluster.run(for: 3_100_000_000)
-        #expect(run.answers(to: call, at: node)[0].status == .ok)
     }
 
     @Test func thePermitsOfOneKeyMustFitInPlaceOfTheTurnsTogether() {

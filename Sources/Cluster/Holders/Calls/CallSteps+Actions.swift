@@ -32,7 +32,7 @@ extension CallSteps {
                 }
             guard refusing.isEmpty, !isShort else { return refuse() }
             (phase, hasAskedRates) = (.rates, true)
-            let claims: Bool = hasID && yieldsToCopy
+            let claims: Bool = hasID && yieldsToRivals
             let first: ShortList<Int> = claims || goesInOrder ? nextInOrder : all(where: \.needsRate)
             if claims { claimant = first.first { permits[$0].request.cost > 0 } }
             return first.mapped(Action.take)
@@ -46,10 +46,10 @@ extension CallSteps {
         case .secondRound:
             defer { (phase, hasReadAgain) = (.rates, true) }
             return staleShadows.mapped(Action.read)
-        case .copy:
-            (phase, hasAskedRates) = (.recallOfCopy, false)
+        case .rival:
+            (phase, hasAskedRates) = (.recallOfRival, false)
             return returns + all(where: \.hasAccount).mapped(Action.recall)
-        case .recall where triesAgain, .recallOfCopy: return tryAgain() + [.pause]
+        case .recall where triesAgain, .recallOfRival: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.

@@ -19,10 +19,10 @@ extension CallSteps {
         if !permits[i].isCounted { permits[i].account = AccountResult(view: view, spent: 0) }
     }
 
-    mutating func failedToRecall() { (isNew, yieldsToCopy) = (false, false) }
+    mutating func failedToRecall() { (isNew, yieldsToRivals) = (false, false) }
 
-    /// The owner has given the tokens to a call with the same idempotency key. That does not count as an attempt.
-    mutating func metCopy(isOverdue: Bool) { (phase, attempts, yieldsToCopy) = (.copy, attempts - 1, !isOverdue) }
+    /// The owner has let a rival go first. That does not count as an attempt.
+    mutating func metRival(isOverdue: Bool) { (phase, attempts, yieldsToRivals) = (.rival, attempts - 1, !isOverdue) }
 
     /// The log could not be asked about an account.
     mutating func decidedAlone(_ i: Int, _ decision: Decision) {

@@ -36,8 +36,8 @@ struct CallSteps {
     enum Phase {
         case start, reads, rates, counts, pauseBeforeCount, looks, pauseBeforeRecall, recall, pauseBeforeCheck,
             check, lastLooks, lastReads, replay
-        /// A copy of the call has the rate's tokens.
-        case copy, recallOfCopy
+        /// See ``Verdict/Outcome/rival``.
+        case rival, recallOfRival
         /// The log decides the calls that may have filled a shadow rule's quota.
         case firstRound, secondRound
     }
@@ -72,8 +72,8 @@ struct CallSteps {
     var earlier: AccountAnswer?
     /// The permit that takes its rate first, under the idempotency key.
     var claimant: Int?
-    /// Whether it lets a copy go first. That ends if the copy takes too long, since its node may have crashed.
-    var yieldsToCopy: Bool = true
+    /// Whether it lets rivals go first. That ends if they take too long, since their node may have crashed.
+    var yieldsToRivals: Bool = true
     private let inPlace = InPlace()
 
     init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {
@@ -142,6 +142,9 @@ struct CallSteps {
         guard goesInOrder || permits.count == 1 || permit(i, { $0.need == .optional }) else { return false }
         return all { $0.request.bucket.id == permits[i].request.bucket.id }.count == 1
     }
+
+    /// See ``WaitingGroup/quotaLeft``.
+    var quotaLeft: Int64? { permits.count == 1 && yieldsToRivals ? permit(0) { $0.quotaLeft } : nil }
 
     /// How long it must still wait for its turn, in nanoseconds.
     func waitForTurn(now: ClockTime) -> Int64 { permits.count == 1 ? permit(0) { $0.waitForTurn(now: now) } : 0 }

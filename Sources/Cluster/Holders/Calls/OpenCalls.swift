@@ -58,7 +58,7 @@ struct OpenCalls {
         /// When the verdict came.
         var heard: ClockTime = .distantPast
         var admission: AdmissionID?
-        var crashCost: Verdict.CrashCost = .time
+        var doubt: Verdict.Doubt = .refill
 
         init(_ kind: Kind, of call: Call?, permit: Int = 0, now: ClockTime) {
             (self.kind, self.call, self.permit, since) = (kind, call, permit, now)

@@ -86,6 +86,15 @@ struct PermitProgress {
         return (Amount(rate!.limit) + turns).value / request.cost
     }
 
+    /// The virtual time of what its quotas have left, if it may wait and its rate could give turns to more than that.
+    var quotaLeft: Int64? {
+        guard request.maximumWait > 0, takes, needsCount, !request.bucket.isShadow, let terms = bucket?.terms
+        else { return nil }
+        let tokens: Int64 = account!.view.remaining(after: account!.spent)
+        let time: Int64 = (Amount(tokens / terms.unit) * terms.emissionInterval).value
+        return time - terms.tolerance < request.maximumWait ? time : nil
+    }
+
     /// Whether its refusal blocks its key.
     var deservesBlock: Bool {
         guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }

@@ -93,8 +93,8 @@ extension VerdictBatch {
     private static let hasRefusal: UInt8 = 1 << 6
     /// A flag in a verdict's outcome: the epoch of gathered spans follows. It defaults to 0.
     private static let hasEpoch: UInt8 = 1 << 5
-    /// The flags in a verdict's outcome that hold its ``Verdict/crashCost``.
-    private static let crashCost: UInt8 = 3 << 3
+    /// The flags in a verdict's outcome that hold its ``Verdict/doubt``.
+    private static let doubt: UInt8 = 3 << 3
     /// A verdict without times.
     private static let minimumVerdictBytes = 17
     /// Its approximate size in bytes.
@@ -111,7 +111,7 @@ extension VerdictBatch {
             let refusal = verdict.refusalTat != verdict.tat
             writer.write(
                 verdict.outcome.rawValue | (times ? Self.hasTimes : 0) | (refusal ? Self.hasRefusal : 0)
-                    | (verdict.epoch != 0 ? Self.hasEpoch : 0) | verdict.crashCost.rawValue)
+                    | (verdict.epoch != 0 ? Self.hasEpoch : 0) | verdict.doubt.rawValue)
             writer.write(verdict.firstTicket)
             writer.write(verdict.count)
             writer.write(verdict.admitted)
@@ -136,8 +136,8 @@ extension VerdictBatch {
 
     private static func decodeVerdict(from reader: inout ByteReader) throws(DecodingFailure) -> Verdict {
         let byte = try reader.read(UInt8.self)
-        guard let outcome = Verdict.Outcome(rawValue: byte & ~(hasTimes | hasRefusal | hasEpoch | crashCost)),
-            let cost = Verdict.CrashCost(rawValue: byte & crashCost)
+        guard let outcome = Verdict.Outcome(rawValue: byte & ~(hasTimes | hasRefusal | hasEpoch | doubt)),
+            let doubted = Verdict.Doubt(rawValue: byte & doubt)
         else {
             throw DecodingFailure(
                 "the outcome \(byte) at offset \(reader.consumed - 1) is not known to this version of Millrace: "
@@ -153,7 +153,7 @@ extension VerdictBatch {
                     "a verdict at offset \(reader.consumed - 16) spells out times that it does not have")
             }
         }
-        (verdict.refusalTat, verdict.crashCost) = (verdict.tat, cost)
+        (verdict.refusalTat, verdict.doubt) = (verdict.tat, doubted)
         if byte & hasRefusal != 0 {
             verdict.refusalTat = AxisTime(ns: try reader.read(Int64.self, otherThan: verdict.tat.ns))
         }

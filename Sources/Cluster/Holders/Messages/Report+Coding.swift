@@ -139,8 +139,10 @@ extension ReportItem {
     private static let claims: UInt32 = 1 << 24
     /// Its requests wait for calls that hold tokens.
     private static let awaitsCalls: UInt32 = 1 << 23
+    /// What their quotas had left follows.
+    private static let hasQuota: UInt32 = 1 << 22
     private static let groupFlags: UInt32 =
-        gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims | awaitsCalls
+        gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims | awaitsCalls | hasQuota
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -179,11 +181,13 @@ extension ReportItem {
                 if group.reservation != 0 { bits |= Self.reserves }
                 if group.claim != nil { bits |= Self.claims }
                 if group.awaitsCalls { bits |= Self.awaitsCalls }
+                if group.quotaLeft != nil { bits |= Self.hasQuota }
                 writer.write(bits)
                 writer.write(group.time)
                 writer.write(group.maximumWait)
                 if group.closed != 0 { writer.write(group.closed) }
                 if group.reservation != 0 { writer.write(group.reservation) }
+                if let left = group.quotaLeft { writer.write(left) }
                 group.claim?.encode(into: &writer)
             }
         }
@@ -298,6 +302,7 @@ extension ReportItem {
             (group.gathers, group.mayRefund) = (count & gathers != 0, count & mayRefund != 0)
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
             group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
+            if count & hasQuota != 0 { group.quotaLeft = try reader.read(Int64.self) }
             if count & claims != 0 { group.claim = try IdempotencyKey(from: &reader) }
             group.awaitsCalls = count & awaitsCalls != 0
             groups.append(group)

@@ -27,6 +27,9 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// Whether they wait for undecided calls that hold tokens, although they only look or gather. From nodes only, and
     /// from log format 12 on.
     package var awaitsCalls: Bool = false
+    /// The virtual time of what their quotas had left, if that is less than the bucket could give to requests that
+    /// wait. From nodes only, and from log format 12 on.
+    package var quotaLeft: Int64?
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,
@@ -245,16 +248,17 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
         case timeout = 5
         /// The node could not decide, because too many requests wait there.
         case overloaded = 6
-        /// A call with the same idempotency key has taken the tokens already.
-        case copy = 7
+        /// The log must first decide a call that has taken tokens. It has the same idempotency key, or the quotas have
+        /// no room for both.
+        case rival = 7
     }
 
-    /// Whether a crash may have cost the bucket some of its tokens. The values are flags beside the outcome.
-    package enum CrashCost: UInt8, Sendable, BitwiseCopyable {
+    /// What a bucket may lack through no fault of its callers. The values are flags beside the outcome.
+    package enum Doubt: UInt8, Sendable, BitwiseCopyable {
         /// Up to six seconds of its refill, if there was a crash.
-        case time = 0
+        case refill = 0
         /// Any part, since its rate has changed or a turn has stayed used. Or the callers of turns may have left.
-        case tokens = 8
+        case all = 8
         case nothing = 16
     }
 
@@ -272,7 +276,7 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     /// The epoch of the spans, for requests that gather; 0 otherwise.
     public var epoch: UInt64 = 0
     /// For nodes only, and from log format 12 on.
-    package var crashCost: CrashCost = .time
+    package var doubt: Doubt = .refill
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,

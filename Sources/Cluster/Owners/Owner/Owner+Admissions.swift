@@ -15,6 +15,7 @@ extension Owner {
         nameAdmissions(Int(count), of: waiter, axis: axis)
         tenures[range].noteTurns(count, of: waiter, upTo: end, in: bucket, axis: axis)
         tenures[range].notePermits(count, of: waiter, upTo: end, in: bucket, now: now)
+        recentTakes.add(count * waiter.group.time, of: bucket.id, now: now)
         addClaim(of: waiter.group, to: bucket.id, state: state)
     }
 

@@ -45,7 +45,7 @@ extension Owner {
         _ waiter: Tenure.Waiter, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) -> Bool {
         guard isCopy(waiter.group, of: tenures[range].recordID(of: waiter.bucket), state: state) else { return false }
-        dismiss(waiter, .copy, in: range, now: now)
+        dismiss(waiter, .rival, in: range, now: now)
         return true
     }
 

@@ -176,7 +176,7 @@ extension Owner {
             // What later calls hold must not uphold a refusal either.
             if waiter.group.awaitsCalls { look.tat = tenures[range].withoutHeld(look.tat, of: bucket.id, axis: axis) }
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
-            look.crashCost = tenures[range].crashCost(
+            look.doubt = tenures[range].doubt(
                 of: bucket, blamesTurns: tenures[range].hasWaitingTurns(bucket.id, axis: axis), in: state.format,
                 axis: axis)
             give(look, to: waiter.conversation)
@@ -190,6 +190,10 @@ extension Owner {
         if tenures[range].awaitsReturns(for: waiter.group, of: bucket, closed: closed, waited: waited, axis: axis),
             postpone(waiter, in: range)
         {
+            return false
+        }
+        if hasRival(waiter, in: range, bucket, axis: axis) {
+            dismiss(waiter, .rival, in: range, now: now)
             return false
         }
         var waiter: Tenure.Waiter = waiter
@@ -249,7 +253,7 @@ extension Owner {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
                 let mayBeRetries: Bool = tenures[range].noteRefusals(ruling.refused, of: group, by: bucket, axis: axis)
-                verdict.crashCost = tenures[range].crashCost(
+                verdict.doubt = tenures[range].doubt(
                     of: bucket, blamesTurns: mayBeRetries, in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)

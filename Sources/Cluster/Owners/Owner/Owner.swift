@@ -47,6 +47,7 @@ public struct Owner: ~Copyable {
     /// that permits hold.
     var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
     var claims = Claims()
+    var recentTakes = RecentTakes()
     /// Until then, it releases no range in which requests wait for their turn.
     var keepsTurnsUntil: ClockTime = .distantPast
     /// When the current stall began: proposals have been in flight since then, and none has been applied.

@@ -48,9 +48,9 @@ struct CrashCosts {
 extension Tenure {
     /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value. `blamesTurns`
     /// says that callers who have left their turns may have caused a refusal.
-    func crashCost(of bucket: OwnedBucket, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.CrashCost {
-        guard format >= .calls else { return .time }
-        if blamesTurns || crashCosts.hasTokens(of: bucket.id, at: axis) { return .tokens }
-        return bucket.record.isEstimate ? .time : .nothing
+    func doubt(of bucket: OwnedBucket, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt {
+        guard format >= .calls else { return .refill }
+        if blamesTurns || crashCosts.hasTokens(of: bucket.id, at: axis) { return .all }
+        return bucket.record.isEstimate ? .refill : .nothing
     }
 }

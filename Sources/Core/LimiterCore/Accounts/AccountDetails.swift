@@ -44,6 +44,15 @@ public final class AccountDetails: Equatable, Sendable {
             .map { max(0, $0 - answer.time) }
     }
 
+    /// The same, so many nanoseconds later.
+    func after(_ time: Int64) -> AccountDetails {
+        var later: [LimitStanding] = limits
+        for i in later.indices { later[i].resetAfter = max(time, later[i].resetAfter) - time }
+        return AccountDetails(
+            plan: (plan, isPlanStored), limits: later, blockedUntil: blockedUntil, tokens: tokens, view: view,
+            borrowed: borrowed)
+    }
+
     public static func == (a: AccountDetails, b: AccountDetails) -> Bool {
         (a.plan, a.isPlanStored, a.limits, a.blockedUntil, a.tokens)
             == (b.plan, b.isPlanStored, b.limits, b.blockedUntil, b.tokens)

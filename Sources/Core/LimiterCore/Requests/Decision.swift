@@ -99,6 +99,15 @@ public struct Decision: Equatable, Sendable {
         if dueIn > Decision.shortWait { turn = ClockTime(ns: (Amount(now.ns) + dueIn).value) }
     }
 
+    /// What an admitted request is told when its turn has come. ``dueIn`` then is how long it has waited.
+    package var atItsTurn: Decision {
+        guard isAllowed, dueIn > 0 else { return self }
+        var later: Decision = self
+        later.resetAfter = max(dueIn, resetAfter) - dueIn
+        later.account = account?.after(dueIn)
+        return later
+    }
+
     /// Lets a refusal wait at least so long, unless it can never pass.
     package mutating func wait(atLeast time: Int64) {
         guard retryAfter >= 0, time > retryAfter else { return }

@@ -46,8 +46,7 @@ struct Acquirer: Sendable {
         case .undecided(let request, let answer):
             let decision = await pending.decide(request, by: handler).decision
             if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
-            let waited = try await waitForTurn(decision, client: channel)
-            return answer.response(decision, to: head, waited: waited)
+            return answer.response(try await waitForTurn(decision, client: channel), to: head)
         case .permits(let requests):
             return try await acquire(requests, for: head, client: channel)
         }
@@ -62,8 +61,8 @@ struct Acquirer: Sendable {
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         let deciding: DecisionAnswer = requests[answer.deciding].answer
         // Only the repeat of a call without permits can have a turn.
-        let waited: Int64 = try await waitForTurn(answer.decision, client: channel)
-        return deciding.response(answer.decision, to: head, waited: waited, rule: deciding.rule)
+        let decision: Decision = try await waitForTurn(answer.decision, client: channel)
+        return deciding.response(decision, to: head, rule: deciding.rule)
     }
 
     /// Submits a call, and waits for its answer.
@@ -179,11 +178,11 @@ struct Acquirer: Sendable {
         return directory.bucket(rule: rule.span.bytes, key: key.span.bytes)
     }
 
-    /// Waits if the request is admitted but its turn has not come. Returns how long, in nanoseconds.
-    private func waitForTurn(_ decision: Decision, client channel: any Channel) async throws -> Int64 {
-        guard decision.isAllowed, decision.dueIn > 0 else { return 0 }
+    /// Waits if the request is admitted but its turn has not come. Returns what it is told then.
+    private func waitForTurn(_ decision: Decision, client channel: any Channel) async throws -> Decision {
+        guard decision.isAllowed, decision.dueIn > 0 else { return decision }
         switch await turn.wait(for: decision, on: path, client: channel) {
-        case .come: return decision.dueIn
+        case .come: return decision.atItsTurn
         case .clientGone: throw CancellationError()
         case .serverStopping:
             throw Problem.unavailable("the node is stopping", remedy: "send the request to another node")

@@ -53,10 +53,10 @@ struct DecisionAnswer {
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
     ///
-    /// `waited` is the time that the request waited for its turn, in nanoseconds. `rule` is the rule that decided, if
-    /// there were several. `reservation` is the identifier of a new reservation.
+    /// A request that had to wait has had its turn. `rule` is the rule that decided, if there were several.
+    /// `reservation` is the identifier of a new reservation.
     func response(
-        _ decision: Decision, to head: HTTPRequest, waited: Int64 = 0, rule decidedBy: String? = nil,
+        _ decision: Decision, to head: HTTPRequest, rule decidedBy: String? = nil,
         reservation: String? = nil
     ) -> Response {
         if let problem = impossibility(decision) { return problem.response }
@@ -64,7 +64,7 @@ struct DecisionAnswer {
         var fields = HTTPFields()
         fields.reserveCapacity(9)
         addFields(of: decision, isProblem: isProblem, to: &fields)
-        let body = body(decision, isProblem: isProblem, waited: waited, rule: decidedBy, reservation: reservation)
+        let body = body(decision, isProblem: isProblem, rule: decidedBy, reservation: reservation)
         return Response(
             status: decision.isAllowed ? .ok : refusal, headers: fields,
             body: ResponseBody(byteBuffer: body.buffer))
@@ -80,7 +80,7 @@ struct DecisionAnswer {
     }
 
     private func body(
-        _ decision: Decision, isProblem: Bool, waited: Int64 = 0, rule decidedBy: String? = nil,
+        _ decision: Decision, isProblem: Bool, rule decidedBy: String? = nil,
         reservation: String? = nil
     ) -> TextBytes {
         var body = TextBytes(capacity: isProblem ? 512 : 128)
@@ -92,7 +92,9 @@ struct DecisionAnswer {
         body.add(#","remaining":"#, decision.remaining)
         body.add(#","retryAfterMs":"#, DecisionAnswer.ceiling(retryAfter, 1_000_000))
         body.add(#","resetAfterMs":"#, DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
-        if waited > 0 { body.add(#","waitedMs":"#, DecisionAnswer.ceiling(waited, 1_000_000)) }
+        if decision.isAllowed, decision.dueIn > 0 {
+            body.add(#","waitedMs":"#, DecisionAnswer.ceiling(decision.dueIn, 1_000_000))
+        }
         if let decidedBy { body.add(#","rule":"#, quoted: decidedBy) }
         if let reservation { body.add(#","id":"#, quoted: reservation) }
         if decision.isShadowed { body.add(#","shadow":true"#) }
@@ -160,8 +162,7 @@ struct DecisionAnswer {
     /// The seconds until the bucket has one token more than an admitted request is told; 0 if it is full.
     private func secondsUntilMore(after decision: Decision) -> Int64 {
         guard let needed = bucket.time(of: (Amount(decision.remaining) + 1).value) else { return 0 }
-        // The answer to a request that waits for its turn is sent after that.
-        let time = Amount(decision.resetAfter) - (bucket.room - needed) - decision.dueIn
+        let time = Amount(decision.resetAfter) - (bucket.room - needed)
         return DecisionAnswer.ceiling(time.value, 1_000_000_000)
     }
 

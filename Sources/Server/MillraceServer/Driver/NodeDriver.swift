@@ -228,7 +228,7 @@ final class NodeDriver: @unchecked Sendable {
         watchDisk(now)
         if axesFile.hasFailed { runtime.couldNotSaveAxes() }
         watchForCluster()
-        runtime.abandon(turns: path.takeAbandonedTurns(), now: now)
+        runtime.abandon(turns: path.takeAbandonedTurns())
         repeat {
             runtime.tick(now: now)
             finish(now)

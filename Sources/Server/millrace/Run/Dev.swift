@@ -99,7 +99,7 @@ struct Dev: AsyncParsableCommand {
 
     /// How to start this program from another terminal. After `swift run`, it is not on the `PATH`.
     private var command: String {
-        guard let name = CommandLine.arguments.first, name.contains("/") else { return "millrace" }
+        guard let name = programArguments.first, name.contains("/") else { return "millrace" }
         let path = URL(filePath: name).standardizedFileURL.path
         let isPlain = path.allSatisfy { $0.isLetter || $0.isNumber || "/._-".contains($0) }
         return isPlain ? path : "'\(path.replacing("'", with: #"'\''"#))'"

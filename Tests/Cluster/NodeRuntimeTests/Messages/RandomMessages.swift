@@ -135,11 +135,12 @@ extension SplitMix64 {
 
     mutating func group() -> WaitingGroup {
         var group = WaitingGroup(
-            firstTicket: number(), count: number(UInt32.self) & 0x007f_ffff, purpose: pick(Purpose.allCases),
+            firstTicket: number(), count: number(UInt32.self) & 0x003f_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
         if chance(oneIn: 2) { group.claim = IdempotencyKey("\(below(1_000))") }
         (group.gathers, group.mayRefund, group.awaitsCalls) = (chance(oneIn: 2), chance(oneIn: 2), chance(oneIn: 2))
         group.priority = chance(oneIn: 2) ? .critical : .normal
+        if chance(oneIn: 2) { group.quotaLeft = number(Int64.self) }
         group.closed = chance(oneIn: 2) ? 0 : number()
         group.reservation = chance(oneIn: 2) ? 0 : number()
         return group
@@ -169,7 +170,7 @@ extension SplitMix64 {
             admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
         verdict.epoch = chance(oneIn: 2) ? 0 : number()
-        verdict.crashCost = [.time, .tokens, .nothing][Int(below(3))]
+        verdict.doubt = [.refill, .all, .nothing][Int(below(3))]
         return verdict
     }
 }

@@ -1,0 +1,21 @@
+import LimiterCore
+import LimiterModel
+import Testing
+
+@testable import ModelRuns
+
+/// Calls that may wait race for the last tokens of a quota. One token takes 100 seconds.
+struct RivalTurnTests {
+    @Test(arguments: [[5, 5, 1], [5, 1, 5], [1, 5, 5], [5, 5, 5], [3, 5, 3]], [0, 5])
+    func aTurnDoesNotWaitForACallThatIsRefused(costs: [Int], used: Int) {
+        for seed in UInt64(1)...4 {
+            let run = ModelRun(seed: seed, start: february20, rho: DriftBound.standard.partsPerBillion)
+            var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(used + 6))
+            rule.delay = 3_600
+            run.call(.put(rule))
+            run.take(used)
+            run.perform(.race(costs.map { .acquire([Model.Permit("r", "k", cost: $0)]) }, nil))
+            #expect(run.disagreement == nil && run.look()?.quotas[0].used ?? 0 >= used + 5)
+        }
+    }
+}
