@@ -203,9 +203,13 @@ package struct Judge {
                 if keepsRates, answer.status == .refused {
                     for name in names(of: call) { model[name].bucket = before[name].bucket }
                 }
-                // Such a refusal does not count either.
+                // Such a refusal does not count either. It names no window's end, but perhaps its rate's wait.
                 var exact: Model = before
-                if mayLackLoans, exact.apply(call, at: model.now).retryAfter > Judge.shortLife {
+                let wait: Double = max(answer.retryAfter + 2 * precision, Judge.shortLife)
+                if isLent, answer.status == .refused, !answer.blocked.contains(true),
+                    exact.apply(call, at: model.now).retryAfter > wait,
+                    mayLackLoans || names(of: call).contains(where: { opensAfter(wait, $0, since: before) })
+                {
                     for name in names(of: call) { model[name].windows = before[name].windows }
                 }
                 addDoubts(after: call, before: before)
@@ -222,6 +226,11 @@ package struct Judge {
             }
         }
         return nil
+    }
+
+    /// Whether a window that has counted something `since` stays closed for longer than `wait`.
+    private func opensAfter(_ wait: Double, _ name: Model.Name, since: Model) -> Bool {
+        model[name].windows.contains { $1 != since[name].windows[$0] && $1.end > model.now + wait }
     }
 
     /// Goes on with a reading of the model that explains the answer. If there is none, it returns the model's own.

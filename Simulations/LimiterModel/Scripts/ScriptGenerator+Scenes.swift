@@ -60,16 +60,19 @@ extension ScriptGenerator {
             choices.append(.once(id: "id\(repeatable.count)", choices[0]))
             repeatable.append(("id\(repeatable.count)", choices[0]))
         }
+        let caller: Int = chance(40) ? ScriptStep.client : node
         let calls: [ScriptStep] = (0..<3 + choices.count).map { _ in
-            .hurriedCall(pick(choices), node: pick([node, 0, 1, 2]))
+            .hurriedCall(pick(choices), node: pick([caller, caller, 0, 1, 2]))
         }
         let meanwhile: [ScriptStep] =
-            (chance(30) ? [.call(choices[0], node: node, times: 3)] : [])
+            (chance(30) ? [.call(choices[0], node: caller, times: pick([3, 8]))] : [])
             + (chance(30) ? [step(pick([.plan, .change, .rule, .restart, .crash, .shortWait]))] : [])
             + (chance(30) ? [.hangUp(node: pick([0, 1, 2]))] : [])
         let end: ScriptStep = pick([.restart([node]), .restart([0, 1, 2]), .shutDown(last: node), .hangUp(node: node)])
         let look: ScriptStep = .call(.key(rule: name, key: asked.key, plan: asked.plan, .look))
-        return [.call(.put(rule))] + calls + meanwhile + [end, look] + (chance(50) ? [.call(choices.last!), look] : [])
+        let ends: [ScriptStep] = caller == node ? [end] : (chance(50) ? [end] : []) + [.hangUp(node: caller)]
+        return [.call(.put(rule))] + calls + meanwhile + ends + [look]
+            + (chance(50) ? [.call(choices.last!), look] : [])
     }
 
     /// A reservation that ends while others wait behind it, perhaps after a crash.

@@ -35,6 +35,9 @@ package struct ScriptGenerator {
             }
             guard chance(18), !isInRealTime else {
                 let next: ScriptStep = step(pick(kinds))
+                if !isInRealTime, case .call(let call, _, let times) = next, call.isOfClients, chance(20) {
+                    return [.call(call, node: ScriptStep.client, times: times)]
+                }
                 guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
                 return [perhapsInHandover(call, at: node)]
             }
@@ -241,6 +244,13 @@ package struct ScriptGenerator {
 
 extension Model.Call {
     /// Whether it takes tokens, and has neither an id nor the number of a reservation.
+    fileprivate var isOfClients: Bool {
+        switch plain {
+        case .acquire, .charge, .reserve, .commit: true
+        case .put, .delete, .key, .throttle, .count, .usage, .once: false
+        }
+    }
+
     fileprivate var mayRaceItself: Bool {
         switch self {
         case .acquire, .charge: true

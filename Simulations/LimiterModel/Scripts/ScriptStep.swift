@@ -22,6 +22,9 @@ package enum ScriptStep: Hashable, Sendable {
     /// Makes a call at each node at the same time, and lets a fault strike while they are under way.
     case race([Model.Call], Fault?)
 
+    /// In place of a node, an embedded client can ask for tokens, and cancel its waits.
+    package static let client: Int = 3
+
     /// It lasts for a second and a half.
     package struct Fault: Hashable, Sendable {
         package enum Kind: String, CaseIterable, Sendable {
@@ -39,20 +42,21 @@ package enum ScriptStep: Hashable, Sendable {
 extension ScriptStep: CustomStringConvertible {
     package var description: String {
         func names(_ nodes: [Int]) -> String { nodes.map { "\($0 + 1)" }.joined(separator: ", ") }
+        func name(_ node: Int) -> String { node == ScriptStep.client ? "the Swift client" : "node \(node + 1)" }
         return switch self {
-        case .call(let call, let node, let times): "node \(node + 1)\(times > 1 ? ", \(times) at once" : ""): \(call)"
+        case .call(let call, let node, let times): "\(name(node))\(times > 1 ? ", \(times) at once" : ""): \(call)"
         case .race(let calls, let fault):
             "at the same time"
                 + (fault.map { ", and \($0.kind.rawValue) node \($0.node + 1) after \($0.microseconds) µs" } ?? "")
                 + calls.enumerated().map { "\n        node \($0 + 1): \($1)" }.joined()
         case .hurriedCall(let call, let node, let times):
-            "node \(node + 1)\(times > 1 ? ", \(times) times" : ""), without a pause after it: \(call)"
+            "\(name(node))\(times > 1 ? ", \(times) times" : ""), without a pause after it: \(call)"
         case .wait(let seconds): "wait \(seconds.text)"
         case .restart(let nodes): "stop and start node \(names(nodes))"
         case .handover(let stopping, let milliseconds, let call, let node):
             "stop and start node \(names(stopping)), and \(milliseconds) ms into that, node \(node + 1): \(call)"
         case .shutDown(let last): "stop the nodes one by one, node \(last + 1) last, and start them"
-        case .hangUp(let node): "those who wait at node \(node + 1) disconnect"
+        case .hangUp(let node): "those who wait at \(name(node)) disconnect"
         case .crash(let nodes): "kill and start node \(names(nodes))"
         case .crashAfter(let call, let node, let killed):
             "node \(node + 1), and then at once kill and start node \(names(killed)): \(call)"

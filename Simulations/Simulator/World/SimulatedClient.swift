@@ -50,8 +50,10 @@ package final class SimulatedClient {
 
     package let index: Int
     package let weight: UInt32
+    /// If not, it keeps its reservations itself, as those of earlier releases do.
+    fileprivate let passesCalls: Bool
     package fileprivate(set) var process: Process?
-    fileprivate(set) var clock: SimulatedClock
+    var clock: SimulatedClock
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
     package fileprivate(set) var pausedUntil: Int64 = 0
     fileprivate var starts: UInt64 = 0
@@ -59,9 +61,10 @@ package final class SimulatedClient {
     package fileprivate(set) var decidedLocally = 0
     package fileprivate(set) var forwarded = 0
 
-    init(index: Int, weight: UInt32, clock: SimulatedClock) {
+    init(index: Int, weight: UInt32, passesCalls: Bool, clock: SimulatedClock) {
         self.index = index
         self.weight = weight
+        self.passesCalls = passesCalls
         self.clock = clock
     }
 
@@ -73,15 +76,16 @@ package final class SimulatedClient {
 extension SimulatedCluster {
     // MARK: Starting and stopping
 
-    /// Starts a client with a clock of its own; it connects to any node that is up. Returns its number.
+    /// Starts a client with a clock of its own; it connects to any node that is up. Returns its number. By default,
+    /// every other client passes calls to its node.
     @discardableResult
-    package func addClient(weight: UInt32 = 1) -> Int {
+    package func addClient(weight: UInt32 = 1, passesCalls: Bool? = nil) -> Int {
         let i = clients.count
         let maximumDrift = options.conditions.drift
         let entity = 1_000 + i
         clients.append(
             SimulatedClient(
-                index: i, weight: weight,
+                index: i, weight: weight, passesCalls: passesCalls ?? (i % 2 == 1),
                 clock: SimulatedClock(
                     start: draws.within(0...1_000_000_000_000_000, .clock, entity),
                     drift: draws.within(-maximumDrift...maximumDrift, .clock, entity))))
@@ -150,13 +154,21 @@ extension SimulatedCluster {
                 process.connection = SimulatedClient.Connection(
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)
-                // Every other client keeps its reservations itself, as those of earlier releases do.
-                process.runtime.connected(entropy: cluster.draws.next(.process, 1_000 + i), takesCalls: i % 2 == 1)
+                process.runtime.connected(
+                    entropy: cluster.draws.next(.process, 1_000 + i), takesCalls: cluster.clients[i].passesCalls)
                 let now = cluster.clients[i].clock.reading(at: cluster.time)
                 for slot in process.slotCache.takeAll() { process.runtime.giveBack(slot, now: now) }
                 cluster.deliver(to: node, of: process, i) { runtime, _ in runtime.clientConnected(id) }
             }
         }
+    }
+
+    /// Lets an idle client notice that its node's process has ended. Otherwise it does with its next message.
+    package func checkConnection(ofClient i: Int) {
+        guard let process = clients[i].process, let connection = process.connection,
+            nodes[connection.node].process?.incarnation != connection.incarnation
+        else { return }
+        disconnect(i, process)
     }
 
     /// Closes the client's connection, or notes that it was lost.
@@ -326,6 +338,7 @@ extension SimulatedCluster {
     }
 
     private func answerClient(_ i: Int, _ process: SimulatedClient.Process, _ decided: Holder.Decided) {
+        guard scriptAnswers == nil else { return scriptAnswers!.take(decided) }
         if answerGathering(decided) || answerQuota(decided) { return }
         guard let request = process.asked.removeValue(forKey: decided.number) else {
             failures.append("request \(decided.number) of client \(i) was decided twice")

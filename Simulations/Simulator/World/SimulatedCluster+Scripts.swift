@@ -11,10 +11,12 @@ package struct ScriptAnswers {
 
     package init() {}
 
+    mutating func take(_ answer: Holder.Decided) {
+        decided[Int(answer.number)] = Call.Answer(answer.decision, joint: answer.joint)
+    }
+
     mutating func take(from outputs: inout Outputs) {
-        for answer in outputs.decided.takeAll() {
-            decided[Int(answer.number)] = Call.Answer(answer.decision, joint: answer.joint)
-        }
+        for answer in outputs.decided.takeAll() { take(answer) }
         keyAnswers += outputs.keyAnswers.takeAll().map(\.answer)
         completions += outputs.completions.takeAll()
     }
@@ -25,13 +27,36 @@ extension SimulatedCluster {
     /// Makes calls at once. The answers have their order.
     package func answers(to calls: [Call], at i: Int) -> [Call.Answer] {
         begin(calls, from: 0, at: i)
-        wait { $0.decided.count == calls.count }
-        return calls.indices.map { scriptAnswers!.decided.removeValue(forKey: $0)! }
+        return takeAnswers(calls.count)
+    }
+
+    /// The same at an embedded client.
+    package func answers(to calls: [Call], atClient i: Int) -> [Call.Answer] {
+        let now: ClockTime = clients[i].clock.reading(at: time)
+        submit(undecided(calls, from: 0, by: clients[i].process!.store, now: now), client: i)
+        return takeAnswers(calls.count)
+    }
+
+    /// Cancels the calls of an embedded client that wait for these turns.
+    package func abandon(turns: [UInt64], atClient i: Int) {
+        clients[i].process!.runtime.abandon(turns: turns)
+        finishClient(i, clients[i].process!)
+    }
+
+    private func takeAnswers(_ count: Int) -> [Call.Answer] {
+        wait { $0.decided.count == count }
+        return (0..<count).map { scriptAnswers!.decided.removeValue(forKey: $0)! }
     }
 
     /// Makes calls without waiting. Their answers are numbered from `first`.
     package func begin(_ calls: [Call], from first: Int, at i: Int) {
-        let (store, now) = (nodes[i].process!.store, nodes[i].clock(at: time))
+        let pending: [PendingRequest] = undecided(
+            calls, from: first, by: nodes[i].process!.store, now: nodes[i].clock(at: time))
+        act(i) { runtime, now in runtime.submit(pending, sink: i, now: now) }
+    }
+
+    /// Answers the calls that a table can decide, and returns the others.
+    private func undecided(_ calls: [Call], from first: Int, by store: TableStore, now: ClockTime) -> [PendingRequest] {
         var pending: [PendingRequest] = []
         for (number, call) in zip(first..., calls) {
             switch store.submit(call.numbered(UInt64(number)), drift: parameters.drift, now: now) {
@@ -39,7 +64,7 @@ extension SimulatedCluster {
             case .pending(let request): pending.append(request)
             }
         }
-        act(i) { runtime, now in runtime.submit(pending, sink: i, now: now) }
+        return pending
     }
 
     package func answer(to request: KeyRequest, at i: Int) -> KeyAnswer {
@@ -70,5 +95,6 @@ extension SimulatedCluster {
             node.step(by: duration)
             node.wallOffset += duration
         }
+        for client in clients { client.clock.step(by: duration) }
     }
 }

@@ -1,3 +1,4 @@
+import Basics
 import ClusterState
 import Holders
 import LimiterCore
@@ -11,7 +12,8 @@ import Simulator
 extension ModelRun {
     /// The cluster's answers, without a judge.
     package func answers(to call: Model.Call, at node: Int, times: Int = 1) -> [Model.Answer] {
-        let directory: RuleDirectory = cluster.nodes[node].process!.directory!
+        let isAtClient: Bool = node == ScriptStep.client
+        let directory: RuleDirectory = isAtClient ? connectClient() : cluster.nodes[node].process!.directory!
         switch call.plain {
         case .put(let rule):
             do { return [change(try RuleFile.parse(rule.file, file: "script.yaml").map { .put($0) }, at: node)] } catch
@@ -31,7 +33,8 @@ extension ModelRun {
             do throws(Rejection) {
                 let request: Call = try request(for: call, in: directory)
                 let asked: Double = now
-                return cluster.answers(to: Array(repeating: request, count: times), at: node).map {
+                let all: [Call] = Array(repeating: request, count: times)
+                return (isAtClient ? cluster.answers(to: all, atClient: 0) : cluster.answers(to: all, at: node)).map {
                     noteTurn(of: call, asked: asked, at: node, $0.decision)
                     return answer($0, to: call, in: directory)
                 }
@@ -39,6 +42,19 @@ extension ModelRun {
                 return Array(repeating: Model.Answer(error.status), count: times)
             }
         }
+    }
+
+    /// Waits until the embedded client has a node and its rules, and returns them.
+    func connectClient() -> RuleDirectory {
+        if cluster.clients.isEmpty { cluster.addClient(passesCalls: true) }
+        cluster.checkConnection(ofClient: 0)
+        let client: SimulatedClient = cluster.clients[0]
+        _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in
+            guard let node = client.node.flatMap({ cluster.nodes[$0].process }) else { return false }
+            return client.process!.runtime.currentNode?.incarnation == node.incarnation
+                && client.process!.directory?.rules.map(\.version) == node.directory?.rules.map(\.version)
+        }
+        return client.process!.directory!
     }
 
     private func change(_ changes: [RuleChange], at node: Int) -> Model.Answer {

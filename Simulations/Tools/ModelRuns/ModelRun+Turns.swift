@@ -12,6 +12,7 @@ extension ModelRun {
         var id: String?
         var asked: Double
         var node: Int
+        /// Nil at the embedded client, whose turns outlive the nodes.
         var process: SimulatedNode.Process?
         var decision: Decision
     }
@@ -21,15 +22,19 @@ extension ModelRun {
         let id: String? = if case .once(let id, _) = call { id } else { nil }
         turns.append(
             Turn(
-                permit: permits[0], id: id, asked: asked, node: node, process: cluster.nodes[node].process,
+                permit: permits[0], id: id, asked: asked, node: node, process: process(of: node),
                 decision: decision)
         )
+    }
+
+    private func process(of node: Int) -> SimulatedNode.Process? {
+        node == ScriptStep.client ? nil : cluster.nodes[node].process
     }
 
     /// Stops nodes as SIGTERM does.
     func stop(_ nodes: [Int]) {
         cluster.stop(nodes)
-        for turn in turns.reversed() where turn.process === cluster.nodes[turn.node].process {
+        for turn in turns.reversed() where turn.process === process(of: turn.node) {
             if turn.process?.hasGivenUp(turn.decision) == true {
                 judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
             }
@@ -49,12 +54,20 @@ extension ModelRun {
     }
 
     func hangUp(at node: Int) {
+        if node == ScriptStep.client { _ = connectClient() }
         waitUntilNoWindowCloses()
-        let soon: ClockTime = cluster.nodes[node].clock(at: cluster.time) + 5 * ModelRun.second
-        let leaves = { (turn: Turn) in turn.process === self.cluster.nodes[node].process && turn.decision.turn > soon }
+        let leaves = { (turn: Turn) in
+            turn.node == node && turn.process === self.process(of: node)
+                && turn.asked + Double(turn.decision.dueIn) / 1e9 > self.now + 5
+        }
         let gone: [Turn] = turns.filter(leaves)
         turns.removeAll(where: leaves)
-        cluster.act(node) { runtime, _ in runtime.abandon(turns: gone.map(\.decision.turnNumber)) }
+        let numbers: [UInt64] = gone.map(\.decision.turnNumber)
+        if node == ScriptStep.client {
+            cluster.abandon(turns: numbers, atClient: 0)
+        } else {
+            cluster.act(node) { runtime, _ in runtime.abandon(turns: numbers) }
+        }
         for turn in gone.reversed() { judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now) }
         cluster.run(for: ModelRun.second / 10)
     }

@@ -148,6 +148,7 @@ package final class ModelRun {
     }
 
     private func judged(_ call: Model.Call, at node: Int, times: Int) -> [Model.Answer] {
+        if node == ScriptStep.client { _ = connectClient() }
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)

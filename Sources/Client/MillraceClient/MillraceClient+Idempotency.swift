@@ -22,6 +22,16 @@ extension MillraceClient {
             id: Self.id(idempotencyKey))
     }
 
+    /// Does the same as ``acquire(_:key:cost:priority:within:)``, but counts once however often it is repeated.
+    public func acquire(
+        _ rule: String, key: String, plan: String? = nil, cost: Int = 1, priority: Priority = .normal,
+        within time: Duration, idempotencyKey: String
+    ) async throws -> Decision {
+        try await acquire(
+            rule, key: key, plan: plan, cost: cost, priority: priority,
+            wait: min(max(0, time.nanoseconds), Rule.maximumDelay), id: Self.id(idempotencyKey))
+    }
+
     /// Does the same as ``acquireAll(_:priority:)``, but counts once however often it is repeated.
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal, idempotencyKey: String) async throws
         -> Decision

@@ -34,11 +34,19 @@ extension MillraceClient {
         let wait: Int64 = min(max(0, time.nanoseconds), Rule.maximumDelay)
         let now: Decision? = try acquireNow(rule, key: key, plan: plan, cost: cost, priority: priority, within: wait)
         if let now, now.isAllowed { return now }
+        return try await acquire(rule, key: key, plan: plan, cost: cost, priority: priority, wait: wait, id: nil)
+    }
+
+    /// Asks the cluster, and waits for at most `wait` nanoseconds.
+    func acquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority, wait: Int64, id: IdempotencyKey?
+    ) async throws -> Decision {
         let start: ClockTime = path.clock()
         var waited: Int64 = 0
         while true {
             var decision: LimiterCore.Decision = try await ask(
-                rule, key: key, plan: plan, cost: Int64(cost), priority: priority, maximumWait: max(0, wait - waited)
+                rule, key: key, plan: plan, cost: Int64(cost), priority: priority, maximumWait: max(0, wait - waited),
+                id: id
             ).core
             if let pause: Int64 = decision.pauseForAccount(cost: Int64(cost)), path.clock() - start + pause <= wait {
                 try await Task.sleep(for: .nanoseconds(pause))

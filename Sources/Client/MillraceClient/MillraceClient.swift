@@ -225,7 +225,8 @@ public final class MillraceClient: Service {
     ///
     /// In a rule with `reserveForCritical` only critical requests can wait. A normal one gets its answer at once.
     ///
-    /// Throws `CancellationError` if the task is cancelled while it waits. Its tokens are lost then.
+    /// Throws `CancellationError` if the task is cancelled while it waits. Its quotas get the tokens back then, and after
+    /// a wait of over half a second its rate too.
     public func acquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal, within time: Duration
     ) async throws -> Decision {
@@ -279,7 +280,11 @@ public final class MillraceClient: Service {
 
     /// Waits if a request is admitted but its turn has not come. Returns what it is told then.
     func waitForTurn(_ decision: LimiterCore.Decision) async throws -> LimiterCore.Decision {
-        if decision.isAllowed, decision.dueIn > 0 { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
+        guard decision.isAllowed, decision.dueIn > 0 else { return decision }
+        do { try await Task.sleep(for: .nanoseconds(decision.dueIn)) } catch {
+            driver.abandon(turn: decision.turnNumber)
+            throw error
+        }
         return decision.atItsTurn
     }
 

@@ -114,7 +114,11 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             }
             outputs.keyAnswers.append((number, answer))
         case .keyBlocked(let request): holder.forget(after: request, store: store, now: now)
+        case .turn(let name, let turn): if passesCalls { holder.expect(turn, named: name) }
         case .callReply(let number, let reply):
+            if case .answered(let decision, _) = reply {
+                holder.noteTurn(ofPassedCall: number, dueIn: decision.dueIn, now: now)
+            }
             guard let request = try passed.receive(reply, to: number, now: now) else { return }
             holder.makeWay(for: request, store: store, now: now)
         case .slotRequest, .report, .recorded, .figures, .accountOperations, .keyRequest, .call:
@@ -185,13 +189,34 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
         guard passesCalls || waits, var call = holder.named(request, store: store, now: now) else {
-            return holder.submit(request, sink: sink, now: now)
+            guard passesCalls, request.maximumWait > 0, !request.asksOnlyItsRate else {
+                return holder.submit(request, sink: sink, now: now)
+            }
+            return holder.begin(request, sink: sink, mayPass: true, now: now)
         }
         call.idempotencyKey = request.idempotencyKey
-        holder.makeWay(for: request, store: store, now: now)
-        passed.add(call, for: (request, sink), now: now)
+        pass(call, for: (request, sink), now: now)
+    }
+
+    private mutating func pass(_ call: NamedCall, for caller: PassedCalls.Submitted, now: ClockTime) {
+        holder.makeWay(for: caller.request, store: store, now: now)
+        passed.add(call, for: caller, now: now)
         lastPassedAt = now
     }
+
+    /// Passes on the calls that the holder has left to the node.
+    private mutating func passLeftCalls(now: ClockTime) {
+        for caller in holder.calls.toPass.takeAll() {
+            if passesCalls, let directory, let call = NamedCall(caller.request, in: directory) {
+                pass(call, for: caller, now: now)
+            } else {
+                holder.submit(caller.request, sink: caller.sink, now: now)
+            }
+        }
+    }
+
+    /// Gives up the turns with these ``Decision/turnNumber``s, since their callers no longer wait.
+    package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
 
     /// Begins a move to another node. Submit nothing until ``canMove(now:)``: requests without an answer are repeated
     /// over the next connection, and may count twice.
@@ -240,10 +265,13 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         for (request, sink) in passed.returned.takeAll() { holder.submit(request, sink: sink, now: now) }
         for (request, sink) in passed.released.takeAll() { route(request, sink: sink, now: now) }
+        holder.abandon(turns: passed.lateTurns.takeAll())
+        if passesCalls { _ = holder.giveUpTurns(logTime: 0, store: store, now: now) }
         var reports: [(to: NodeID, report: Report)] = []
         // A call may get its rate from an allowance, and go on at once.
         repeat {
             holder.serveAccounts(store: store, now: now)
+            passLeftCalls(now: now)
             reports += holder.reportsDue(store: store, now: now)
         } while holder.hasAccountWork
         if node != nil, let (first, operations) = holder.takeAccountOperations() {

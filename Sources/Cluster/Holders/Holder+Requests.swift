@@ -139,8 +139,9 @@ extension Holder {
     mutating func decide(
         _ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision, span: HeldSpan? = nil
     ) {
-        // A client reports its own requests to watchers.
-        var decision: Decision = note(decision, about: request, tells: sink >= 0 && !request.gathers, arrived: arrived)
+        // A client reports to watchers what it has not passed to its node.
+        let tells: Bool = (sink >= 0 || sink == Holder.callSink) && !request.gathers
+        var decision: Decision = note(decision, about: request, tells: tells, arrived: arrived)
         request.question.interpret(&decision)
         decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
         decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion

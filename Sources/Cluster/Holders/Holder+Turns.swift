@@ -1,9 +1,9 @@
-import Accounts
+package import Accounts
 import Basics
 package import LimiterCore
 
 // A request that waits for its turn has its tokens already. They go back if its caller disconnects, or if this node
-// stops before the turn comes.
+// stops before the turn comes. An embedded client keeps its own turns, so that they outlive its node.
 
 extension Holder {
     /// A request that waits.
@@ -13,8 +13,8 @@ extension Holder {
         /// Then a stop lets it come, and its rate does not take it back.
         var isShort: Bool
         /// What the log hears if it is given up. Repeats may wait at other nodes, and the log outlives the owners.
-        var givenUp: GivenUpTurn
-        /// What its quotas have counted, unless `givenUp` has that. It may belong to an allowance.
+        var givenUp: GivenUpTurn?
+        /// What an embedded client has counted itself. It may belong to an allowance.
         var counted: AccountResult?
         /// Whether its caller has disconnected.
         var isAbandoned: Bool = false
@@ -28,9 +28,20 @@ extension Holder {
         /// Later ones are given up.
         fileprivate var last: ClockTime?
         fileprivate var hasAbandoned: Bool = false
+        /// At a node, the turns of its clients by their numbers. At a client, what its node has said of them by their
+        /// names. Each stays only until its decision is passed on.
+        fileprivate var inTransit: [UInt64: GivenUpTurn] = [:]
 
         /// Whether some have yet to be given up.
         var areEnding: Bool { last != nil && !list.isEmpty }
+
+        fileprivate mutating func add(_ turn: Turn, now: ClockTime) {
+            if list.count >= sweepsAtCount {
+                list = list.filter { $0.due > now || $0.isAbandoned }.suffix(SharedAllowances.maximumTurns)
+                sweepsAtCount = 2 * list.count
+            }
+            list.append(turn)
+        }
     }
 
     /// Notes the admission that was just decided, which has taken tokens from `bucket`.
@@ -48,31 +59,59 @@ extension Holder {
     ) {
         let wait: Int64 = decided[decided.count - 1].decision.dueIn
         guard wait > 0, case let turn = decided[decided.count - 1].decision.turn, turn > now || call != nil,
-            call?.waiting.request.purpose ?? .take == .take, !role.isClient, waiting.sink >= 0, knowsCalls,
-            case let request = call?.steps.permits[0].request ?? waiting.request,
+            call?.waiting.request.purpose ?? .take == .take
+        else { return }
+        let counted: AccountResult? = call?.steps.permits[0].account
+        if role.isClient {
+            guard let name = taken?.admission.value else { return }
+            decided[decided.count - 1].decision.turnNumber = name
+            let givenUp: GivenUpTurn? = takeTurn(named: name)
+            let noted = Turn(number: name, due: now + wait, isShort: false, givenUp: givenUp, counted: counted)
+            return turns.add(noted, now: now)
+        }
+        guard knowsCalls, case let request = call?.steps.permits[0].request ?? waiting.request,
             let key = identity(of: request.bucket, key: request.keyBytes)?.id
         else { return }
         turns.lastNumber += 1
         decided[decided.count - 1].decision.turnNumber = turns.lastNumber
-        var noted = Turn(
-            number: turns.lastNumber, due: turn > now ? turn : now + wait, isShort: turn <= now,
-            givenUp: GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0))
+        var givenUp = GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0)
         // A repeat has taken nothing.
         if let (admission, bucket) = taken {
             var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
             part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
             let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
-            let counted: AccountResult? = call?.steps.permits[0].account
-            let quotas: AccountReturn? = call?.id == nil ? nil : counted?.undoing
-            noted.givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: quotas)
-            if call?.id == nil { noted.counted = counted }
+            givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: counted?.undoing)
         }
-        if turns.list.count >= turns.sweepsAtCount {
-            turns.list = turns.list.filter { $0.due > now || $0.isAbandoned }.suffix(SharedAllowances.maximumTurns)
-            turns.sweepsAtCount = 2 * turns.list.count
+        guard waiting.sink >= 0 else {
+            turns.inTransit[turns.lastNumber] = givenUp
+            return
         }
-        turns.list.append(noted)
+        let due: ClockTime = turn > now ? turn : now + wait
+        turns.add(Turn(number: turns.lastNumber, due: due, isShort: turn <= now, givenUp: givenUp), now: now)
     }
+
+    // MARK: Embedded clients
+
+    /// Takes what a client needs to give up a turn. At a node, the name is the ``Decision/turnNumber``.
+    package mutating func takeTurn(named name: UInt64) -> GivenUpTurn? {
+        name == 0 ? nil : turns.inTransit.removeValue(forKey: name)
+    }
+
+    /// At a client, takes the same from its node.
+    mutating func expect(_ turn: GivenUpTurn, named name: UInt64) {
+        // The decisions about these have come too late, or never.
+        if turns.inTransit.count >= SharedAllowances.maximumTurns { turns.inTransit = [:] }
+        turns.inTransit[name] = turn
+    }
+
+    /// At a client, notes the turn of a call that its node has decided.
+    mutating func noteTurn(ofPassedCall number: UInt64, dueIn: Int64, now: ClockTime) {
+        guard let givenUp = takeTurn(named: number) else { return }
+        let due: ClockTime = now + min(max(0, dueIn), Rule.maximumDelay)
+        turns.add(Turn(number: number, due: due, isShort: false, givenUp: givenUp), now: now)
+    }
+
+    // MARK: Giving up
 
     /// Gives up all turns after `last`, also those of later requests. The front ends must know that already.
     package mutating func endTurns(after last: ClockTime) { turns.last = last }
@@ -92,7 +131,7 @@ extension Holder {
 
     /// Returns whether it has given up any. `now` must be read after the front ends were told. `logTime` is the
     /// cluster's time in this node's replica.
-    package mutating func giveUpTurns(logTime: Int64, now: ClockTime) -> Bool {
+    package mutating func giveUpTurns(logTime: Int64, store: some AllowanceStore, now: ClockTime) -> Bool {
         guard turns.hasAbandoned || turns.areEnding else { return false }
         let last: ClockTime? = turns.last
         func hasEnded(_ turn: Turn) -> Bool {
@@ -103,11 +142,20 @@ extension Holder {
         turns.list.removeAll { last != nil || hasEnded($0) }
         turns.hasAbandoned = false
         // The latest first, so that few others have to move.
-        for var turn in ended.reversed() {
-            if !turn.isAbandoned { turn.givenUp.stoppedAt = logTime }
-            accounts.send(.giveUp(turn.givenUp), OpenAccounts.Asked(concernsLoan: true, since: now))
+        for turn in ended.reversed() {
+            if var givenUp = turn.givenUp {
+                if !turn.isAbandoned { givenUp.stoppedAt = logTime }
+                giveUp(givenUp, store: store, now: now)
+            }
             if let counted = turn.counted { accounts.unused.append(counted) }
         }
         return !ended.isEmpty
+    }
+
+    package mutating func giveUp(_ turn: GivenUpTurn, store: some AllowanceStore, now: ClockTime) {
+        accounts.send(.giveUp(turn), OpenAccounts.Asked(concernsLoan: true, since: now))
+        // A node does this when it applies the operation.
+        guard role.isClient, let rate = turn.tokens?.rate else { return }
+        expectRest(of: EndedReservation(reserved: rate, actual: 0), store: store, now: now)
     }
 }

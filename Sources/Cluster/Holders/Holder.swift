@@ -157,6 +157,8 @@ public struct Holder: ~Copyable {
     public static let clientSink = -1
     /// The sink of the resets and looks that a node makes for operators.
     package static let operatorSink = -2
+    /// The sink of the calls that embedded clients have passed to their node.
+    package static let callSink: Int = -3
     /// The maximum number of ended reservations that wait for the next report to an owner. The unused tokens of further
     /// reservations are lost.
     static let maximumSettled = 16_384

@@ -201,7 +201,8 @@ extension NodeRuntime {
                     mayBeRepeated = turn.key != nil
                     owner.endClaim(turn.key, to: turn.account, state: state)
                 }
-                guard callers.isEmpty, mayBeRepeated || batch.proposer.node == configuration.node else { break }
+                if i < callers.count, case .holder = callers[i] { break }
+                guard mayBeRepeated || batch.proposer.node == configuration.node else { break }
                 holder.repeatRefunds(of: ended, now: now)
             case .plain(let commands): applied(commands, now: now)
             default: break
@@ -235,6 +236,7 @@ extension NodeRuntime {
             accountClients.values[at].pending -= 1
             if accountClients.values[at].answers.isEmpty { answeredClients.append(client) }
             accountClients.values[at].answers.append(NumberedAnswer(number: number, answer: answer))
+        case (.client, .ended): deliver(.answer(AccountAnswer()), to: caller, now: now)
         case (.keyRequest(let number), .changed(let answer)): continueKeyRequest(number, after: answer, now: now)
         case (.keyRequest(let number), .answer(let answer)): continueKeyRequest(number, afterReading: answer, now: now)
         case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)

@@ -1,3 +1,4 @@
+import Accounts
 import Holders
 import LimiterCore
 
@@ -8,8 +9,6 @@ struct ClientCalls {
     fileprivate var counts: [ClientID: Int] = [:]
     fileprivate var lastNumber: UInt64 = 0
 
-    /// The sink of their decisions, below those of ``Holder``.
-    static let sink: Int = Holder.operatorSink - 1
     /// The maximum number of open calls of one client.
     static let maximumPerClient: Int = 8_192
 
@@ -30,19 +29,22 @@ extension NodeRuntime {
         request.number = clientCalls.lastNumber
         clientCalls.open[request.number] = (client, number, call)
         clientCalls.counts.add(1, to: client)
-        submit(request, key: nil, sink: ClientCalls.sink, now: now)
+        submit(request, key: nil, sink: Holder.callSink, now: now)
     }
 
     mutating func answerClientCall(_ decided: Holder.Decided, now: ClockTime) {
+        let turn: GivenUpTurn? = holder.takeTurn(named: decided.decision.turnNumber)
         // Expected: nobody waits for the cancellation below.
         guard let (client, number, call) = clientCalls.open.removeValue(forKey: decided.number) else { return }
         guard clientCalls.counts[client] != nil else {
+            if let turn { holder.giveUp(turn, store: store, now: now) }
             guard case .reserve(let id, _, _) = call.kind, call.idempotencyKey == nil, decided.decision.isAllowed else {
                 return
             }
-            return submit(Call(ending: id, actual: 0).request, key: nil, sink: ClientCalls.sink, now: now)
+            return submit(Call(ending: id, actual: 0).request, key: nil, sink: Holder.callSink, now: now)
         }
         clientCalls.counts.add(-1, to: client)
+        if let turn { outputs.clientMessages.append((client, .turn(name: number, turn))) }
         let reply: CallReply = .answered(decided.decision, decided.joint ?? JointAnswer())
         outputs.clientMessages.append((client, .callReply(number: number, reply)))
     }

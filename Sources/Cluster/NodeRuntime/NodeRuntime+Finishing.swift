@@ -86,8 +86,14 @@ extension NodeRuntime {
         }
         for decided in all {
             switch decided.sink {
-            case Holder.clientSink: lender.decided(decided, holder: holder, now: now)
-            case ClientCalls.sink: answerClientCall(decided, now: now)
+            case Holder.clientSink:
+                if let turn = holder.takeTurn(named: decided.decision.turnNumber),
+                    let message = lender.message(turn, of: decided)
+                {
+                    outputs.clientMessages.append(message)
+                }
+                lender.decided(decided, holder: holder, now: now)
+            case Holder.callSink: answerClientCall(decided, now: now)
             case Holder.operatorSink:
                 continueKeyRequest(after: decided, now: now)
                 hasWork = true

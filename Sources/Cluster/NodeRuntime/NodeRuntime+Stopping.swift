@@ -28,7 +28,7 @@ extension NodeRuntime {
 
     /// Returns whether it has given up any.
     mutating func giveUpTurns(now: ClockTime) -> Bool {
-        guard holder.giveUpTurns(logTime: state.accounts.clock.time, now: now) else { return false }
+        guard holder.giveUpTurns(logTime: state.accounts.clock.time, store: store, now: now) else { return false }
         if isDraining { owner.expectRepeats(now: now) }
         return true
     }

@@ -69,6 +69,8 @@ struct Conversations<Recipient: Sendable> {
 
     func has(_ conversation: UInt64) -> Bool { places[conversation] != nil }
 
+    func holder(of conversation: UInt64) -> Recipient? { places[conversation].map { records[$0].holder } }
+
     /// Whether this reading of a range is from the last answer in a conversation. Call it before building the next
     /// answer.
     func isCurrent(_ reading: AxisReading, in conversation: UInt64) -> Bool {

@@ -190,6 +190,7 @@ public enum AccountOperation: Hashable, Sendable {
 
     /// Whether an embedded client may send it.
     package var isOfClient: Bool {
+        if case .giveUp(let turn) = self { return turn.isOfClient }
         if case .request(let request) = self, request.purpose != .take, request.purpose != .charge { return false }
         return rule != nil && inFormat11.isOfFormat11 && keyBytes <= Rule.maximumKeyBytes
     }

@@ -85,4 +85,6 @@ public struct Reserved: Hashable, Sendable {
 public struct EndedReservation: Hashable, Sendable {
     package var reserved: Reserved
     package var actual: Int64
+
+    package init(reserved: Reserved, actual: Int64) { (self.reserved, self.actual) = (reserved, actual) }
 }

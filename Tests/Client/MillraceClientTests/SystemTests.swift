@@ -174,6 +174,29 @@ struct SystemTests {
         }
     }
 
+    @Test(arguments: [nil, "a"]) func aCancelledWaitIsNotBilled(id: String?) async throws {
+        let slow = try rule("slow", quota: 5, rate: Limit(tokens: 1, per: 600 * second, burst: 1))
+        try await TestCluster.with([slow]) { cluster in
+            try await withClient(of: cluster) { client in
+                func comesTo(_ used: Int) async throws -> Bool {
+                    try await eventually { try await client.keyState("slow", key: "k").limits.last?.used == used }
+                }
+                #expect(try await client.tryAcquire("slow", key: "k").isAllowed)
+                let waiting = Task {
+                    guard let id else { return try await client.acquire("slow", key: "k", within: .seconds(3_600)) }
+                    return try await client.acquire("slow", key: "k", within: .seconds(3_600), idempotencyKey: id)
+                }
+                #expect(try await comesTo(2))
+                waiting.cancel()
+                #expect(try await comesTo(1))
+                #expect(
+                    try await eventually {
+                        try await client.keyState("slow", key: "k").limits[0].resetAfter <= .seconds(600)
+                    })
+            }
+        }
+    }
+
     @Test func mistakesAreErrors() async throws {
         try await TestCluster.with([try rule("api", 10, burst: 10)]) { cluster in
             try await withClient(of: cluster) { client in

@@ -1,3 +1,4 @@
+import Accounts
 import Basics
 import Holders
 import LimiterCore
@@ -144,6 +145,20 @@ struct PassedCallTests {
             return
         }
         #expect(heard.debt == debt)
+    }
+
+    /// Tokens whose place the owner does not know would come back by the client's word alone.
+    @Test(arguments: [AxisTime.never, AxisTime(ns: 5)]) func aClientCanGiveUpOnlyATurn(takenAt: AxisTime) throws {
+        let id = BucketID(high: 1, low: 2)
+        var (turn, part) = (GivenUpTurn(nil, of: id, due: 0), Reserved.Part(account: id, rule: 3, cost: 4))
+        part.rate = Reserved.Rate(bucket: id, range: RangeID(1), takenAt: takenAt, drainTime: 0)
+        turn.tokens = .init(rate: Reserved(id: 5, life: 0, caller: 0, cost: 4, parts: [part]), quotas: nil)
+        let (told, given): (ClientMessage, ClientMessage) = (
+            .turn(name: 6, turn), .accountOperations(first: 1, [.giveUp(turn)])
+        )
+        #expect(try [told, given].map { try ClientCodec.decode(ClientCodec.encode($0)[...]) } == [told, given])
+        #expect(((try? given.validateFromClient()) != nil) == (takenAt == .never))
+        #expect(told.inFormat11 == nil && (try? told.validateFromClient()) == nil)
     }
 
     @Test func changedMessagesAreRefusedOrKeepTheirBytes() throws {

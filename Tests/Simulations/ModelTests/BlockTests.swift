@@ -1,6 +1,8 @@
-import LimiterModel
 import ModelRuns
+import TestSupport
 import Testing
+
+@testable import LimiterModel
 
 /// Only a caller that is over its limit is blocked, and a refusal names the longest wait.
 struct BlockTests {
@@ -111,5 +113,16 @@ struct BlockTests {
         let run = ModelRun(rule)
         run.perform(.call(.acquire([Model.Permit("r", "k", cost: 3)]), node: 1, times: 30))
         #expect(run.look()?.rateRemaining == 40 && run.disagreement == nil)
+    }
+
+    /// The log refuses the second permit on top of the first, and the node sleeps through its call's deadline.
+    @Test(.slow, arguments: Array(stride(from: 4_000, through: 9_000, by: 500)))
+    func aPauseAfterTheLogsRefusalDoesNotSpareAKey(microseconds: Int) {
+        let run = ModelRun(seed: 1, start: february20, hasRaces: true)
+        run.call(.put(Model.Rule("r", rate: daily(100), quotas: monthly(9), blockFor: hour)))
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 2), Model.Permit("r", "k", cost: 3)])
+        let fault = ScriptStep.Fault(kind: .pause, node: 2, microseconds: microseconds)
+        run.perform(.race([call, .acquire([Model.Permit("r", "other")]), call], fault))
+        #expect(run.disagreement == nil && run.look()?.quotas[0].used ?? 0 <= 5)
     }
 }

@@ -275,6 +275,14 @@ struct BorrowedTokenTests {
         #expect(run.look()?.quotas[0].used == used && run.disagreement == nil)
     }
 
+    @Test func suchARefusalDoesNotCountIfItsRateRefusesItToo() {
+        let quota = Model.Quota(100, per: .calendar(.month), countsRefused: true)
+        let run = ModelRun(Model.Rule("r", rate: daily(100), quotas: [quota]))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 22))
+        #expect(run.perform(.call(.acquire([permit(80)]), node: 1))[0].retryAfter > 800)
+        #expect(run.look()?.quotas[0].used == 22 && run.disagreement == nil)
+    }
+
     @Test func aRequestThatDoesNotFitWaitsNoLongerThanItsOwnTokensTake() {
         let run = runWithLoan()
         #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter <= 15 * 864)

@@ -22,6 +22,7 @@ final class ClientDriver: @unchecked Sendable {
         var trials: [PendingRequest] = []
         /// The ends of reservations, one for each. Nobody waits for these answers either.
         var ends: [PendingRequest] = []
+        var abandonedTurns: [UInt64] = []
         var slotCommands: [SlotCommand] = []
         var keyRequests: [(request: KeyRequest, number: UInt64)] = []
         var isScheduled = false
@@ -164,6 +165,9 @@ final class ClientDriver: @unchecked Sendable {
 
     func submit(end: Call) { schedule { $0.ends.append(end.request) } }
 
+    /// Gives up the turn with this ``Decision/turnNumber``.
+    func abandon(turn number: UInt64) { if number != 0 { schedule { $0.abandonedTurns.append(number) } } }
+
     func submit(_ request: KeyRequest, number: UInt64) { schedule { $0.keyRequests.append((request, number)) } }
 
     /// A caller's slot operation, queued for the loop.
@@ -194,6 +198,7 @@ final class ClientDriver: @unchecked Sendable {
         guard !isStopped else { return }
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
+        runtime.abandon(turns: taken.abandonedTurns)
         runtime.submit(taken.ends, sink: Self.ends, now: now)
         // A reservation with an idempotency key stays, since a repeat may claim it.
         for request in taken.requests where request.idempotencyKey == nil {
@@ -344,7 +349,8 @@ final class ClientDriver: @unchecked Sendable {
         metrics.count(decided.decision)
         figures.add(delay: now - decided.arrived)
         let isHeard: Bool = waiters.answer(decided.number, Call.Answer(decided.decision, joint: decided.joint))
-        // A cancelled caller no longer waits. Only reserved tokens can go back.
+        // A cancelled caller no longer waits. Only reserved tokens and turns can go back.
+        if !isHeard { abandon(turn: decided.decision.turnNumber) }
         if let id = reserving.removeValue(forKey: decided.number), !isHeard, decided.decision.isAllowed {
             submit(end: Call(ending: id, actual: 0))
         }

@@ -31,6 +31,7 @@ extension CallSteps {
                     $0.need == .required && $0.bucket != nil && isKnownShort($0.bucket!, $0.request.cost)
                 }
             guard refusing.isEmpty, !isShort else { return refuse() }
+            if mayPass, permit(0, { $0.needsNode }) { return [.pass] }
             (phase, hasAskedRates) = (.rates, true)
             let claims: Bool = hasID && yieldsToRivals
             let first: ShortList<Int> = claims || goesInOrder ? nextInOrder : all(where: \.needsRate)

@@ -27,6 +27,8 @@ extension CallSteps {
     /// The log could not be asked about an account.
     mutating func decidedAlone(_ i: Int, _ decision: Decision) {
         guard phase != .lastLooks, phase != .lastReads else { return }
+        // The log has refused it already. A second read could only show that borrowed tokens may cover it.
+        if phase == .looks, permits[i].account?.view.answer.borrowed == 0 { return }
         (permits[i].alone, needsID) = (decision, false)
         permits[i].isCounted = true
         // The count may be in the log all the same. Then a repeat passes without asking the rates.

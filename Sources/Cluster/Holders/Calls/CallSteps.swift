@@ -27,6 +27,8 @@ struct CallSteps {
         /// Lets the log refuse a request too, because its quota counts refusals.
         case drain(Int)
         case block(Int)
+        /// Leaves the call to the client's node.
+        case pass
         /// Waits until other calls have returned what they hold.
         case pause
         case finish
@@ -74,6 +76,8 @@ struct CallSteps {
     var claimant: Int?
     /// Whether it lets rivals go first. That ends if they take too long, since their node may have crashed.
     var yieldsToRivals: Bool = true
+    /// Whether it is at an embedded client whose node would take it.
+    var mayPass: Bool = false
     private let inPlace = InPlace()
 
     init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {

@@ -100,6 +100,8 @@ extension Holder {
             let hasTurn: Bool = permit.takes && reservation == 0 && permit.rate?.dueIn ?? 0 > 0
             let id: UInt64 = hasTurn ? permit.admission?.value ?? 0 : reservation
             refund(part(for: permit), used: used, as: id, for: nil, store: store, now: now)
+        } else if role.isClient, used == 0, let turn = takeTurn(named: permit.admission?.value ?? 0) {
+            giveUp(turn, store: store, now: now)
         }
     }
 

@@ -5,8 +5,8 @@ import LimiterCore
 // Carries out the steps of calls, and tells their callers. ``CallSteps`` has the order.
 
 extension Holder {
-    /// Takes a call that more than one token bucket decides.
-    mutating func begin(_ request: PendingRequest, sink: Int, now: ClockTime) {
+    /// Takes a call that more than one token bucket decides. See ``CallSteps/mayPass``.
+    mutating func begin(_ request: PendingRequest, sink: Int, mayPass: Bool = false, now: ClockTime) {
         counters.requests += UInt64(request.joint?.permits.count ?? 1)
         let waiting: Waiting = waiting(request, sink: sink, now: now)
         let hasID: Bool = request.idempotencyKey != nil && request.joint?.permits.isEmpty != true
@@ -25,7 +25,9 @@ extension Holder {
                 return submitToAccount(waiting, now: now)
             }
             let permit: PermitProgress = progress(request, .required, hasID: hasID)
-            return calls.begin(newCall(waiting, for: permit))
+            let call: OpenCalls.Call = newCall(waiting, for: permit)
+            call.steps.mayPass = mayPass
+            return calls.begin(call)
         }
         let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
         let call = OpenCalls.Call(
@@ -102,7 +104,7 @@ extension Holder {
             for i in 0..<actions.count {
                 carryOut(actions[i], for: call, store: store, replica: replica, now: now)
                 switch actions[i] {
-                case .finish, .pause: goesOn = false
+                case .finish, .pause, .pass: goesOn = false
                 default: break
                 }
             }
@@ -147,6 +149,9 @@ extension Holder {
             accounts.send(
                 .lockOut(account.id, rule: account.ruleHash, key: call.steps.permits[i].request.key),
                 OpenAccounts.Asked(since: now))
+        case .pass:
+            calls.toPass.append((call.waiting.request, call.waiting.sink))
+            calls.finished(call)
         case .pause: calls.paused.append((call, now + OpenCalls.pause))
         case .finish: finish(call, store: store, now: now)
         }

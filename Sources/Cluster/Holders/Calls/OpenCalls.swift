@@ -85,6 +85,8 @@ struct OpenCalls {
     private var copyCount: Int = 0
     /// Calls with one permit that have ended. Each can serve a new one, once no step refers to it.
     var spares = SpareObjects<Call>()
+    /// At an embedded client, the calls that its node must decide after all.
+    var toPass: [PassedCalls.Submitted] = []
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
     /// At an embedded client, before log format 12, and while the node is cut off.

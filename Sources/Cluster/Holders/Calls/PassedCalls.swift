@@ -33,6 +33,8 @@ struct PassedCalls {
     var decided: [Holder.Decided] = []
     /// Calls that the client's own holder must decide after all.
     var returned: [Submitted] = []
+    /// The numbers of calls whose turns have come too late for their callers.
+    var lateTurns: [UInt64] = []
     /// Requests that have waited for an end, and must be submitted again.
     var released: [Submitted] = []
 
@@ -85,12 +87,17 @@ struct PassedCalls {
             throw ClientViolation("a reply with more decisions than its call has permits")
         }
         var call: Pending = remove(number)
-        guard case .answered(let decision, let joint) = reply else {
+        guard case .answered(var decision, let joint) = reply else {
             if call.isEnd { pending[number] = call } else if let caller = call.caller { returned.append(caller) }
             return nil
         }
         // A reservation that has timed out may be in the log all the same.
         if decision.cause == .timeout || call.caller == nil && decision.isAllowed { cancel(call, now: now) }
+        if decision.isAllowed, decision.dueIn > 0 {
+            decision.turnNumber = number
+            // With an idempotency key, it stays for the repeat.
+            if call.caller == nil, call.call.idempotencyKey == nil { lateTurns.append(number) }
+        }
         answer(&call, decision, joint)
         if call.isEnd, joint.end == nil, !decision.isConflict { pending[number] = call }
         return request

@@ -92,7 +92,14 @@ struct PermitProgress {
         else { return nil }
         let tokens: Int64 = account!.view.remaining(after: account!.spent)
         let time: Int64 = (Amount(tokens / terms.unit) * terms.emissionInterval).value
-        return time - terms.tolerance < request.maximumWait ? time : nil
+        return time - terms.tolerance < request.maximumWait && tokens / request.cost < Holder.maximumWaiting
+            ? time : nil
+    }
+
+    /// Whether it may wait, and a client cannot decide it well. Only a node can return its rate's tokens if it loses a
+    /// race for its quota, and knows whether turns excuse its refusal.
+    var needsNode: Bool {
+        quotaLeft != nil || blockFor != nil && request.maximumWait > 0 && takes && needsRate && !request.bucket.isShadow
     }
 
     /// Whether its refusal blocks its key.

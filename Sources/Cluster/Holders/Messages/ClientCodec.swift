@@ -33,6 +33,7 @@ public enum ClientCodec {
         case keyBlocked = 79
         case call = 80
         case callReply = 81
+        case turn = 82
     }
 
     /// The message as bytes. Cost: one pass over it, and usually one allocation.
@@ -114,6 +115,11 @@ public enum ClientCodec {
             writer.write(number)
             reply.encode(into: &writer)
             return writer.bytes
+        case .turn(let name, let turn):
+            var writer = writer(.turn, bytes: 256)
+            writer.write(name)
+            writer.write(turn)
+            return writer.bytes
         case .keyBlocked(let request):
             var writer = writer(.keyBlocked, bytes: 128)
             writer.write(request)
@@ -185,6 +191,7 @@ public enum ClientCodec {
         case .keyAnswer: message = .keyAnswer(number: try reader.read(), try reader.readKeyAnswer())
         case .call: message = .call(number: try reader.read(), try NamedCall(from: &reader))
         case .callReply: message = .callReply(number: try reader.read(), try CallReply.read(from: &reader))
+        case .turn: message = .turn(name: try reader.read(), try reader.readGivenUpTurn())
         case .keyBlocked: message = .keyBlocked(try reader.readKeyRequest())
         }
         try reader.finish()

@@ -109,6 +109,9 @@ public enum ClientMessage: Hashable, Sendable {
     case call(number: UInt64, NamedCall)
     /// From the node.
     case callReply(number: UInt64, CallReply)
+    /// From the node, before a decision that has a turn: what the log must hear if the client gives that up. The name
+    /// is the number of a call, or that of a verdict's admission.
+    case turn(name: UInt64, GivenUpTurn)
     /// From the node: it is about to stop, and the client should go to another node.
     case goodbye
 }
@@ -127,9 +130,11 @@ extension ClientMessage {
         return messages
     }
 
-    /// A node's message as a client before protocol 4 can read it. Its rules need ``Rule/inFormat11``.
-    public var inFormat11: ClientMessage {
+    /// A node's message as a client before protocol 4 can read it; nil if it is of no use there. Its rules need
+    /// ``Rule/inFormat11``.
+    public var inFormat11: ClientMessage? {
         switch self {
+        case .turn: nil
         case .accountAnswers(let all):
             .accountAnswers(all.map { NumberedAnswer(number: $0.number, answer: $0.answer.inFormat11) })
         case .keyAnswer(let number, .done(let state)): .keyAnswer(number: number, .done(state?.inFormat11))
@@ -140,7 +145,7 @@ extension ClientMessage {
     /// Whether only clients and nodes that know accounts can read it.
     package var needsAccounts: Bool {
         switch self {
-        case .accountOperations, .accountAnswers, .keyRequest, .keyAnswer, .keyBlocked, .call, .callReply: true
+        case .accountOperations, .accountAnswers, .keyRequest, .keyAnswer, .keyBlocked, .call, .callReply, .turn: true
         case .rules, .report, .answer, .verdicts, .slotRequest, .slotAnswer, .slotWanted, .record, .recorded, .figures,
             .goodbye:
             false
@@ -209,7 +214,8 @@ extension ClientMessage {
             guard lease <= Rule.maximumDelay + Concurrency.leases.upperBound else {
                 throw InvalidValue("a lease of \(lease) ns")
             }
-        case .slotAnswer, .slotWanted, .record, .goodbye, .accountAnswers, .keyAnswer, .keyBlocked, .callReply: break
+        case .slotAnswer, .slotWanted, .record, .goodbye, .accountAnswers, .keyAnswer, .keyBlocked, .callReply, .turn:
+            break
         case .report, .slotRequest, .recorded, .figures, .accountOperations, .keyRequest, .call:
             throw InvalidValue("a node must not send a client's messages")
         }

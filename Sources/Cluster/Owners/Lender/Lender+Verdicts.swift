@@ -1,3 +1,4 @@
+package import Accounts
 public import Holders
 public import LimiterCore
 
@@ -60,6 +61,15 @@ extension Lender {
             verdict.add(.doubtful)
         }
         conversations.give(verdict, to: request.conversation)
+    }
+
+    /// Tells a client how to give up the turn of a decision that it is about to get.
+    package func message(_ turn: GivenUpTurn, of decided: Holder.Decided) -> (ClientID, ClientMessage)? {
+        guard let request = asked[decided.number], let client = conversations.holder(of: request.conversation) else {
+            return nil
+        }
+        let name = AdmissionID(conversation: request.conversation, ticket: request.ticket, axis: nil)
+        return (client, .turn(name: name.value, turn))
     }
 
     /// The verdicts that were added since the last answers.

@@ -12,7 +12,10 @@ extension AccountTable {
 
     /// Undoes a call if its last caller has left. Returns what its rate must get back.
     mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
-        guard let key = turn.key else { return turn.tokens.map { undo($0, of: turn) } }
+        guard let key = turn.key else {
+            if let quotas = turn.tokens?.quotas { putBack(quotas) }
+            return turn.tokens.map { undo($0, of: turn) }
+        }
         let name = SharedTurns.Name(call: identity(of: key, in: turn.account), due: turn.due)
         let first: RememberedCalls.Entry? = ids.entry(name.call, at: clock).flatMap { $0.result == turn.due ? $0 : nil }
         // Otherwise nobody knows whether a repeat was served.

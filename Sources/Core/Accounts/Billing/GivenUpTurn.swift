@@ -1,4 +1,4 @@
-import Basics
+package import Basics
 package import LimiterCore
 
 /// Says that one caller no longer waits for the turn of a call.
@@ -6,7 +6,7 @@ public struct GivenUpTurn: Hashable, Sendable {
     /// What a call has taken.
     package struct Tokens: Hashable, Sendable {
         /// Those of its rate, under the id of its turn.
-        var rate: Reserved
+        package var rate: Reserved
         var quotas: AccountReturn?
 
         package init(rate: Reserved, quotas: AccountReturn?) { (self.rate, self.quotas) = (rate, quotas) }
@@ -25,10 +25,19 @@ public struct GivenUpTurn: Hashable, Sendable {
     package init(_ key: IdempotencyKey?, of account: BucketID, due: UInt64) {
         (self.key, self.account, self.due) = (key, account, due)
     }
+
+    /// Whether an embedded client may send it. Its rate then gets back only a turn that the owner knows by its id.
+    var isOfClient: Bool {
+        guard let tokens else { return stoppedAt == 0 }
+        let parts: [Reserved.Part] = tokens.rate.parts
+        return stoppedAt == 0 && parts.count == 1 && parts[0].rate?.takenAt == .never && parts[0].rate?.drainTime == 0
+            && parts[0].watchedKey.isEmpty && parts[0].limits == nil && parts[0].counters.isEmpty
+            && tokens.quotas.map { AccountOperation.putBack($0).isOfClient } != false
+    }
 }
 
 extension ByteWriter {
-    mutating func write(_ turn: GivenUpTurn) {
+    package mutating func write(_ turn: GivenUpTurn) {
         write(turn.key != nil)
         turn.key?.encode(into: &self)
         write(turn.account)
@@ -47,7 +56,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    mutating func readGivenUpTurn() throws(DecodingFailure) -> GivenUpTurn {
+    package mutating func readGivenUpTurn() throws(DecodingFailure) -> GivenUpTurn {
         let key: IdempotencyKey? = try readBool() ? IdempotencyKey(from: &self) : nil
         var turn = GivenUpTurn(key, of: try readBucketID(), due: try read())
         (turn.tokens, turn.stoppedAt) = (try readTokensOfTurn(), try readVarying(upTo: .max))

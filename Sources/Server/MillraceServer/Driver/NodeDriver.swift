@@ -424,7 +424,7 @@ final class NodeDriver: @unchecked Sendable {
         let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
             guard dialect == .current || dialect == .withoutBilling || !message.needsAccounts else { return }
-            let message: ClientMessage = dialect == .current ? message : message.inFormat11
+            guard let message: ClientMessage = dialect == .current ? message : message.inFormat11 else { return }
             let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
             return transport.send(bytes, toClient: client)
         }
