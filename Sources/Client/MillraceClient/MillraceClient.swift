@@ -225,8 +225,8 @@ public final class MillraceClient: Service {
     ///
     /// In a rule with `reserveForCritical` only critical requests can wait. A normal one gets its answer at once.
     ///
-    /// Throws `CancellationError` if the task is cancelled while it waits. Its quotas get the tokens back then, and after
-    /// a wait of over half a second its rate too.
+    /// Throws `CancellationError` if the task is cancelled while it waits. Its quotas get the tokens back then, and
+    /// after a wait of over half a second its rate too.
     public func acquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal, within time: Duration
     ) async throws -> Decision {

@@ -177,7 +177,7 @@ struct SystemTests {
     @Test(arguments: [nil, "a"]) func aCancelledWaitIsNotBilled(id: String?) async throws {
         let slow = try rule("slow", quota: 5, rate: Limit(tokens: 1, per: 600 * second, burst: 1))
         try await TestCluster.with([slow]) { cluster in
-            try await withClient(of: cluster) { client in
+            try await withClient(of: cluster) { (client) async throws in
                 func comesTo(_ used: Int) async throws -> Bool {
                     try await eventually { try await client.keyState("slow", key: "k").limits.last?.used == used }
                 }

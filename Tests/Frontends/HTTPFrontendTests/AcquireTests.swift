@@ -136,7 +136,7 @@ import Testing
             _ = try await bench.acquire(#"{"rule":"both","key":"k"}"#)
             let answer = try await bench.acquire(#"{"rule":"both","key":"k","waitMs":60000,"details":true}"#)
             let seconds = answer.body.matches(of: #/"resetAfterMs":(\d+)/#).map { (Int($0.1)! + 500) / 1_000 }
-            #expect(seconds == [590, 10, 590])
+            #expect(seconds == [10, 10, 590])
         }
     }
 

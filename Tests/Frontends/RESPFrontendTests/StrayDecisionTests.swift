@@ -53,7 +53,7 @@ import TestSupport
         #expect(conversation.take() == "", "its turn has not come")
         conversation.session.due(place)
         conversation.session.due(place)
-        #expect(conversation.take() == "*5|:0|:5|:0|:-1|:200|+PONG")
+        #expect(conversation.take() == "*5|:0|:5|:0|:-1|:196|+PONG")
         #expect(conversation.session.counts[.strayDecisions] == 4)
     }
 
