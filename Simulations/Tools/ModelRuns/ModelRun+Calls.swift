@@ -162,7 +162,7 @@ extension Period {
 
 extension Model.Answer {
     init(_ decision: Decision, _ joint: JointAnswer?, isOfCharge: Bool) {
-        switch (decision.outcome, joint?.end) {
+        switch (decision.outcome, joint?.reservation == nil ? joint?.end : nil) {
         case _ where decision.isIsolated || joint?.decisions.contains(where: \.isIsolated) == true, (.unavailable, _):
             self.init(.unavailable)
         case _ where decision.isConflict: self.init(.neverPasses)

@@ -42,6 +42,7 @@ extension MillraceClient {
     /// Does the same as ``reserve(_:key:cost:priority:for:)``, but a repeat gets the first call's reservation.
     ///
     /// That keeps its first time limit, and ends as soon as any of its handles is committed, cancelled or dropped.
+    /// If it has ended, the repeat holds no tokens, and its commit throws. So give new work a new id.
     public func reserve(
         _ rule: String, key: String, plan: String? = nil, cost: Int, priority: Priority = .normal, for time: Duration,
         idempotencyKey: String

@@ -23,12 +23,13 @@ extension MillraceClient {
         private let id: UInt64
         private let bucket: RequestedBucket
         private let deadline: ClockTime
-        private let isOpen = Atomic<Bool>(true)
+        private let isOpen: Atomic<Bool>
 
         init(
             _ id: UInt64, of permit: JointCall.Permit, until deadline: ClockTime, _ decision: Decision,
-            client: MillraceClient
+            isOpen: Bool, client: MillraceClient
         ) {
+            self.isOpen = Atomic(isOpen)
             (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
             (bucket, cost) = (permit.bucket, Int(permit.cost))
         }
@@ -36,22 +37,18 @@ extension MillraceClient {
         deinit {
             client.openReservations.subtract(1, ordering: .relaxed)
             // If the reservation was never settled, all its tokens count as used.
-            _ = end(actual: cost)
+            try? end(actual: cost)
         }
 
         /// Reports how many tokens were used, without waiting. The others go back a moment later.
         ///
         /// Throws `alreadySettled` if the reservation has ended before. Throws `reservationExpired` after the time
         /// limit, and `actualAboveReserved` if more tokens were used than reserved; in both cases all of them count as
-        /// used.
+        /// used. So they do after the client has shut down: then it throws `stopped`.
         public func commit(_ actual: Int) throws(MillraceClientError) {
             if actual < 0 { throw .invalidCost(Int64(actual)) }
             let isLate: Bool = client.path.clock() > deadline
-            guard end(actual: isLate ? cost : min(actual, cost)) else {
-                throw MillraceClientError(
-                    .alreadySettled, "the reservation has already been committed or cancelled: do either, and only once"
-                )
-            }
+            try end(actual: isLate ? cost : min(actual, cost))
             if isLate {
                 throw MillraceClientError(
                     .reservationExpired,
@@ -69,11 +66,14 @@ extension MillraceClient {
         /// Gives all tokens back. Throws as ``commit(_:)`` does.
         public func cancel() throws(MillraceClientError) { try commit(0) }
 
-        /// Returns false if it has ended before.
-        private func end(actual: Int) -> Bool {
-            guard isOpen.exchange(false, ordering: .relaxed) else { return false }
-            client.driver.submit(end: Call(ending: id, actual: Int64(actual), of: actual < cost ? bucket : nil))
-            return true
+        private func end(actual: Int) throws(MillraceClientError) {
+            guard isOpen.exchange(false, ordering: .relaxed) else {
+                throw MillraceClientError(
+                    .alreadySettled, "the reservation has already been committed or cancelled: do either, and only once"
+                )
+            }
+            let end = Call(ending: id, actual: Int64(actual), of: actual < cost ? bucket : nil)
+            guard client.driver.submit(end: end) || actual == cost else { throw .stopped }
         }
     }
 
@@ -133,6 +133,8 @@ extension MillraceClient {
         guard decision.isAllowed else { return .refused(decision) }
         isMade = true
         return .reserved(
-            Reservation(answer.joint?.reservation ?? id, of: permit, until: deadline, decision, client: self))
+            Reservation(
+                answer.joint?.reservation ?? id, of: permit, until: deadline, decision,
+                isOpen: answer.joint?.end != .notOpen, client: self))
     }
 }

@@ -225,8 +225,8 @@ public final class MillraceClient: Service {
     ///
     /// In a rule with `reserveForCritical` only critical requests can wait. A normal one gets its answer at once.
     ///
-    /// Throws `CancellationError` if the task is cancelled while it waits. Its quotas get the tokens back then, and
-    /// after a wait of over half a second its rate too.
+    /// Throws `CancellationError` if the task is cancelled, and ``MillraceClientError/Code/stopped`` if the client shuts
+    /// down. If its turn has not come by then, its tokens go back.
     public func acquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal, within time: Duration
     ) async throws -> Decision {
@@ -281,11 +281,20 @@ public final class MillraceClient: Service {
     /// Waits if a request is admitted but its turn has not come. Returns what it is told then.
     func waitForTurn(_ decision: LimiterCore.Decision) async throws -> LimiterCore.Decision {
         guard decision.isAllowed, decision.dueIn > 0 else { return decision }
-        do { try await Task.sleep(for: .nanoseconds(decision.dueIn)) } catch {
-            driver.abandon(turn: decision.turnNumber)
-            throw error
+        // A task of its own, so that the client's stop can end it.
+        let sleeper = Task { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
+        path.watch(decision.turn, number: decision.turnNumber) { sleeper.cancel() }
+        if path.hasGivenUp(decision.turn) { sleeper.cancel() }
+        let hasCome: Bool = await withTaskCancellationHandler {
+            (try? await sleeper.value) != nil
+        } onCancel: {
+            sleeper.cancel()
         }
-        return decision.atItsTurn
+        path.watch(decision.turn, number: decision.turnNumber, wake: nil)
+        if hasCome, !path.hasGivenUp(decision.turn) { return decision.atItsTurn }
+        driver.abandon(turn: decision.turnNumber)
+        try Task.checkCancellation()
+        throw MillraceClientError.stopped
     }
 
     /// Submits a call, and waits for its answer.

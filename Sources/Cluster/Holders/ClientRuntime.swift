@@ -115,9 +115,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.keyAnswers.append((number, answer))
         case .keyBlocked(let request): holder.forget(after: request, store: store, now: now)
         case .turn(let name, let turn): if passesCalls { holder.expect(turn, named: name) }
-        case .callReply(let number, let reply):
-            if case .answered(let decision, _) = reply {
-                holder.noteTurn(ofPassedCall: number, dueIn: decision.dueIn, now: now)
+        case .callReply(let number, var reply):
+            if case .answered(var decision, let joint) = reply {
+                holder.noteTurn(ofPassedCall: number, in: &decision, now: now)
+                reply = .answered(decision, joint)
             }
             guard let request = try passed.receive(reply, to: number, now: now) else { return }
             holder.makeWay(for: request, store: store, now: now)
@@ -218,6 +219,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Gives up the turns with these ``Decision/turnNumber``s, since their callers no longer wait.
     package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
 
+    /// Gives up all turns after `last`, because the client stops. Their callers must know that already.
+    package mutating func endTurns(after last: ClockTime) { holder.endTurns(after: last) }
+
     /// Begins a move to another node. Submit nothing until ``canMove(now:)``: requests without an answer are repeated
     /// over the next connection, and may count twice.
     public mutating func prepareMove(now: ClockTime) {
@@ -266,7 +270,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         for (request, sink) in passed.returned.takeAll() { holder.submit(request, sink: sink, now: now) }
         for (request, sink) in passed.released.takeAll() { route(request, sink: sink, now: now) }
         holder.abandon(turns: passed.lateTurns.takeAll())
-        if passesCalls { _ = holder.giveUpTurns(logTime: 0, store: store, now: now) }
+        if isConnected { _ = holder.giveUpTurns(logTime: 0, store: store, now: now) }
         var reports: [(to: NodeID, report: Report)] = []
         // A call may get its rate from an allowance, and go on at once.
         repeat {
@@ -325,8 +329,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             && (holder.hasReturnedAll || now >= returnsUntil ?? now)
     }
 
-    /// Whether the usage and the ends of reservations from before ``leave(now:)`` have been acknowledged.
-    public var hasLeft: Bool { isLeaving && holder.hasToldAll && passed.count == 0 }
+    /// Whether all from before ``leave(now:)`` is answered or acknowledged: requests, usage and returned tokens.
+    public var hasLeft: Bool { isLeaving && holder.hasToldAll && waitingCount == 0 }
 
     public var waitingCount: Int { holder.waitingCount + passed.count }
     public var counters: Holder.Counters { holder.counters }

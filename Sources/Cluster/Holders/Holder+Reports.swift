@@ -215,6 +215,7 @@ extension WaitingGroup {
             maximumWait: waiting.request.bucket.mayWait ? min(max(0, waiting.request.maximumWait), longest) : 0,
             priority: waiting.request.bucket.priority)
         (gathers, closed, reservation) = (waiting.request.gathers, waiting.request.closed, waiting.reservation)
+        mayRefund = knowsCalls && !gathers && waiting.request.keepsShortTurns
         guard knowsCalls, waiting.step != nil else { return }
         mayRefund = gathers || waiting.request.maximumWait > 0
         (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)

@@ -10,7 +10,7 @@ extension Holder {
     struct Turn {
         var number: UInt64
         var due: ClockTime
-        /// Then a stop lets it come, and its rate does not take it back.
+        /// Then a stop lets it come.
         var isShort: Bool
         /// What the log hears if it is given up. Repeats may wait at other nodes, and the log outlives the owners.
         var givenUp: GivenUpTurn?
@@ -58,15 +58,17 @@ extension Holder {
         now: ClockTime
     ) {
         let wait: Int64 = decided[decided.count - 1].decision.dueIn
-        guard wait > 0, case let turn = decided[decided.count - 1].decision.turn, turn > now || call != nil,
+        guard wait > 0, case let turn = decided[decided.count - 1].decision.turn,
+            turn > now || call != nil || waiting.request.keepsShortTurns,
             call?.waiting.request.purpose ?? .take == .take
         else { return }
         let counted: AccountResult? = call?.steps.permits[0].account
         if role.isClient {
             guard let name = taken?.admission.value else { return }
-            decided[decided.count - 1].decision.turnNumber = name
+            let due: ClockTime = now + min(wait, Rule.maximumDelay)
+            (decided[decided.count - 1].decision.turnNumber, decided[decided.count - 1].decision.turn) = (name, due)
             let givenUp: GivenUpTurn? = takeTurn(named: name)
-            let noted = Turn(number: name, due: now + wait, isShort: false, givenUp: givenUp, counted: counted)
+            let noted = Turn(number: name, due: due, isShort: false, givenUp: givenUp, counted: counted)
             return turns.add(noted, now: now)
         }
         guard knowsCalls, case let request = call?.steps.permits[0].request ?? waiting.request,
@@ -105,10 +107,10 @@ extension Holder {
     }
 
     /// At a client, notes the turn of a call that its node has decided.
-    mutating func noteTurn(ofPassedCall number: UInt64, dueIn: Int64, now: ClockTime) {
+    mutating func noteTurn(ofPassedCall number: UInt64, in decision: inout Decision, now: ClockTime) {
         guard let givenUp = takeTurn(named: number) else { return }
-        let due: ClockTime = now + min(max(0, dueIn), Rule.maximumDelay)
-        turns.add(Turn(number: number, due: due, isShort: false, givenUp: givenUp), now: now)
+        (decision.turnNumber, decision.turn) = (number, now + min(max(0, decision.dueIn), Rule.maximumDelay))
+        turns.add(Turn(number: number, due: decision.turn, isShort: false, givenUp: givenUp), now: now)
     }
 
     // MARK: Giving up
@@ -158,4 +160,9 @@ extension Holder {
         guard role.isClient, let rate = turn.tokens?.rate else { return }
         expectRest(of: EndedReservation(reserved: rate, actual: 0), store: store, now: now)
     }
+}
+
+extension PendingRequest {
+    /// Whether even a short turn comes back if its caller leaves. A faster rate could have too many of them.
+    var keepsShortTurns: Bool { maximumWait > 0 && purpose == .take && time ?? 0 >= 1_000_000 }
 }

@@ -1,4 +1,5 @@
 import Accounts
+import ClusterState
 import Holders
 import LimiterCore
 
@@ -45,7 +46,9 @@ extension NodeRuntime {
         }
         clientCalls.counts.add(-1, to: client)
         if let turn { outputs.clientMessages.append((client, .turn(name: number, turn))) }
-        let reply: CallReply = .answered(decided.decision, decided.joint ?? JointAnswer())
-        outputs.clientMessages.append((client, .callReply(number: number, reply)))
+        var joint: JointAnswer = decided.joint ?? JointAnswer()
+        // A client does not wait for the answer to a commit, so it must know beforehand.
+        if let id = joint.reservation, !state.accounts.reservations.contains(id) { joint.end = .notOpen }
+        outputs.clientMessages.append((client, .callReply(number: number, .answered(decided.decision, joint))))
     }
 }

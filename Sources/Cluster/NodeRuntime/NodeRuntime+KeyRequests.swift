@@ -197,10 +197,9 @@ extension NodeRuntime {
         if !blocks.isEmpty { outputs.blockedKeys.append(KeyRequest(rule: request.rule, items: blocks)) }
     }
 
-    /// Lets the keys whose plans have changed drain at their new rates.
+    /// Lets the keys whose plans have changed drain at their new rates. Those may be from an earlier or later rule.
     private mutating func followPlans(of request: KeyRequest, now: ClockTime) {
-        guard let directory, let place = directory.rules.place(ofRule: request.rule), directory.policies[place].hasRates
-        else { return }
+        guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return }
         let name: [UInt8] = Array(request.rule.utf8)
         for item in request.items {
             guard case .plan(let stored) = item.action,

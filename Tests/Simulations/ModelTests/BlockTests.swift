@@ -125,4 +125,11 @@ struct BlockTests {
         run.perform(.race([call, .acquire([Model.Permit("r", "other")]), call], fault))
         #expect(run.disagreement == nil && run.look()?.quotas[0].used ?? 0 <= 5)
     }
+
+    @Test(arguments: ["k", "other"]) func aClientsPermitsWaitForTheBlockAndNotForAnEmptyBucket(second: String) {
+        let run = ModelRun(Model.Rule("r", rate: daily(10)))
+        run.change(.block(seconds: 20))
+        let call = Model.Call.acquire([Model.Permit("r", "k"), Model.Permit("r", second, cost: 2)])
+        #expect((15...20).contains(run.call(call, at: ScriptStep.client).retryAfter) && run.disagreement == nil)
+    }
 }

@@ -1,5 +1,6 @@
 import LimiterCore
 import LimiterModel
+import NodeRuntime
 import Testing
 
 @testable import ModelRuns
@@ -38,6 +39,22 @@ struct ClientTurnTests {
         for step in meanwhile + [.hangUp(node: ScriptStep.client)] { run.perform(step) }
         #expect(run.look()?.quotas.map(\.used) == (quota == nil ? [] : [1]))
         #expect(turns(of: call, at: 0, times: 2) == [1, 2] && run.disagreement == nil)
+    }
+
+    @Test(arguments: [0, ScriptStep.client], [[], monthly(1_000_000)])
+    func shortWaitsComeBackToo(node: Int, quotas: [Model.Quota]) {
+        var rule = Model.Rule("r", rate: Model.Rate(20, per: 1, burst: 1), quotas: quotas)
+        rule.delay = 5
+        run.call(.put(rule))
+        #expect(run.answers(to: call, at: node, times: 9).allSatisfy { $0.status == .ok })
+        let turns = run.turns.map(\.decision.turnNumber)
+        if node == ScriptStep.client {
+            run.cluster.abandon(turns: turns, atClient: 0)
+        } else {
+            run.cluster.act(node) { runtime, _ in runtime.abandon(turns: turns) }
+        }
+        run.cluster.run(for: 120_000_000)
+        #expect(turns.count == 8 && run.answers(to: call, at: 1)[0].dueIn == 0)
     }
 
     @Test func aWaitingCallExcusesARefusal() {

@@ -73,4 +73,14 @@ struct FreeTurnTests {
         put(delay: 250)
         #expect(!run.take(1).blocked.contains(true) && run.disagreement == nil)
     }
+
+    @Test func aChargeBehindAQueueDrainsInThePlaceOfATurnThatIsGivenUp() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 3))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        for (cost, node) in [(3, 0), (2, 1), (2, 0)] { run.take(cost, at: node) }
+        run.call(.charge(Model.Permit("r", "k")))
+        for step in [ScriptStep.hangUp(node: 1), .wait(seconds: 200)] { run.perform(step) }
+        #expect((90..<100).contains(run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 2))).retryAfter))
+    }
 }

@@ -267,4 +267,16 @@ struct PlanRateTests {
         run.perform(.wait(seconds: 60))
         #expect(run.look()?.rateRemaining == 50 && run.disagreement == nil)
     }
+
+    @Test func aPlanThatWasRemovedWhileTheRuleHadNoRateKeepsNoLaterRateAway() {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 20, burst: 40), plans: ["a": Model.Plan()]))
+        run.take(10, plan: "a")
+        run.call(.put(Model.Rule("r", quotas: monthly(10))))
+        run.change(.plan(nil))
+        var unlimited = Model.Plan()
+        unlimited.isUnlimited = true
+        run.call(.put(Model.Rule("r", rate: daily(10), plans: ["a": unlimited])))
+        run.perform(.wait(seconds: 600))
+        #expect(run.take(1).status == .refused && run.disagreement == nil)
+    }
 }

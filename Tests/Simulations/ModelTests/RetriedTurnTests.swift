@@ -66,6 +66,14 @@ struct RetriedTurnTests {
         #expect(answers.count { $0.blocked == [false] } == 2 && run.disagreement == nil)
     }
 
+    @Test func aTurnUnderAnotherPlanAlsoSparesAKeyWhoseCallFailsElsewhere() throws {
+        _ = try fill(delay: 250)
+        run.call(.put(Model.Rule("s", quotas: monthly(0))))
+        run.call(.put(Model.Rule("r", quotas: monthly(9), plans: ["a": Model.Plan(rate: daily(1))], blockFor: hour)))
+        let answer = run.call(.acquire([Model.Permit("r", "k", plan: "a"), Model.Permit("s", "k")]))
+        #expect(answer.blocked == [false, false] && run.disagreement == nil)
+    }
+
     @Test func aQuotaBlocksOnceItsTurnsHaveCome() throws {
         _ = try fill(delay: 250, quotas: monthly(3))
         #expect(run.take(1).blocked == [false])

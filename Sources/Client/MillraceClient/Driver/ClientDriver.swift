@@ -26,6 +26,8 @@ final class ClientDriver: @unchecked Sendable {
         var slotCommands: [SlotCommand] = []
         var keyRequests: [(request: KeyRequest, number: UInt64)] = []
         var isScheduled = false
+        /// Whether the client has stopped, so that nothing more reaches a node.
+        var isClosed: Bool = false
     }
 
     /// What callers know of the latest connection.
@@ -126,7 +128,7 @@ final class ClientDriver: @unchecked Sendable {
         dial()
     }
 
-    /// Reports the last usage. Completes when the node has received it.
+    /// Gives up all turns, and reports the last usage. Completes when the node has answered everything.
     func leave() -> EventLoopFuture<Void> {
         loop.preconditionInEventLoop()
         let promise = loop.makePromise(of: Void.self)
@@ -135,6 +137,7 @@ final class ClientDriver: @unchecked Sendable {
         left = promise
         let now = SystemClock.now()
         emptySlotCache(now: now)
+        runtime.endTurns(after: path.endTurns(after: 0))
         runtime.leave(now: now)
         sendRecorded(now)
         sendFigures(now)
@@ -145,6 +148,9 @@ final class ClientDriver: @unchecked Sendable {
     func stop() {
         loop.preconditionInEventLoop()
         isStopped = true
+        inbox.withLock { $0.isClosed = true }
+        path.endTurns(after: 0)
+        path.wakeGivenUpTurns()
         ticker?.cancel()
         left?.succeed()
         left = nil
@@ -163,7 +169,16 @@ final class ClientDriver: @unchecked Sendable {
 
     func submit(_ request: PendingRequest) { schedule { $0.requests.append(request) } }
 
-    func submit(end: Call) { schedule { $0.ends.append(end.request) } }
+    /// Returns false if the client has stopped.
+    @discardableResult
+    func submit(end: Call) -> Bool {
+        var isTaken: Bool = false
+        schedule {
+            isTaken = !$0.isClosed
+            if isTaken { $0.ends.append(end.request) }
+        }
+        return isTaken
+    }
 
     /// Gives up the turn with this ``Decision/turnNumber``.
     func abandon(turn number: UInt64) { if number != 0 { schedule { $0.abandonedTurns.append(number) } } }
@@ -191,11 +206,13 @@ final class ClientDriver: @unchecked Sendable {
 
     private func readInbox() {
         guard pendingMove == nil else { return }
-        let taken: Inbox = inbox.withLock { inbox in
-            defer { inbox = Inbox() }
+        var taken: Inbox = inbox.withLock { inbox in
+            defer { inbox = Inbox(isClosed: inbox.isClosed) }
             return inbox
         }
         guard !isStopped else { return }
+        // Their answers might come after the stop, so they must not count.
+        if left != nil || taken.isClosed { for request in taken.requests.takeAll() { waiters.dismiss(request.number) } }
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
         runtime.abandon(turns: taken.abandonedTurns)
@@ -338,11 +355,19 @@ final class ClientDriver: @unchecked Sendable {
             isToldToGo = true
             dial()
         }
-        if let left, runtime.hasLeft {
+        if let left, runtime.hasLeft, closeInbox() {
             self.left = nil
             left.succeed()
         }
         if let pendingMove, pendingMove.isOverdue(now: now) || runtime.canMove(now: now) { completeMove() }
+    }
+
+    /// Returns false if it has ends of reservations, which must leave first.
+    private func closeInbox() -> Bool {
+        inbox.withLock {
+            $0.isClosed = $0.ends.isEmpty
+            return $0.isClosed
+        }
     }
 
     private func answer(_ decided: Holder.Decided, now: ClockTime) {

@@ -52,6 +52,9 @@ final class Waiters<Answer: Sendable>: Sendable {
         return continuation != nil
     }
 
+    /// Ends one wait without an answer.
+    func dismiss(_ number: UInt64) { state.withLock { $0.waiting.removeValue(forKey: number) }?.resume(returning: nil) }
+
     /// Ends all waits. Later ones end at once.
     func close() {
         let waiting = state.withLock { state in

@@ -53,7 +53,8 @@ extension CallSteps {
     mutating func note(_ admission: AdmissionID?, of i: Int) { permits[i].admission = admission }
 
     mutating func looked(_ i: Int, _ look: Decision, isDoubtful: Bool, at time: ClockTime) {
-        guard look.isAllowed, !look.isIsolated else { return }
+        // A client's look at a blocked key says nothing about its rate.
+        guard look.isAllowed, !look.isIsolated, look.account?.blockedUntil == nil else { return }
         guard !checksDebt else { return permits[i].shortenDebt(by: look) }
         let judged: Decision = permits[i].judged(by: look)
         if phase == .lastLooks {

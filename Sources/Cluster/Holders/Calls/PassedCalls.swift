@@ -87,17 +87,14 @@ struct PassedCalls {
             throw ClientViolation("a reply with more decisions than its call has permits")
         }
         var call: Pending = remove(number)
-        guard case .answered(var decision, let joint) = reply else {
+        guard case .answered(let decision, let joint) = reply else {
             if call.isEnd { pending[number] = call } else if let caller = call.caller { returned.append(caller) }
             return nil
         }
         // A reservation that has timed out may be in the log all the same.
         if decision.cause == .timeout || call.caller == nil && decision.isAllowed { cancel(call, now: now) }
-        if decision.isAllowed, decision.dueIn > 0 {
-            decision.turnNumber = number
-            // With an idempotency key, it stays for the repeat.
-            if call.caller == nil, call.call.idempotencyKey == nil { lateTurns.append(number) }
-        }
+        // With an idempotency key, a turn stays for the repeat.
+        if decision.turnNumber != 0, call.caller == nil, call.call.idempotencyKey == nil { lateTurns.append(number) }
         answer(&call, decision, joint)
         if call.isEnd, joint.end == nil, !decision.isConflict { pending[number] = call }
         return request

@@ -90,7 +90,10 @@ struct PermitProgress {
     var quotaLeft: Int64? {
         guard request.maximumWait > 0, takes, needsCount, !request.bucket.isShadow, let terms = bucket?.terms
         else { return nil }
-        let tokens: Int64 = account!.view.remaining(after: account!.spent)
+        let all: Int64 = account!.view.remaining(after: account!.spent)
+        // The order also decides who pays with credits.
+        let credits: Int64 = account!.view.answer.particulars?.map(\.credits).max() ?? 0
+        let tokens: Int64 = all > credits ? all - credits : all
         let time: Int64 = (Amount(tokens / terms.unit) * terms.emissionInterval).value
         return time - terms.tolerance < request.maximumWait && tokens / request.cost < Holder.maximumWaiting
             ? time : nil

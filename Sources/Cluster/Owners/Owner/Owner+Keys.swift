@@ -87,12 +87,18 @@ extension Owner {
     }
 
     /// Answers requests whose bucket could not be opened, or lets them wait until their rate can be put in force.
-    mutating func turnAway(_ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, now: ClockTime) {
+    mutating func turnAway(
+        _ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, format: Format, now: ClockTime
+    ) {
         let group = waiter.group
         switch opening {
         case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack,
             .otherRate(let tat)? where group.time == 0 && group.purpose != .reset, .absent(let tat)?:
-            give(Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat), to: waiter.conversation)
+            var look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
+            if format >= .calls, let id = waiter.bucket.key?.id, tenures[range].hasWaitingTurns(id, axis: look.axis) {
+                look.doubt = .all
+            }
+            give(look, to: waiter.conversation)
         case .noRoom?:
             count { $0.refusedKeys += UInt64(group.count) }
             limitWithoutRoom = BudgetedLimit(key: waiter.bucket.key, terms: waiter.bucket.terms)

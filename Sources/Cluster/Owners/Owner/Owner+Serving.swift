@@ -99,7 +99,7 @@ extension Owner {
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
             for group in item.waiting where !dismissIfCopy(waiter(group), in: range, state: state, now: now) {
-                turnAway(waiter(group), opening, in: range, now: now)
+                turnAway(waiter(group), opening, in: range, format: state.format, now: now)
             }
             return nil
         }
@@ -413,7 +413,9 @@ extension Owner {
         if dismissIfCopy(waiter, in: range, state: state, now: now) { return }
         let intent: Tenure.Intent = waiter.group.isLook ? .look : .change
         let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
-        guard case .open(var bucket)? = opening else { return turnAway(waiter, opening, in: range, now: now) }
+        guard case .open(var bucket)? = opening else {
+            return turnAway(waiter, opening, in: range, format: state.format, now: now)
+        }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
         tenures[range].update(bucket, axis: axis)
     }

@@ -157,6 +157,7 @@ extension Tenure {
     private mutating func free(place: AxisSpan, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         disinherit(place, of: bucket.id)
         takeBack(SettledSpan(start: place.start, end: place.end, used: 0), to: &bucket, axis: axis)
+        sinkSpent(of: &bucket, axis: axis)
         noteSpent(-place.length, of: bucket.id, bucket.record, axis: axis)
         return place.length
     }

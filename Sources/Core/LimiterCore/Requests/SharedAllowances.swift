@@ -150,10 +150,10 @@ public final class SharedAllowances: Sendable {
 
     // MARK: Turns
 
-    /// Gives up all turns but those that come shortly after the first such call. Returns the last one that comes.
+    /// Gives up all turns but those that come within `time` of the first such call. Returns the last one that comes.
     @discardableResult
-    package func endTurns() -> ClockTime {
-        let last: ClockTime = clock() + Decision.shortWait
+    package func endTurns(after time: Int64 = Decision.shortWait) -> ClockTime {
+        let last: ClockTime = clock() + time
         return ClockTime(ns: lastTurn.min(last.ns, ordering: .sequentiallyConsistent).newValue)
     }
 
