@@ -225,8 +225,8 @@ public final class MillraceClient: Service {
     ///
     /// In a rule with `reserveForCritical` only critical requests can wait. A normal one gets its answer at once.
     ///
-    /// Throws `CancellationError` if the task is cancelled, and ``MillraceClientError/Code/stopped`` if the client shuts
-    /// down. If its turn has not come by then, its tokens go back.
+    /// Throws `CancellationError` if the task is cancelled, and ``MillraceClientError/Code/stopped`` if the client
+    /// shuts down. If its turn has not come by then, its tokens go back.
     public func acquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal, within time: Duration
     ) async throws -> Decision {

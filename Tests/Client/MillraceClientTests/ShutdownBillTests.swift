@@ -1,4 +1,5 @@
 import LimiterCore
+import TestSupport
 import Testing
 
 @testable import MillraceClient
