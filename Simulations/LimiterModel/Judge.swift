@@ -381,6 +381,7 @@ package struct Judge {
             if new.used > old.used, isBusy { recent.append((name, new.used - old.used, model.now)) }
             let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
+            if old.hasTurns { doubts[name]!.hasUnlistedTurns = true }
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond)
             doubts[name]!.fewer += tokens + doubts[name]!.unlogged

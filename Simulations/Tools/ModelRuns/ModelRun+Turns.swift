@@ -42,13 +42,6 @@ extension ModelRun {
         turns.removeAll { nodes.contains($0.node) }
     }
 
-    /// The judge has undone the turns of stopping nodes at once. Their callers hear of it only when that is done.
-    func waitUntilTurnsAreBack(from nodes: [Int]) {
-        _ = cluster.run(atMost: ModelRun.second / 4) { cluster in
-            nodes.allSatisfy { cluster.nodes[$0].process?.runtime.hasReturnedTurns != false }
-        }
-    }
-
     /// The last node has no majority, so its next process gives its turns up.
     func shutDown(last: Int) {
         waitUntilNoWindowCloses()

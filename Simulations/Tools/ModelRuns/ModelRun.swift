@@ -107,7 +107,6 @@ package final class ModelRun {
             if stopping.contains(node) {
                 race(call, withStopOf: node)
             } else {
-                waitUntilTurnsAreBack(from: stopping)
                 if perform(.hurriedCall(call, node: node))[0].blocked.contains(true) {
                     judge.blockedLate(by: call)
                 }

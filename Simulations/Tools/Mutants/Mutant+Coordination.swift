@@ -280,7 +280,7 @@ extension Mutant {
             "coordination.denies-everything",
             "An owner refuses every request and lends nothing (section 1).",
             .expression(
-                "max(0, min(Int64(group.count), (allFree + (allowed - start)) / group.time))", becomes: "0",
+                "max(0, min(Int64(group.count), (allFree + (allowed - top)) / group.time))", becomes: "0",
                 in: granting),
             .expression("time > 0", becomes: "false", in: granting)),
         Mutant(

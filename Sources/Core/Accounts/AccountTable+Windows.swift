@@ -90,13 +90,17 @@ extension AccountTable {
         if knowsCalls, returned.time > clock.time { return named }
         let present: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
         var keeping: [BucketID] = []
+        var knowsCredits: Bool = false
         for id in named.isEmpty ? present.map(\.id) : named {
             let terms: CounterTerms? = present.first { $0.id == id }
             let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits: .of(returned))
+            knowsCredits = knowsCredits || terms?.takesCredits == true
             if case .freed(let credits) = fate {
                 books.addCredits(credits, to: returned.account)
+                knowsCredits = knowsCredits || terms == nil || credits > 0
                 continue
             }
+            if case .final = fate { knowsCredits = true }
             guard let terms, terms.period?.isSliding == false else { continue }
             keeping.append(id)
             // Credits outlive a reset.
@@ -105,6 +109,10 @@ extension AccountTable {
             {
                 books.addCredits(returned.paid, to: returned.account)
             }
+        }
+        // They also outlive the period in which they were spent.
+        if !knowsCredits, named.contains(where: { id in !present.contains { $0.id == id } }) {
+            books.addCredits(returned.paid, to: returned.account)
         }
         return keeping
     }

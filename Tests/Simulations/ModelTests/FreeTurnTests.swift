@@ -74,6 +74,18 @@ struct FreeTurnTests {
         #expect(!run.take(1).blocked.contains(true) && run.disagreement == nil)
     }
 
+    @Test(arguments: [
+        Model.Call.reserve(id: 1, Model.Permit("r", "k")), .acquire([Model.Permit("r", "k"), Model.Permit("r", "j")]),
+    ])
+    func aGapOfMoreThanABurstCountsAsFree(call: Model.Call) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 5))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        for (cost, node) in [(5, 0), (1, 2), (3, 2), (3, 2), (2, 0)] { run.take(cost, at: node) }
+        for step in [ScriptStep.hangUp(node: 2), .wait(seconds: 200)] { run.perform(step) }
+        #expect(run.call(call).status == .ok && run.disagreement == nil)
+    }
+
     @Test func aChargeBehindAQueueDrainsInThePlaceOfATurnThatIsGivenUp() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 3))
         rule.delay = 3_600

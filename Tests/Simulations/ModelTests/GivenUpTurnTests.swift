@@ -290,6 +290,18 @@ struct GivenUpTurnTests {
         #expect(run.look()?.credits == 5 && usage() == [0, 2] && run.disagreement == nil)
     }
 
+    @Test(arguments: [[], quota(10, in: hour)]) func aTurnsCreditsOutliveItsPeriodAndAReset(later: [Model.Quota]) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(9))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        run.change(.credit(30))
+        for _ in 0..<2 { run.take(5) }
+        run.call(.put(Model.Rule("r", rate: rule.rate, quotas: later)))
+        run.change(.reset)
+        run.perform(.hangUp(node: 0))
+        #expect(run.look()?.credits == 30 && run.disagreement == nil)
+    }
+
     /// Two calls come under the first plan and one under the second. The second call is undone under the third plan.
     @Test(
         arguments: [

@@ -59,8 +59,9 @@ extension Tenure {
         let allFree: Int64 =
             usesReturned && covered < allowed ? returned.time(of: bucket.id, upTo: allowed, at: axis) : free
         // If the bucket is in debt, returned spans pay the debt first.
-        let fitting = max(0, min(Int64(group.count), (allFree + (allowed - start)) / group.time))
-        let admitted = max(0, min(fitting, (free + (covered - start)) / group.time))
+        let top: AxisTime = usesReturned ? end(of: bucket, withoutGapsAbove: allowed, axis: axis) : start
+        let fitting = max(0, min(Int64(group.count), (allFree + (allowed - top)) / group.time))
+        let admitted = max(0, min(fitting, (free + (covered - top)) / group.time))
         if admitted > 0 {
             let time = admitted * group.time
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
@@ -85,7 +86,7 @@ extension Tenure {
         let waiting: Int64 = awaitsRate(bucket, log: log, axis: axis) ? Int64(group.count) : fitting - admitted
         return GroupRuling(
             admitted: admitted, waiting: waiting, refused: Int64(group.count) - fitting,
-            end: min(allowed, start + (fitting * group.time - allFree)))
+            end: min(allowed, top + (fitting * group.time - allFree)))
     }
 
     /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed or

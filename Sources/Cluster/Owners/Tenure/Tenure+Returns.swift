@@ -142,6 +142,12 @@ extension Tenure {
         returned.isEmpty ? bucket.tat : bucket.tat - returned.time(of: bucket.id, upTo: bucket.tat, at: axis)
     }
 
+    /// Where a bucket's usage would end without the returned time above `limit`, such as a gap below a late turn.
+    func end(of bucket: OwnedBucket, withoutGapsAbove limit: AxisTime, axis: AxisTime) -> AxisTime {
+        guard bucket.tat > max(limit, axis) else { return max(bucket.tat, axis) }
+        return max(limit, shownTat(of: bucket, axis: axis) + returned.time(of: bucket.id, upTo: limit, at: axis))
+    }
+
     /// Moves the record's spent span to the returned spans, so that the free time around it can merge. It must leave
     /// the record, because its tokens may move, and its place may then be handed out again.
     mutating func fileSpent(of bucket: inout OwnedBucket, axis: AxisTime) {
@@ -191,7 +197,9 @@ extension Tenure {
         let allowed = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
         let (start, covered) = (max(bucket.tat, axis), coveredEnd(of: bucket, log: log, axis: axis))
         let free = returned.time(of: bucket.id, upTo: allowed, at: axis)
-        guard free > 0, free + (allowed - start) >= group.time else { return .nothing }
+        guard free > 0, free + (allowed - end(of: bucket, withoutGapsAbove: allowed, axis: axis)) >= group.time else {
+            return .nothing
+        }
         if let single = returned.take(group.time, of: bucket.id, upTo: min(allowed, covered), at: axis) {
             return .admitted(end: single + group.time)
         }
