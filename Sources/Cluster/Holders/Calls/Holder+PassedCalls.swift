@@ -5,7 +5,7 @@ import LimiterCore
 
 extension Holder {
     /// The call by its names, if a node decides it better: the log keeps reservations and ids, and only a node knows
-    /// enough to block the right key of several, or to add up the permits of a blocked one.
+    /// enough to block the right key of several.
     func named(_ request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> NamedCall? {
         guard let directory else { return nil }
         guard let call = request.joint else {
@@ -15,10 +15,7 @@ extension Holder {
         case .end(let id, let actual):
             return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
         case _ where request.idempotencyKey != nil: return NamedCall(call, in: directory)
-        case .acquire
-        where call.permits.allSatisfy({ directory.policy(of: $0.bucket)?.blockFor == nil })
-            && Set(call.permits.map(\.bucket.id)).count == call.permits.count:
-            return nil
+        case .acquire where call.permits.allSatisfy({ directory.policy(of: $0.bucket)?.blockFor == nil }): return nil
         // The owner counts those tokens as used, and might refuse the node.
         case .reserve where call.permits.contains(where: { hasAllowance(for: $0, store: store, now: now) }): return nil
         case .acquire, .reserve: return NamedCall(call, in: directory)
