@@ -79,6 +79,8 @@ package struct Handover: Hashable, Sendable {
     package var usage: [Usage] = []
     /// The keys whose usage up to that `tat` may be tokens that a crash has cost. Each counts as a piece too.
     package var crashCosts: [Usage] = []
+    /// Keys that no crash has cost anything. Each counts as a piece too.
+    package var unharmed: [BucketID] = []
     /// From this time on, nobody can spend a span that was handed out.
     package var lentUntil: AxisTime
     /// See ``RangeState/followed``.

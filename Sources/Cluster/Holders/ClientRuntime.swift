@@ -190,7 +190,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
         guard passesCalls || waits, var call = holder.named(request, store: store, now: now) else {
-            guard passesCalls, request.maximumWait > 0, !request.asksOnlyItsRate else {
+            guard passesCalls, request.joint?.kind == .acquire || request.maximumWait > 0 && !request.asksOnlyItsRate
+            else {
                 return holder.submit(request, sink: sink, now: now)
             }
             return holder.begin(request, sink: sink, mayPass: true, now: now)

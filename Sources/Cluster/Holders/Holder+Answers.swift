@@ -181,6 +181,7 @@ extension Holder {
                     decide(
                         waiting, decision, span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
                     if waiting.step == nil {
+                        decided[decided.count - 1].doubt = verdict.doubt
                         noteAdmission(admission, of: waiting, from: waiting.request.bucket.id, in: nil, now: now)
                     }
                     retire(waiting)

@@ -9,15 +9,16 @@ extension Holder {
 
     /// Whether a crash may have caused a refusal by a rate.
     func doubts(_ refusal: Decision, by bucket: RequestedBucket, of step: OpenCalls.Step) -> Bool {
-        guard step.doubt == .refill else { return step.doubt == .all }
-        return doubts(refusal, by: bucket.terms, in: bucket.range, askedAt: step.since, axis: step.axis)
+        doubts(refusal, step.doubt, by: bucket.terms, in: bucket.range, askedAt: step.since, axis: step.axis)
     }
 
-    /// The same without a word from the owner, for a request that was made at this time. A verdict may come before
-    /// the first bracket: then its `axis` counts, and without one the crash may have just happened.
+    /// The same for a request that was made at this time. A verdict may come before the first bracket: then its `axis`
+    /// counts, and without one the crash may have just happened.
     package func doubts(
-        _ refusal: Decision, by terms: BucketTerms, in range: RangeID, askedAt time: ClockTime, axis: AxisTime = .never
+        _ refusal: Decision, _ doubt: Verdict.Doubt, by terms: BucketTerms, in range: RangeID, askedAt time: ClockTime,
+        axis: AxisTime = .never
     ) -> Bool {
+        guard doubt == .refill else { return doubt == .all }
         guard !role.isClient else { return time <= doubtUntil[range.index] }
         guard case let floor = floors[range.index], floor != .never else { return false }
         let asked: AxisTime? = bracket(of: range).map { AxisTime(ns: $0.base + drift.longest(time.ns)) }

@@ -215,18 +215,21 @@ extension WaitingGroup {
             maximumWait: waiting.request.bucket.mayWait ? min(max(0, waiting.request.maximumWait), longest) : 0,
             priority: waiting.request.bucket.priority)
         (gathers, closed, reservation) = (waiting.request.gathers, waiting.request.closed, waiting.reservation)
-        mayRefund = knowsCalls && !gathers && waiting.request.keepsShortTurns
-        guard knowsCalls, waiting.step != nil else { return }
+        guard knowsCalls else { return }
+        guard waiting.step != nil else {
+            mayRefund = !gathers && waiting.request.keepsShortTurns
+            return
+        }
         mayRefund = gathers || waiting.request.maximumWait > 0
         (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)
-        if maximumWait > 0, waiting.step!.kind == .take { quotaLeft = waiting.step!.call?.steps.quotaLeft }
+        if waiting.step!.kind == .take { quotaLeft = waiting.step!.call?.steps.quotaLeft }
     }
 }
 
 extension ReportItem {
     /// Adds a request to the last group if it matches. Otherwise starts a new group.
     fileprivate mutating func add(_ request: WaitingGroup) {
-        guard var last = waiting.last, request.reservation == 0, request.claim == nil else {
+        guard var last = waiting.last, request.reservation == 0, request.claim == nil, request.quotaLeft == nil else {
             return waiting.append(request)
         }
         (last.firstTicket, last.count) = (last.firstTicket + UInt64(last.count), 1)

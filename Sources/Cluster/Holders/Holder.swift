@@ -72,6 +72,8 @@ public struct Holder: ~Copyable {
         package var admission: AdmissionID?
         /// The same for each permit of a joint call.
         package var admissions: [AdmissionID?] = []
+        /// What the owner has said of a refusal's causes.
+        package var doubt: Verdict.Doubt = .refill
     }
 
     let role: Role

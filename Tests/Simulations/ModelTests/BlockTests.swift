@@ -132,4 +132,40 @@ struct BlockTests {
         let call = Model.Call.acquire([Model.Permit("r", "k"), Model.Permit("r", second, cost: 2)])
         #expect((15...20).contains(run.call(call, at: ScriptStep.client).retryAfter) && run.disagreement == nil)
     }
+
+    @Test func aClientsPermitsForOneBlockedKeyWaitUntilBothFit() {
+        let run = ModelRun(Model.Rule("r", rate: .init(1, per: 100, burst: 10)))
+        run.take(7)
+        run.change(.block(seconds: 20))
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 2), Model.Permit("r", "k", cost: 3)])
+        #expect((190...200).contains(run.call(call, at: ScriptStep.client).retryAfter) && run.disagreement == nil)
+    }
+
+    @Test func aClientsFloodIsBlockedIfACrashHasCostItsKeyNothing() {
+        let run = ModelRun(Model.Rule("r", rate: .init(20, per: 10, burst: 100), blockFor: hour))
+        run.perform(.crash([0, 1, 2]))
+        run.perform(.wait(seconds: 8))
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 8)])
+        #expect(run.perform(.call(call, node: ScriptStep.client, times: 30)).contains { $0.blocked == [true] })
+    }
+
+    @Test func theNextOwnerKnowsThatACrashHasCostAKeyNothing() throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(100), blockFor: hour))
+        run.perform(.crash([0, 1, 2]))
+        run.perform(.wait(seconds: 8))
+        run.take(100)
+        run.perform(.restart([try run.owner()]))
+        #expect(run.take(1).blocked == [true] && run.disagreement == nil)
+    }
+
+    /// The call without an id would read its node's replica before the winner's count is there.
+    @Test func allLosersOfARaceSeeTheQuotaThatTheWinnerHasUsed() {
+        let run = ModelRun(seed: 39)
+        run.call(.put(Model.Rule("r", rate: .init(100, per: 86_400, burst: 20), quotas: quota(40, in: 200))))
+        run.call(.put(Model.Rule("s", rate: .init(100, per: 1), quotas: monthly(100), blockFor: 3)))
+        let (r, s) = (Model.Permit("r", "k", cost: 11), Model.Permit("s", "k", cost: 51))
+        run.perform(
+            .race([.once(id: "1", .acquire([r, s])), .once(id: "2", .acquire([s, r])), .acquire([s, r])], nil))
+        #expect(run.disagreement == nil)
+    }
 }

@@ -78,4 +78,14 @@ struct ShadowRuleTests {
         if permits == 1 { #expect(decisions.count { $0.isShadowed } == 2) }
         #expect(run.look()?.quotas.map(\.used) == [16])
     }
+
+    /// The second call takes the rest of the rate, and then loses at the quota.
+    @Test(arguments: UInt64(1)...4) func aCallThatLosesARaceDoesNotKeepAnotherFromCounting(seed: UInt64) {
+        var rule = Model.Rule("r", rate: daily(10), quotas: monthly(8))
+        rule.isShadow = true
+        let run = ModelRun(seed: seed, start: february20)
+        run.call(.put(rule))
+        run.perform(.race([5, 5, 1].map { .acquire([Model.Permit("r", "k", cost: $0)]) }, nil))
+        #expect(run.look()?.quotas[0].used == 6 && run.disagreement == nil)
+    }
 }

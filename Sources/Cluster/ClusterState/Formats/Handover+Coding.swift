@@ -24,6 +24,7 @@ extension ByteWriter {
                 writer.write(usage.tat.ns)
             }
         }
+        write(each: handover.unharmed) { writer, key in writer.write(key) }
         write(each: handover.turns) { writer, turn in
             writer.write(turn.key)
             writer.write(turn.id)
@@ -55,6 +56,9 @@ extension ByteReader {
         }
         handover.hasAllPieces = try readBool()
         (handover.usage, handover.crashCosts) = (try readUsage(), try readUsage())
+        handover.unharmed = try readEach(limit: Handover.maximumPieces, bytesEach: 16) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> BucketID in try reader.readBucketID()
+        }
         handover.turns = try readEach(limit: Handover.maximumReservations, bytesEach: 56) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Handover.Turn in
             var turn = Handover.Turn(

@@ -53,6 +53,8 @@ extension CallSteps {
         case .recall where triesAgain, .recallOfRival: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
+        // A client hears nothing of a blocked key's rate, so it cannot add up the key's permits.
+        case .looks where mayPass && permits.contains(where: \.isBlockedWithOthers): return [.pass]
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
         case .looks where triesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
@@ -69,7 +71,7 @@ extension CallSteps {
         // The call that has won is decided by now. It may have used up a quota or another rate, and may be a copy.
         case .check where !refusing.isEmpty:
             let accounts: ShortList<Action> =
-                (hasID && permits.count > 1 ? recall() : [])
+                (permits.count > 1 ? recall() : [])
                 + all { $0.account?.view.hasQuotas == true && !$0.account!.isRefused }.mapped(Action.read)
             phase = isOvertaken ? .lastReads : .lastLooks
             guard !isOvertaken else { return accounts }

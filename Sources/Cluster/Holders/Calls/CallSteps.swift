@@ -132,6 +132,9 @@ struct CallSteps {
     /// Whether its recall stores its idempotency key, because it passes without a count.
     var recallRemembers: Bool { isShadowed && !triesAgain && phase == .recall }
 
+    /// Whether its reads must see the count of the call that has won.
+    var readsAfterRecall: Bool { permits.count > 1 && (phase == .lastLooks || phase == .lastReads) }
+
     /// See ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool { hasID && !all(where: \.request.bucket.isForRepeats).isEmpty }
 

@@ -29,6 +29,7 @@ extension Holder {
         guard request.joint != nil else {
             let span: HeldSpan? = request.gathers ? permits[0].taken?.span : nil
             decide(call.waiting, failure ?? call.steps.permit(0) { $0.decision(now: now) }, span: span)
+            if call.steps.permit(0, { $0.isDoubtful }) { decided[decided.count - 1].doubt = .all }
             guard isAdmitted, let (admission, bucket) = call.steps.permit(0, { $0.admitted }) else { return }
             return noteAdmission(admission, of: call.waiting, from: bucket, in: call, now: now)
         }

@@ -32,6 +32,7 @@ extension Holder {
         let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
         let call = OpenCalls.Call(
             waiting, CallSteps(permits(of: request), reserves: reserves && knowsCalls, hasID: hasID))
+        call.steps.mayPass = mayPass
         guard let obstacle else { return calls.begin(call) }
         let failure: Decision = .unavailable(obstacle, limit: request.bucket.burst)
         let decisions: [Decision] = call.steps.permits.map {
@@ -118,7 +119,10 @@ extension Holder {
     ) {
         switch action {
         case .read(let i):
-            if call.id == nil, let view = read(call.steps.permits[i].request, from: replica, now: now) {
+            // The replica would answer before the recall that it follows.
+            if call.id == nil, !call.steps.readsAfterRecall,
+                let view = read(call.steps.permits[i].request, from: replica, now: now)
+            {
                 return call.steps.read(i, AccountResult(view: view, spent: 0))
             }
             submitToAccount(step(.read, i, of: call, now: now), now: now)

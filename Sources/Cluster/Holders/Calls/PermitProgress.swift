@@ -86,9 +86,10 @@ struct PermitProgress {
         return (Amount(rate!.limit) + turns).value / request.cost
     }
 
-    /// The virtual time of what its quotas have left, if it may wait and its rate could give turns to more than that.
+    /// The virtual time of what its quotas have left, if its rate could admit more than that at once. Other calls than
+    /// those that wait and those of shadow rules check a refusal themselves.
     var quotaLeft: Int64? {
-        guard request.maximumWait > 0, takes, needsCount, !request.bucket.isShadow, let terms = bucket?.terms
+        guard request.maximumWait > 0 || request.bucket.isShadow, takes, needsCount, let terms = bucket?.terms
         else { return nil }
         let all: Int64 = account!.view.remaining(after: account!.spent)
         // The order also decides who pays with credits.
@@ -102,8 +103,12 @@ struct PermitProgress {
     /// Whether it may wait, and a client cannot decide it well. Only a node can return its rate's tokens if it loses a
     /// race for its quota, and knows whether turns excuse its refusal.
     var needsNode: Bool {
-        quotaLeft != nil || blockFor != nil && request.maximumWait > 0 && takes && needsRate && !request.bucket.isShadow
+        guard request.maximumWait > 0, !request.bucket.isShadow else { return false }
+        return quotaLeft != nil || blockFor != nil && takes && needsRate
     }
+
+    /// Whether its rate has found its key blocked, and an earlier permit of its call has the same key.
+    var isBlockedWithOthers: Bool { totalCost > request.cost && rate?.account?.blockedUntil != nil }
 
     /// Whether its refusal blocks its key.
     var deservesBlock: Bool {

@@ -41,8 +41,12 @@ public struct NamedCall: Hashable, Sendable {
         }
     }
 
-    /// A single request.
+    /// The same for any request.
     init?(_ request: PendingRequest, in directory: RuleDirectory) {
+        if let joint = request.joint {
+            self.init(joint, in: directory)
+            return
+        }
         self.init(
             JointCall(.acquire, permits: [.init(bucket: request.bucket, key: request.key, cost: request.cost)]),
             in: directory)

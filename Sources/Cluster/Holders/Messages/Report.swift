@@ -27,8 +27,8 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// Whether they wait for undecided calls that hold tokens, although they only look or gather. From nodes only, and
     /// from log format 12 on.
     package var awaitsCalls: Bool = false
-    /// The virtual time of what their quotas had left, if that is less than the bucket could give to requests that
-    /// wait. From nodes only, and from log format 12 on.
+    /// The virtual time of what their quotas had left, if that is less than the bucket could admit at once.
+    /// From nodes only, and from log format 12 on.
     package var quotaLeft: Int64?
 
     public init(

@@ -56,7 +56,7 @@ extension Lender {
         if decision.account?.blockedUntil != nil {
             verdict.add(.blocked)
         } else if decision.outcome == .limited,
-            holder.doubts(decision, by: request.terms, in: request.range, askedAt: decided.arrived)
+            holder.doubts(decision, decided.doubt, by: request.terms, in: request.range, askedAt: decided.arrived)
         {
             verdict.add(.doubtful)
         }

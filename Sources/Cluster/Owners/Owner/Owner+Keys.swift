@@ -95,8 +95,8 @@ extension Owner {
         case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack,
             .otherRate(let tat)? where group.time == 0 && group.purpose != .reset, .absent(let tat)?:
             var look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
-            if format >= .calls, let id = waiter.bucket.key?.id, tenures[range].hasWaitingTurns(id, axis: look.axis) {
-                look.doubt = .all
+            if let id = waiter.bucket.key?.id {
+                look.doubt = tenures[range].doubt(ofLookAt: id, isEstimate: true, in: format, axis: look.axis)
             }
             give(look, to: waiter.conversation)
         case .noRoom?:

@@ -282,7 +282,7 @@ extension Owner {
                 tats: Array(tats.dropFirst(k * maximumBounds).prefix(maximumBounds)),
                 floors: k == count - 1 ? floors : [])
         }
-        chunks[count - 1].handover = tenures[range].handover(at: axis)
+        chunks[count - 1].handover = tenures[range].handover(by: rules, log: state[range], axis: axis)
         chunks[count - 1].handover!.followed = followed(in: range, state: state)
         tellAxis(of: range, state: state, now: now)
         for waiter in tenures[range].waiting {

@@ -38,14 +38,12 @@ struct RecentTakes {
 }
 
 extension Owner {
-    /// Whether requests would get late turns behind calls that race them for the rest of a quota.
+    /// Whether requests would get late turns or refusals behind calls that race them for the rest of a quota.
     func hasRival(_ waiter: Tenure.Waiter, in range: RangeID, _ bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard let left = waiter.group.quotaLeft, waiter.group.mayWaitForTurn else { return false }
+        guard let left = waiter.group.quotaLeft else { return false }
         let (group, usage) = (waiter.group, max(0, tenures[range].shownTat(of: bucket, axis: axis) - axis))
         let (own, room): (Amount, Int64) = (Amount(group.time) * Int64(group.count), bucket.terms.tolerance - usage)
-        guard (own - room).value > UndecidedSpans.longestWait, group.time - room <= group.maximumWait else {
-            return false
-        }
+        guard (own - room).value > UndecidedSpans.longestWait else { return false }
         let taken: Int64 = recentTakes.time(of: bucket.id, since: waiter.since + -UndecidedSpans.callTime)
         return taken > 0 && (own + taken).value > left
     }

@@ -177,8 +177,7 @@ extension Owner {
             if waiter.group.awaitsCalls { look.tat = tenures[range].withoutHeld(look.tat, of: bucket.id, axis: axis) }
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             look.doubt = tenures[range].doubt(
-                of: bucket, blamesTurns: tenures[range].hasWaitingTurns(bucket.id, axis: axis), in: state.format,
-                axis: axis)
+                ofLookAt: bucket.id, isEstimate: bucket.record.isEstimate, in: state.format, axis: axis)
             give(look, to: waiter.conversation)
             endClaim(waiter.group.claim, to: bucket.id, state: state)
             return false
@@ -254,7 +253,8 @@ extension Owner {
                     standing, closed: closed, for: group, of: bucket, axis: axis)
                 let mayBeRetries: Bool = tenures[range].noteRefusals(ruling.refused, of: group, by: bucket, axis: axis)
                 verdict.doubt = tenures[range].doubt(
-                    of: bucket, blamesTurns: mayBeRetries, in: state.format, axis: axis)
+                    of: bucket.id, isEstimate: bucket.record.isEstimate, blamesTurns: mayBeRetries, in: state.format,
+                    axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }

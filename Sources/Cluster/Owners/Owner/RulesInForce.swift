@@ -20,6 +20,8 @@ struct RulesInForce: Sendable {
     private var deleted: [UInt64: Rates] = [:]
     private var overrides: [BucketID: (terms: BucketTerms, since: UInt64)] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
+    /// The rules that have `blockFor`, by ``LimitTag/limit``.
+    private(set) var blocking: Set<UInt64> = []
 
     private static let maximumDeleted: Int = 4_096
 
@@ -41,6 +43,7 @@ struct RulesInForce: Sendable {
                 if place > 0, terms != nil, known?.plans[tier.id.number]?.terms == nil { rates.hasNewRate = true }
             }
             rules[LimitTag.limit(ofRule: hash)] = rates
+            if directory.policies[index].blockFor != nil { blocking.insert(LimitTag.limit(ofRule: hash)) }
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
                 let bucket = directory.rate(ofRule: index, tier: 0, key: key)

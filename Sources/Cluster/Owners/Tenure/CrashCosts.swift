@@ -48,9 +48,30 @@ struct CrashCosts {
 extension Tenure {
     /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value. `blamesTurns`
     /// says that callers who have left their turns may have caused a refusal.
-    func doubt(of bucket: OwnedBucket, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt {
+    func doubt(of id: BucketID, isEstimate: Bool, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt
+    {
         guard format >= .calls else { return .refill }
-        if blamesTurns || crashCosts.hasTokens(of: bucket.id, at: axis) { return .all }
-        return bucket.record.isEstimate ? .refill : .nothing
+        if blamesTurns || crashCosts.hasTokens(of: id, at: axis) { return .all }
+        return isEstimate ? .refill : .nothing
+    }
+
+    /// The same for a look.
+    func doubt(ofLookAt id: BucketID, isEstimate: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt {
+        doubt(of: id, isEstimate: isEstimate, blamesTurns: hasWaitingTurns(id, axis: axis), in: format, axis: axis)
+    }
+
+    /// The keys of rules that block, if no crash has cost them anything. The next owner could not tell by their bounds.
+    func unharmedKeys(by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime) -> [BucketID] {
+        guard !isLegacy, log.floor > .never, !rules.blocking.isEmpty else { return [] }
+        var keys: [BucketID] = []
+        forEachRecord(log: log, axis: axis) { id, record, tag in
+            if record.tat > axis, !record.isEstimate, rules.blocking.contains(tag.limit) { keys.append(id) }
+        }
+        return keys.sorted()
+    }
+
+    mutating func inherit(unharmed id: BucketID, log: borrowing RangeState, axis: AxisTime) {
+        guard record(of: id, log: log, axis: axis) != nil else { return }
+        buckets[buckets.find(id)!].isEstimate = false
     }
 }

@@ -22,7 +22,7 @@ extension Tenure {
         return true
     }
 
-    func handover(at axis: AxisTime) -> Handover {
+    func handover(by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime) -> Handover {
         var handover = Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
         guard !isLegacy else { return handover }
         var (first, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
@@ -45,6 +45,8 @@ extension Tenure {
         let places: Int = Handover.maximumPieces - handover.pieces.count
         handover.usage = Array(knownUsage(axis: axis).prefix(places))
         handover.crashCosts = Array(crashCosts.keysWithTokens.prefix(places - handover.usage.count))
+        let rest: Int = places - handover.usage.count - handover.crashCosts.count
+        handover.unharmed = Array(unharmedKeys(by: rules, log: log, axis: axis).prefix(rest))
         return handover
     }
 
@@ -84,6 +86,7 @@ extension Tenure {
         inheritsAt = handover?.hasAllPieces == true ? crashedUntil : inheritedUntil
         unopenedKeys = log.bounds.count
         reserved = ReservedTokens(handover?.reservations ?? [])
+        for id in handover?.unharmed ?? [] { inherit(unharmed: id, log: log, axis: axis) }
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
         for cost in handover?.crashCosts ?? [] { crashCosts.noteTokens(of: cost.key, until: cost.tat) }

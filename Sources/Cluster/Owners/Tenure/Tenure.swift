@@ -160,18 +160,23 @@ struct Tenure: ~Copyable {
         // Without a record, a bucket starts at its bound.
         var tats = isLegacy ? log.bounds.all(after: axis - margin).filter { buckets.find($0.id) == nil } : []
         let isLarge: Bool = liveKeys(log: log) > Command.maximumBounds
-        func list(_ id: BucketID, _ record: BucketRecord, _ tag: LimitTag, log: borrowing RangeState) {
+        forEachRecord(log: log, axis: axis) { id, record, tag in
             guard isLegacy ? record.tat > axis : !hasExactBound(id, record, isLarge: isLarge, log: log, axis: axis)
             else { return }
             tats.append(Bound(id: id, time: max(.never, record.tat - margin), tag: tag))
         }
-        buckets.forEach { id, record in list(id, record, tags[record.tag], log: log) }
-        for bound in isLarge || notedKeys(log: log) == 0 ? [] : log.bounds.all() where buckets.find(bound.id) == nil {
-            guard case (let record, let tag, true)? = loggedRecord(of: bound.id, log: log, axis: axis) else { continue }
-            list(bound.id, record, tag, log: log)
-        }
         tats.sort { $0.id < $1.id }
         return (tats, isLegacy ? log.bounds.floors : [])
+    }
+
+    /// Visits the keys that have a record, and those that have a note unless the table is large.
+    func forEachRecord(log: borrowing RangeState, axis: AxisTime, _ body: (BucketID, BucketRecord, LimitTag) -> Void) {
+        buckets.forEach { id, record in body(id, record, tags[record.tag]) }
+        guard liveKeys(log: log) <= Command.maximumBounds, notedKeys(log: log) > 0 else { return }
+        for bound in log.bounds.all() where buckets.find(bound.id) == nil {
+            guard case (let record, let tag, true)? = loggedRecord(of: bound.id, log: log, axis: axis) else { continue }
+            body(bound.id, record, tag)
+        }
     }
 
     /// The bound of a quiet, slow key is at most this far ahead, in nanoseconds. A large table does not correct that in
