@@ -109,7 +109,14 @@ extension NodeRuntime {
     mutating func receive(_ operations: [AccountOperation], first: UInt64, from client: ClientID, now: ClockTime) {
         guard first >= accountClients[client, default: AccountClient()].nextNumber else { return }
         accountClients[client, default: AccountClient()].nextNumber = first + UInt64(operations.count)
-        for (number, operation) in zip(first..., operations) {
+        // A client's number for a call may be that of its neighbour in the batch.
+        var call: (ofClient: UInt32, own: UInt32) = (0, 0)
+        for (number, var operation) in zip(first..., operations) {
+            if case .request(var request) = operation, request.call != 0 {
+                if request.call != call.ofClient { call = (request.call, holder.nextCallNumber()) }
+                request.call = call.own
+                operation = .request(request)
+            }
             accountClients[client]!.pending += 1
             if accountClients[client]!.pending > AccountClient.maximumPending {
                 deliver(.answer(AccountAnswer(.overloaded)), to: .client(id: client.rawValue, number: number), now: now)

@@ -33,7 +33,7 @@ public struct AccountRequest: Hashable, Sendable {
         (self.account, self.limits, self.purpose, self.cost, self.count) = (account, limits, purpose, cost, count)
     }
 
-    mutating func reduceToFormat11() { (key, needsLog, wait) = (nil, false, 0) }
+    mutating func reduceToFormat11() { (key, needsLog, wait, call) = (nil, false, 0, 0) }
 }
 
 /// Tokens that were counted and not used. An allowance that was used up returns none, to say that it has ended.

@@ -112,4 +112,15 @@ struct ExactBillTests {
         }
         return page.keys
     }
+
+    /// Counted one by one, the calls would fill the second quota before the first one refuses them.
+    @Test func aClientsPermitsCountTogether() {
+        var (r, s) = (Model.Rule("r", quotas: quota(20, in: hour)), Model.Rule("s", quotas: monthly(10)))
+        (r.quotas[0].countsRefused, s.quotas[0].countsRefused) = (true, true)
+        let run = ModelRun(r, s)
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 8), Model.Permit("s", "k")])
+        let answers = run.perform(.call(call, node: ScriptStep.client, times: 30))
+        #expect(answers.count { $0.status == .ok } == 2 && answers.allSatisfy { $0.retryAfter <= hour })
+        #expect(run.call(.key(rule: "s", key: "k", .look)).state?.quotas[0].used == 2 && run.disagreement == nil)
+    }
 }

@@ -195,18 +195,25 @@ extension Holder {
         if now >= call.waiting.deadline, !steps.isEmpty {
             for waiting in steps { decideAlone(waiting, cause: .timeout, now: now) }
         } else if !reserves,
-            !knowsCalls || steps.count == 1 || steps.allSatisfy({ !$0.hasID && isLent($0.request, store, now: now) })
+            !knowsCalls && !role.isClient || steps.count == 1
+                || steps.allSatisfy({ !$0.hasID && isLent($0.request, store, now: now) })
         {
             for waiting in steps { submitToAccount(waiting, now: now) }
         } else {
             let ids: [BucketID?] = steps.map { openAccount(for: $0, now: now) }
             for case let id? in ids { returnAll(of: id, store: store, now: now) }
-            calls.lastNumber = max(1, calls.lastNumber &+ 1)
+            let number: UInt32 = nextCallNumber()
             for case (let id?, let waiting) in zip(ids, steps) {
-                ask(id, about: waiting.request.bucket, [waiting], borrows: false, call: calls.lastNumber, now: now)
+                ask(id, about: waiting.request.bucket, [waiting], borrows: false, call: number, now: now)
             }
-            if reserves { send(.reserve(reserved(by: call), call: calls.lastNumber), for: call, now: now) }
+            if reserves { send(.reserve(reserved(by: call), call: number), for: call, now: now) }
         }
+    }
+
+    /// A new ``AccountOperation/call``.
+    package mutating func nextCallNumber() -> UInt32 {
+        calls.lastNumber = max(1, calls.lastNumber &+ 1)
+        return calls.lastNumber
     }
 
     /// Whether an allowance has the tokens of a request to an account.

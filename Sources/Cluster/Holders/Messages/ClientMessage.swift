@@ -117,12 +117,15 @@ public enum ClientMessage: Hashable, Sendable {
 }
 
 extension ClientMessage {
-    /// The messages for a client's operations. Their keys can be long.
+    /// The messages for a client's operations. Their keys can be long, and those of a call stay together.
     static func split(_ operations: [AccountOperation], first: UInt64) -> [ClientMessage] {
         var (messages, start, bytes): ([ClientMessage], Int, Int) = ([], 0, 0)
         for (i, operation) in operations.enumerated() {
             bytes += operation.keyBytes
-            guard i + 1 == operations.count || i + 1 - start == AccountOperation.maximumPerBatch || bytes > 128 << 10
+            let isFull: Bool =
+                i + 1 - start > AccountOperation.maximumPerBatch - JointCall.maximumPermits || bytes > 128 << 10
+            guard
+                i + 1 == operations.count || isFull && (operation.call == 0 || operation.call != operations[i + 1].call)
             else { continue }
             messages.append(.accountOperations(first: first + UInt64(start), Array(operations[start...i])))
             (start, bytes) = (i + 1, 0)
