@@ -94,7 +94,7 @@ extension Model {
             block: max(0, self[permit.name].blockedUntil - now))
         // Quotas have counted these, but get them back if their callers leave.
         let waiting: [Reservation] = turns(of: permit.name).map { reservations[$0]! }
-            .filter { $0.dueAt > now && !$0.windows.isEmpty }
+            .filter { $0.dueAt > now + callTime && !$0.windows.isEmpty }
         for quota in limits.quotas {
             let window: Window = window(of: permit.name, quota.period, tokens: quota.tokens)
             let credits: Int = quota.period == limits.longest ? self[permit.name].credits : 0

@@ -51,6 +51,8 @@ package struct Model {
     /// tokens of a rate, more or less room between turns, and refusals that block nobody.
     var extraUsage: (Name, Rate) -> Double = { _, _ in 0 }
     var leeways: [Name: Double] = [:]
+    /// How long the call may take. Turns that come meanwhile no longer wait.
+    var callTime: Double = 0
     var sparedKeys: Set<Name> = []
     /// The turn that the present call's caller was told.
     var toldTurn: Double?

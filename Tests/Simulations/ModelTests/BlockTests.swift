@@ -149,6 +149,17 @@ struct BlockTests {
         #expect(run.perform(.call(call, node: ScriptStep.client, times: 30)).contains { $0.blocked == [true] })
     }
 
+    /// The request lacks less than one token, which the crash may have cost.
+    @Test func aCrashBlocksNobodyWhoseBucketHasNearlyFilledSince() throws {
+        let run = ModelRun(Model.Rule("r", rate: .init(1, per: 5, burst: 10), blockFor: hour))
+        for _ in 0..<10 { _ = run.answers(to: one, at: 0) }
+        run.perform(.crash([try run.owner()]))
+        run.perform(.wait(seconds: 35))
+        let left = try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining)
+        let answer = run.answers(to: .acquire([Model.Permit("r", "k", cost: left + 1)]), at: 0)[0]
+        #expect(answer.status == .refused && answer.blocked == [false])
+    }
+
     @Test func theNextOwnerKnowsThatACrashHasCostAKeyNothing() throws {
         let run = ModelRun(Model.Rule("r", rate: daily(100), blockFor: hour))
         run.perform(.crash([0, 1, 2]))
