@@ -158,7 +158,7 @@ extension Model {
             let credits: Int =
                 period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
             window.take(cost, paying: credits)
-            self[name].credits -= credits
+            (window.lastQuota, self[name].credits) = (tokens, self[name].credits - credits)
             (self[name].windows[period.counter], opened[period.counter]) = (window, window.opened)
         }
         return opened
@@ -193,12 +193,14 @@ extension Model {
             reservations[number]!.callers.remove(at: at)
             guard turn.callers.count == 1 else { return nil }
             let key: Key = self[permit.name]
+            let quota: Quota? = rules[permit.rule]?.limits(of: permit.key, plan: turn.plan, terms: key.terms)
+                .longestQuota
             if let found = turn.found, let window = key.windows[turn.paidIn!], window.opened == found.opened,
-                let quota = rules[permit.rule]?.limits(of: permit.key, plan: turn.plan, terms: key.terms).longestQuota,
-                quota.period.counter == turn.paidIn
+                let tokens = quota == nil
+                    ? window.lastQuota : quota!.period.counter == turn.paidIn ? quota!.tokens : nil
             {
                 reservations[number]!.credits = window.credits(
-                    undoing: turn, after: found, quota.tokens, hasCredits: key.credits > 0)
+                    undoing: turn, after: found, tokens, hasCredits: key.credits > 0 || quota == nil)
             }
             // Under another plan, later calls may have paid for the room that it took in another period.
             if let quota = limits(of: permit.name, plan: key.bucket.plan)?.longestQuota,

@@ -6,6 +6,8 @@ extension Model {
         /// For a sliding quota, the tokens by the time at which they were taken.
         private(set) var taken: [Double: Int]?
         var granted: Int = 0
+        /// The quota of the last call that it has counted.
+        var lastQuota: Int?
         private(set) var previousUsed: Int = 0
         /// When it and the one before it were opened, which names them.
         private(set) var opened: Double

@@ -44,7 +44,7 @@ public struct AccountReturn: Hashable, Sendable {
     /// The ``AccountAnswer/time`` at which they were counted.
     package var time: Int64
     package var earlier: Earlier
-    /// How many of them credits have paid for, at most.
+    /// How many of them credits have paid for, at most. That was in the first of its ``counters``.
     var paid: Int64 = 0
     /// See ``AccountAnswer/counters``. Without any, they go to those that `limits` has by then.
     package var counters: [UInt64] = []

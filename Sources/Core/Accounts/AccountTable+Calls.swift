@@ -38,6 +38,7 @@ extension AccountTable {
         if answers.contains(where: \.isRepeat) {
             return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }
         }
+        let hopeless: [BucketID] = operations.compactMap { neverAdmitting($0, drift: drift) }
         return zip(operations, answers).map { operation, tried in
             guard tried.admitted == 0, tried.refusal != .notYet else { return .answer(AccountAnswer(.withheld)) }
             guard case .request(let request) = operation else { return .answer(tried) }
@@ -45,6 +46,8 @@ extension AccountTable {
             var answer: AccountAnswer = tried
             (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
             guard ruling(on: request, at: clock, drift: drift).answer.admitted == 0 else { return .answer(answer) }
+            // A call that can never pass changes nothing for its other keys.
+            guard hopeless.isEmpty || hopeless.contains(request.account) else { return .answer(answer) }
             // The permits of one key add up.
             var whole: AccountRequest = request
             whole.cost = operations.reduce(0) { sum, other in
@@ -57,6 +60,15 @@ extension AccountTable {
             answer.counted = min(answer.counted, request.cost)
             return .answer(answer)
         }
+    }
+
+    /// The account of a request that costs more than its quotas can ever admit; nil for any other operation.
+    private func neverAdmitting(_ operation: AccountOperation, drift: DriftBound) -> BucketID? {
+        guard case .request(let request) = operation, case let ruling = ruling(on: request, at: clock, drift: drift),
+            ruling.answer.admitted == 0, ruling.answer.refusal == .quota
+        else { return nil }
+        return ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: ruling.paid) }
+            ? nil : request.account
     }
 
     /// Stores a reservation whose tokens were counted. Returns false if too many are open.

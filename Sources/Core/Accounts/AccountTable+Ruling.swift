@@ -110,7 +110,11 @@ extension AccountTable {
             let lent: Int64? = loans.tokens(of: request.account, since: lentSince, at: clock.steady)
             answer.borrowed += min(lent ?? .max, .max - answer.borrowed)
         }
-        if !isOrdinary { answer.particulars = windows.compactMap(\.particulars) }
+        if !isOrdinary {
+            answer.particulars = windows.compactMap(\.particulars)
+            let payer: UInt64? = windows.first { $0.terms.credits ?? 0 > 0 }?.terms.period?.counter
+            if let at = answer.counters.firstIndex(where: { $0 == payer }), at > 0 { answer.counters.swapAt(0, at) }
+        }
         answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
         if let call = request.id {
             let earlier: RememberedCalls.Entry? = ids.entry(identity(of: call.key, in: request.account), at: clock)

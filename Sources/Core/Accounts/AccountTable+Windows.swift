@@ -90,29 +90,22 @@ extension AccountTable {
         if knowsCalls, returned.time > clock.time { return named }
         let present: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
         var keeping: [BucketID] = []
-        var knowsCredits: Bool = false
+        var returned: AccountReturn = returned
         for id in named.isEmpty ? present.map(\.id) : named {
+            defer { returned.paid = 0 }
             let terms: CounterTerms? = present.first { $0.id == id }
             let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits: .of(returned))
-            knowsCredits = knowsCredits || terms?.takesCredits == true
             if case .freed(let credits) = fate {
                 books.addCredits(credits, to: returned.account)
-                knowsCredits = knowsCredits || terms == nil || credits > 0
                 continue
             }
-            if case .final = fate { knowsCredits = true }
-            guard let terms, terms.period?.isSliding == false else { continue }
-            keeping.append(id)
-            // Credits outlive a reset.
-            if case .gone = fate, terms.takesCredits,
-                !closing.isClosed(terms.end(ofWindowAt: returned.time), of: terms.period, at: clock)
+            if terms?.period?.isSliding == false { keeping.append(id) }
+            // Credits outlive a reset, and the period in which they were spent.
+            if case .gone = fate, returned.paid > 0,
+                terms.map({ closing.isClosed($0.end(ofWindowAt: returned.time), of: $0.period, at: clock) }) != true
             {
                 books.addCredits(returned.paid, to: returned.account)
             }
-        }
-        // They also outlive the period in which they were spent.
-        if !knowsCredits, named.contains(where: { id in !present.contains { $0.id == id } }) {
-            books.addCredits(returned.paid, to: returned.account)
         }
         return keeping
     }
@@ -186,8 +179,8 @@ extension AccountTable {
 extension AccountReturn {
     /// The tokens make up for what charges have overdrawn since, then for credits, and then for the quota.
     fileprivate func credits(freedIn window: Bill.Window, used: Int64, _ terms: CounterTerms?) -> Int64 {
-        // In other periods than its longest, only later calls under another plan have paid.
-        let (paid, isOther): (Int64, Bool) = terms?.takesCredits == false ? (0, true) : (paid, false)
+        // In other periods than its longest, only calls under another plan or rule have paid.
+        let isOther: Bool = terms?.takesCredits == false
         var credits: Int64 = isOther ? 0 : tokens
         if window.limit >= 0 {
             let excess: Int64 = (Amount(used) - window.fromCredits - window.limit).value
@@ -195,7 +188,7 @@ extension AccountReturn {
             credits = (excess < 0 ? paid : tokens) - max(0, (Amount(excess) - earlier.overdraft).value)
         }
         // A key with credits overdraws nothing, so its excess is from another plan.
-        if terms?.credits ?? 0 > 0 { credits = max(credits, paid) }
+        if isOther || terms?.credits ?? 0 > 0 { credits = max(credits, paid) }
         return max(0, min(credits, window.fromCredits - earlier.fromCredits))
     }
 }

@@ -179,4 +179,13 @@ struct BlockTests {
             .race([.once(id: "1", .acquire([r, s])), .once(id: "2", .acquire([s, r])), .acquire([s, r])], nil))
         #expect(run.disagreement == nil)
     }
+
+    /// All three calls read the credits that the first one spends.
+    @Test func aCallThatARaceHasMadeImpossibleBlocksNobody() {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(10)), Model.Rule("s", quotas: monthly(8), blockFor: hour))
+        run.change(.credit(20))
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 25), Model.Permit("s", "k", cost: 5)])
+        #expect(run.perform(.call(call, node: 1, times: 3)).map(\.status) == [.ok, .neverPasses, .neverPasses])
+        #expect(run.call(.acquire([Model.Permit("s", "k")])).status == .ok && run.disagreement == nil)
+    }
 }

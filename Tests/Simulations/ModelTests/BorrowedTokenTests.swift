@@ -318,4 +318,18 @@ struct BorrowedTokenTests {
         }
         #expect(extra.contains { $0 > 0 } && run.disagreement == nil)
     }
+
+    /// The key goes quiet while its bucket still lacks what an allowance has left unused.
+    @Test func aSlowerRateCountsNoExpiredAllowanceOfAQuietKey() {
+        var rule = Model.Rule("r", rate: Model.Rate(100, per: 10), quotas: monthly(500))
+        rule.otherFields = ["exact: true"]
+        let run = ModelRun(rule)
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: 1, times: 15))
+        run.cluster.run(for: 450_000_000)
+        #expect(run.perform(.hurriedCall(.acquire([permit(80)]), node: 1))[0].status == .ok)
+        run.cluster.run(for: 6_400_000_000)
+        run.call(.put(Model.Rule("r", rate: daily(10))))
+        run.perform(.wait(seconds: 3))
+        #expect(run.take(8).status == .refused && run.disagreement == nil)
+    }
 }

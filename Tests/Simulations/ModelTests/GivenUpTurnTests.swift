@@ -475,4 +475,29 @@ struct GivenUpTurnTests {
         #expect(run.look().map { [$0.rateRemaining, $0.quotas[0].used] } == [2, 3])
         #expect(run.disagreement == nil)
     }
+
+    @Test(arguments: [[], quota(100, in: 365 * day)])
+    func aTurnReturnsItsCreditsAfterItsPlanHasLostTheirPeriod(quotas: [Model.Quota]) {
+        var rule = Model.Rule("r", rate: Model.Rate(10, per: 60), quotas: quota(50, in: day) + monthly(10))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        run.change(.credit(5))
+        for cost in [10, 2] { run.take(cost) }
+        run.change(.grant(50))
+        run.call(.put(Model.Rule("r", rate: rule.rate, quotas: quotas, plans: ["b": Model.Plan(quotas: rule.quotas)])))
+        run.perform(.hangUp(node: 0))
+        #expect(run.look(plan: "b")?.credits == 5 && run.disagreement == nil)
+    }
+
+    @Test func aTurnReturnsLaterCallsCreditsAfterItsPlanHasLostItsQuota() {
+        var rule = Model.Rule("r", rate: Model.Rate(10, per: 60), quotas: monthly(12))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        run.change(.credit(2))
+        for cost in [10, 2] { run.take(cost) }
+        run.call(.charge(Model.Permit("r", "k", cost: 2)))
+        run.call(.put(Model.Rule("r", rate: Model.Rate(10, per: 60), plans: ["b": Model.Plan(quotas: monthly(20))])))
+        run.perform(.hangUp(node: 0))
+        #expect(run.look(plan: "b")?.credits == 2 && run.disagreement == nil)
+    }
 }

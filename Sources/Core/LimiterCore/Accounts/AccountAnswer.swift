@@ -75,7 +75,8 @@ public struct AccountAnswer: Hashable, Sendable {
     /// Whether a holder may refuse what does not fit. If not, the log must hear of each refusal.
     package var allowsRefusals: Bool = true
     package var windows = ShortList<Window>()
-    /// The ``Period/counter``s that have counted its tokens. They go back to these, whatever the rule is by then.
+    /// The ``Period/counter``s that have counted its tokens. They go back to these, whatever the rule is by then. If
+    /// the key has credits, they pay in the first one.
     package var counters: [UInt64] = []
     /// One for each window, if the key has terms of its own or a sliding quota.
     package var particulars: [Particulars]?
