@@ -25,7 +25,7 @@ extension Holder {
         let age: Int64 = (asked ?? max(axis, floor)) - floor
         // A rule that blocks lends nothing, so a busy key has lost only what its bound had covered ahead.
         let cost: Int64 = Holder.crashCost + (terms.isExact ? 0 : terms.longestLookAhead)
-        // It stays until the bucket is full. But a flood never lets it fill, so it counts for as long as that would take.
+        // It stays until the bucket is full. A flood prevents that, so it counts for as long as that would take.
         return age <= Holder.crashCost || age <= max(terms.tolerance, refusal.resetAfter) && refusal.retryAfter <= cost
     }
 }
