@@ -95,4 +95,19 @@ struct FreeTurnTests {
         for step in [ScriptStep.hangUp(node: 1), .wait(seconds: 200)] { run.perform(step) }
         #expect((90..<100).contains(run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 2))).retryAfter))
     }
+
+    /// The first call is due at once, and the others overtake it while it waits for the log.
+    @Test(arguments: UInt64(2)...3) func aCallThatMayWaitIsNotRefusedAfterATripToTheLog(seed: UInt64) {
+        var rule = Model.Rule("s", rate: Model.Rate(1, per: 60, burst: 10))
+        rule.delay = 3_600
+        let run = ModelRun(seed: seed)
+        run.call(.put(rule))
+        for (cost, node) in [(10, 0), (3, 1), (1, 1), (2, 1), (3, 1), (2, 0)] {
+            run.call(.acquire([Model.Permit("s", "queue", cost: cost)]), at: node)
+        }
+        run.perform(.restart([1]))
+        run.perform(.wait(seconds: 200))
+        let answers = run.perform(.call(.acquire([Model.Permit("s", "queue")]), node: 1, times: 3))
+        #expect(answers.allSatisfy { $0.status == .ok } && run.disagreement == nil)
+    }
 }

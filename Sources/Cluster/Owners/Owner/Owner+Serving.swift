@@ -205,7 +205,8 @@ extension Owner {
         if atOnce > 0 {
             var first = rest
             (first.group.count, first.group.maximumWait) = (atOnce, 0)
-            isAnyRefused = admit(first, in: range, &bucket, closed: closed, state: state, now: now)
+            isAnyRefused = admit(
+                first, mayWait: rest.group.maximumWait, in: range, &bucket, closed: closed, state: state, now: now)
             rest.group.firstTicket += UInt64(atOnce)
             rest.group.count -= atOnce
         }
@@ -223,9 +224,10 @@ extension Owner {
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
 
-    /// Gives the verdicts for requests that take tokens. Returns whether any were refused.
+    /// Gives the verdicts for requests that take tokens. Returns whether any were refused. Those that are decided as
+    /// due at once `mayWait` again if they must wait for the log, since others may take their tokens meanwhile.
     private mutating func admit(
-        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
+        _ waiter: Tenure.Waiter, mayWait: Int64? = nil, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
         state: borrowing ReplicatedState, now: ClockTime
     ) -> Bool {
         let (group, axis) = (waiter.group, tenures[range].axis(at: now))
@@ -265,6 +267,7 @@ extension Owner {
             var rest = waiter
             rest.group.firstTicket += UInt64(ruling.admitted)
             rest.group.count -= UInt32(ruling.admitted)
+            if let mayWait { rest.group.maximumWait = mayWait }
             wait(rest, in: range, &bucket, upTo: ruling.end, state: state, now: now)
         } else {
             requestNextBound(&bucket, in: range, state: state, axis: axis)
