@@ -46,10 +46,14 @@ package struct Histories {
     }
 
     /// See ``Judge/check(_:_:isAlone:from:at:)``.
-    package mutating func check(_ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double)
+    package mutating func check(
+        _ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double,
+        lasting duration: Double = 0
+    )
         -> String?
     {
         var tried: [Judge] = judges.flatMap { $0.variants(for: call, times: answers.count) }
+        for i in tried.indices { tried[i].callDuration = duration }
         let reasons: [String?] = tried.indices.map { tried[$0].check(call, answers, from: node, at: time) }
         guard reasons.contains(nil) else { return reasons[0] }
         judges = zip(tried, reasons).filter { $1 == nil }.map(\.0).merged

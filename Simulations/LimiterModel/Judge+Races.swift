@@ -41,9 +41,10 @@ extension Judge {
             return unnamed + beforeDebtIsRead(of: call, behind: raced, at: time)
         }
         guard answer.status == .refused else {
-            // A shadow rule does not say whether it has lost a race.
+            // A shadow rule does not say whether it has lost a race. Nor does a call that now can never pass.
             let mayHaveLost: Bool =
                 hasNewRival(call.call) || call.call.permits.contains { model.rules[$0.rule]?.isShadow == true }
+                || answer.status == .neverPasses && names(of: call.call).contains(where: raced.contains)
             return [judge] + unnamed + (mayHaveLost ? [judge.afterLostRace(call.call)] : [])
                 + judge.beforeCount(of: call.call, since: self)
         }

@@ -31,6 +31,8 @@ package struct Judge {
     var unexplainedDebts: [Debt] = []
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
+    /// How long the next call has taken. Its retry time counts from its answer.
+    var callDuration: Double = 0
     /// Whether the next call's refusal leaves each key's rate in force.
     private var keepsRates: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
@@ -166,7 +168,7 @@ package struct Judge {
     package mutating func check(
         _ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, from node: Int? = nil, at time: Double
     ) -> String? {
-        defer { (otherCountFrom, keepsRates) = (.max, false) }
+        defer { (otherCountFrom, keepsRates, callDuration) = (.max, false, 0) }
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
         let isBusy: Bool = names(of: call).contains(where: isBusy)
@@ -256,7 +258,7 @@ package struct Judge {
         }
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
-        let shortest: Double = isAlone ? waits.min()! - 2 * precision : -1
+        let shortest: Double = isAlone ? waits.min()! - max(2 * precision, callDuration) : -1
         let other = fitting.first { reading in
             takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
         }

@@ -152,7 +152,7 @@ package final class ModelRun {
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)
-        disagreement = disagreement ?? judge.check(call, answers, from: node, at: time)
+        disagreement = disagreement ?? judge.check(call, answers, from: node, at: time, lasting: now - time)
         if now - time > 0.1, answers[0].blocked.contains(true) { judge.blockedLate(by: call) }
         return answers
     }
