@@ -8,6 +8,8 @@ package struct Histories {
         var answer: Model.Answer?
         /// Whether a fault has struck before all its effects were in the log.
         var metFault: Bool
+        /// Whether a call that can never pass could still have passed before some of the others.
+        var wasPossible: Bool = false
 
         package init(_ call: Model.Call, answer: Model.Answer?, metFault: Bool) {
             (self.call, self.answer, self.metFault) = (call, answer, metFault)
@@ -49,9 +51,7 @@ package struct Histories {
     package mutating func check(
         _ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double,
         lasting duration: Double = 0
-    )
-        -> String?
-    {
+    ) -> String? {
         var tried: [Judge] = judges.flatMap { $0.variants(for: call, times: answers.count) }
         for i in tried.indices { tried[i].callDuration = duration }
         let reasons: [String?] = tried.indices.map { tried[$0].check(call, answers, from: node, at: time) }
@@ -73,8 +73,15 @@ package struct Histories {
             reached.append(
                 last.flatMap { i in
                     let earlier: [Model.Call] = last.filter { $0 != i }.map { calls[$0].call }
-                    return reached[seen ^ 1 << i].flatMap { $0.variants(for: calls[i].call) }.flatMap {
-                        $0.after(calls[i], behind: earlier, at: time)
+                    var call: Concurrent = calls[i]
+                    call.wasPossible =
+                        call.answer?.status == .neverPasses
+                        && reached.indices.filter { $0 & ~(seen ^ 1 << i) == 0 }.flatMap { reached[$0] }.contains {
+                            var trial: Model = $0.model
+                            return trial.apply(calls[i].call, at: time).status != .neverPasses
+                        }
+                    return reached[seen ^ 1 << i].flatMap { $0.variants(for: call.call) }.flatMap {
+                        $0.after(call, behind: earlier, at: time)
                     }
                 }.merged)
         }

@@ -44,7 +44,7 @@ extension Judge {
             // A shadow rule does not say whether it has lost a race. Nor does a call that now can never pass.
             let mayHaveLost: Bool =
                 hasNewRival(call.call) || call.call.permits.contains { model.rules[$0.rule]?.isShadow == true }
-                || answer.status == .neverPasses && names(of: call.call).contains(where: raced.contains)
+                || call.wasPossible
             return [judge] + unnamed + (mayHaveLost ? [judge.afterLostRace(call.call)] : [])
                 + judge.beforeCount(of: call.call, since: self)
         }
