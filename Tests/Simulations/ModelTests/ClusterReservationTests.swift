@@ -20,6 +20,20 @@ struct ClusterReservationTests {
         #expect(run.look()?.rateRemaining == 8 && run.disagreement == nil)
     }
 
+    /// The permit's token would drain within two seconds. So its node does not report that it was spent.
+    @Test(arguments: [1, 0])
+    func anEarlierPermitDrainsFirst(otherTokensLeft: Int) {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(40, per: 60)), Model.Rule("s", quotas: monthly(1)))
+        if otherTokensLeft == 0 { run.call(.acquire([Model.Permit("s", "k")])) }
+        run.perform(.hurriedCall(.acquire([Model.Permit("r", "k"), Model.Permit("s", "k")]), node: 1))
+        run.perform(.hurriedCall(.reserve(id: 1, Model.Permit("r", "k", cost: 8)), node: 0))
+        run.call(.put(Model.Rule("r", rate: Model.Rate(1, per: 300, burst: 100))))
+        run.take(20)
+        run.perform(.wait(seconds: 150))
+        run.call(.commit(id: 1, actual: 0))
+        #expect(run.take(90).status == .refused && run.disagreement == nil)
+    }
+
     @Test(arguments: [false, true])
     func tokensThatHaveDrainedDoNotComeBack(restarts: Bool) {
         let run = ModelRun(Model.Rule("r", rate: daily(100)))

@@ -88,7 +88,7 @@ extension Owner {
         }
         var settled: [SettledSpan] = item.settlement?.spans ?? []
         if !settled.isEmpty {
-            if let id = tenures[range].recordID(of: named) { tenures[range].undecided.settle(settled, of: id) }
+            tenures[range].noteDecided(settled, of: named)
             settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis)
             settled = tenures[range].takeBackPermits(settled, of: named, log: state[range], axis: axis)
         }

@@ -65,8 +65,14 @@ extension Tenure {
         // A receipt ends before the axis.
         guard waiter.group.gathers, waiter.group.mayRefund, case let axis = axis(at: now), end > axis else { return }
         let span = AxisSpan(start: end - count * waiter.group.time, end: end)
-        undecided.add(span, each: waiter.group.time, of: bucket.id, waited: now - waiter.since, axis: axis)
+        undecided.add(
+            span, each: waiter.group.time, of: bucket.id, waited: now - waiter.since, axis: axis, aheadOf: &reserved)
         permitSpans.add(span, of: bucket.id, at: LimitTag(rule: 0, terms: bucket.terms), axis: axis)
+    }
+
+    /// Notes that the calls that held these spans are decided.
+    mutating func noteDecided(_ spans: [SettledSpan], of named: NamedBucket) {
+        if let id = recordID(of: named) { undecided.settle(spans, of: id, aheadOf: &reserved) }
     }
 
     /// Takes back what is left of permits' spans from before a conversion. Returns the spans that are none of those.

@@ -9,7 +9,9 @@ extension Tenure {
     /// Notes that the tokens that were just admitted are reserved.
     mutating func reserve(_ time: Int64, of bucket: inout OwnedBucket, as id: UInt64, axis: AxisTime) {
         bucket.record.mayFall = true
-        let usage: Int64 = spentTime(of: bucket, axis: axis) + inheritedTime(of: bucket.id, axis: axis)
+        let usage: Int64 =
+            spentTime(of: bucket, axis: axis) + inheritedTime(of: bucket.id, axis: axis)
+            + undecided.shortTime(of: bucket.id, axis: axis)
         reserved.add(id, time: time, of: bucket.id, usage: usage, axis: axis)
     }
 
