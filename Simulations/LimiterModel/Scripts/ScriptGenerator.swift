@@ -36,7 +36,7 @@ package struct ScriptGenerator {
             guard chance(18), !isInRealTime else {
                 let next: ScriptStep = step(pick(kinds))
                 if !isInRealTime, case .call(let call, _, let times) = next, call.isOfClients, chance(20) {
-                    return [.call(call, node: ScriptStep.client, times: times)]
+                    return [.call(call.lengthened, node: ScriptStep.client, times: times)]
                 }
                 guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
                 return [perhapsInHandover(call, at: node)]
@@ -249,6 +249,11 @@ extension Model.Call {
         case .acquire, .charge, .reserve, .commit: true
         case .put, .delete, .key, .throttle, .count, .usage, .once: false
         }
+    }
+
+    /// An embedded client's reservation may last longer than an hour.
+    fileprivate var lengthened: Model.Call {
+        if case .reserve(let id, let permit, 3_600) = self { .reserve(id: id, permit, life: 2 * 86_400) } else { self }
     }
 
     fileprivate var mayRaceItself: Bool {

@@ -189,7 +189,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         // These wait for a node that takes them.
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
-        guard passesCalls || waits, var call = holder.named(request, store: store, now: now) else {
+        guard passesCalls || waits, var call = holder.named(request) else {
             guard passesCalls, request.joint?.kind == .acquire || request.maximumWait > 0 && !request.asksOnlyItsRate
             else {
                 return holder.submit(request, sink: sink, now: now)
@@ -202,7 +202,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     private mutating func pass(_ call: NamedCall, for caller: PassedCalls.Submitted, now: ClockTime) {
         holder.makeWay(for: caller.request, store: store, now: now)
-        passed.add(call, for: caller, now: now)
+        passed.add(call, for: caller, behind: holder.returnRates(of: caller.request, store: store, now: now), now: now)
         lastPassedAt = now
     }
 
@@ -294,7 +294,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
             if !passesCalls { outputs.keyAnswers += keyRequests.giveUpBeyondFormat11() }
             outputs.messages += keyRequests.takeUnsent()
-            if passesCalls { outputs.messages += passed.takeUnsent() }
+            if passesCalls { outputs.messages += passed.takeUnsent { holder.hasSettlement(of: $0) } }
         }
         var result = ClientOutputs()
         swap(&result, &outputs)

@@ -223,6 +223,7 @@ extension WaitingGroup {
         mayRefund = gathers || waiting.request.maximumWait > 0
         (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)
         if waiting.step!.kind == .take { quotaLeft = waiting.step!.call?.steps.quotaLeft }
+        if waiting.step!.kind == .look { refusedTime = waiting.step!.call?.steps.refusedTime(of: waiting.step!.permit) }
     }
 }
 

@@ -80,7 +80,7 @@ struct PassedCallTests {
     @Test func itsOwnHolderDecidesWhatTheNodeCannot() throws {
         let (old, declined, long) = (try Client(takesCalls: false), try Client(), try Client())
         old.reserve()
-        long.reserve(life: JointCall.maximumLife + 1)
+        long.reserve(life: JointCall.maximumLoggedLife + 1)
         declined.reserve()
         #expect(old.calls.isEmpty && old.hasAsked && long.calls.isEmpty && long.hasAsked && !declined.hasAsked)
         try declined.reply(.declined)

@@ -87,6 +87,7 @@ struct ReportFuzzTests {
             }
             (group.mayRefund, group.awaitsCalls) = (!random.chance(oneIn: 4), random.chance(oneIn: 4))
             group.quotaLeft = random.pick([nil, nil, nil, .min, 0, group.time, .max])
+            group.refusedTime = random.pick([nil, nil, .min, 0, 1_000_000, .max])
             group.reservation = random.pick([0, 0, 1, 2])
             if random.chance(oneIn: 4) { group.claim = IdempotencyKey("\(random.below(4))") }
             return group

@@ -1,3 +1,5 @@
+import Simulator
+import LimiterCore
 import ModelRuns
 import TestSupport
 import Testing
@@ -178,6 +180,19 @@ struct BlockTests {
         run.perform(
             .race([.once(id: "1", .acquire([r, s])), .once(id: "2", .acquire([s, r])), .acquire([s, r])], nil))
         #expect(run.disagreement == nil)
+    }
+
+    /// The key has another plan's rate by the time that the refusal is checked.
+    @Test(arguments: 0..<3) func aCrashBeforeAKeysFirstCallExcusesNothingUnderAnyPlan(node: Int) throws {
+        let plans = ["a": Model.Plan(rate: Model.Rate(10, per: 60, burst: 20))]
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 5, burst: 10), plans: plans, blockFor: hour))
+        run.perform(.crash([0, 1, 2]))
+        run.cluster.run(for: 20_000_000_000)
+        run.take(16, plan: "a")
+        try run.begin(.acquire([Model.Permit("r", "k", cost: 5, plan: "a")]), as: 0, at: node)
+        run.cluster.run(for: 15_000_000)
+        try run.begin(.charge(Model.Permit("r", "k")), as: 1, at: node)
+        #expect(run.decisions(2).first?.account?.blockedUntil != nil)
     }
 
     /// All three calls read the credits that the first one spends.

@@ -57,6 +57,21 @@ struct RetriedTurnTests {
         #expect(answer.blocked.contains(true) && run.disagreement == nil)
     }
 
+    /// The turn is given between the refusal and its check.
+    @Test(arguments: 0..<3) func aLaterTurnExcusesNoRefusal(node: Int) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), blockFor: 3_600)
+        rule.delay = 600
+        run.call(.put(rule))
+        run.take(4)
+        try run.begin(.reserve(id: 1, Model.Permit("r", "k", cost: 3)), as: 0, at: node)
+        run.cluster.run(for: 15_000_000)
+        try run.begin(.acquire([Model.Permit("r", "k", cost: 2)]), as: 1, at: node)
+        #expect(
+            run.decisions(2).map { [$0.isAllowed, $0.account?.blockedUntil != nil] } == [
+                [false, true], [true, false],
+            ])
+    }
+
     @Test func callsAtOnceAreNotBlockedForAQuotaThatOneOfThemWaitsFor() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 5), quotas: monthly(10), blockFor: 3_600)
         rule.delay = 270

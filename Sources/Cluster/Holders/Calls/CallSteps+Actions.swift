@@ -24,6 +24,7 @@ extension CallSteps {
             return all(where: \.hasAccount).mapped(Action.read)
         case .reads:
             askedAt = now
+            if permits.count > 1 { addUpByPlan() }
             // A flood on one permit must not keep the tokens of the others held.
             let isShort: Bool =
                 permits.count > 1 && attempts == 1
@@ -34,12 +35,11 @@ extension CallSteps {
             if mayPass, permit(0, { $0.needsNode }) { return [.pass] }
             (phase, hasAskedRates) = (.rates, true)
             let claims: Bool = hasID && yieldsToRivals
-            let first: ShortList<Int> = claims || goesInOrder ? nextInOrder : all(where: \.needsRate)
+            let first: ShortList<Int> = nextRates(inOrder: claims || goesInOrder)
             if claims { claimant = first.first { permits[$0].request.cost > 0 } }
             return first.mapped(Action.take)
         case .rates where permits.count > 1 && permits.contains(where: \.needsRate):
-            guard goesInOrder else { return all(where: \.needsRate).mapped(Action.take) }
-            return refusing.isEmpty ? nextInOrder.mapped(Action.take) : refuse()
+            return refusing.isEmpty || !goesInOrder ? nextRates(inOrder: goesInOrder).mapped(Action.take) : refuse()
         // Calls that have passed the rate need one round of the log to reach it, and are decided after the next.
         case .rates where !staleShadows.isEmpty && (refusing.isEmpty || isShadowed), .firstRound:
             phase = phase == .rates ? .firstRound : .secondRound
@@ -53,8 +53,8 @@ extension CallSteps {
         case .recall where triesAgain, .recallOfRival: return tryAgain() + [.pause]
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
-        // A client hears nothing of a blocked key's rate, so it cannot add up the key's permits.
-        case .looks where mayPass && permits.contains(where: \.isBlockedWithOthers): return [.pass]
+        // A client hears nothing of a blocked key's rate, so it cannot work out the call's wait.
+        case .looks where mayPass && (hasSeenBlock || permits.contains(where: \.isBlockedWithOthers)): return [.pass]
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
         case .looks where triesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
@@ -89,10 +89,38 @@ extension CallSteps {
         return all(where: \.hasAccount).mapped(Action.recall)
     }
 
-    /// The permits of the first key whose rate has yet to be asked.
-    private var nextInOrder: ShortList<Int> {
-        let key: BucketID? = all(where: \.needsRate).lazy.map { permit($0) { $0.request.bucket.id } }.min()
-        return all { $0.needsRate && $0.request.bucket.id == key }
+    /// The permits whose rates are asked next: all, or those of the first key. A key has one usage, so its permits
+    /// under another rate wait for its earlier ones.
+    private func nextRates(inOrder: Bool) -> ShortList<Int> {
+        let open: ShortList<Int> = all(where: \.needsRate)
+        guard open.count > 1 else { return open }
+        let first: BucketID? = inOrder ? open.lazy.map { permit($0) { $0.request.bucket.id } }.min() : nil
+        return ShortList(
+            open.lazy.filter { i in
+                let (key, isFirst): (BucketID, Bool) = permit(i) {
+                    ($0.request.bucket.id, $0.totalCost == $0.request.cost)
+                }
+                guard !inOrder || key == first else { return false }
+                return isFirst
+                    || sharingKey(with: i).allSatisfy {
+                        $0 >= i || !permits[$0].needsRate || permits[$0].bucket?.id == permits[i].bucket?.id
+                    }
+            })
+    }
+
+    /// Leaves out of each permit's sums what its key's earlier permits do not count under their plans.
+    private mutating func addUpByPlan() {
+        for i in all(where: { $0.totalCost > $0.request.cost && $0.account != nil }) {
+            for earlier in sharingKey(with: i).lazy.filter({ $0 < i }).map({ [permits] in permits[$0] }) {
+                guard let view = earlier.account?.view else { continue }
+                if earlier.bucket == nil { permits[i].withoutRate += earlier.request.cost }
+                if !view.hasQuotas { permits[i].withoutQuota += earlier.request.cost }
+            }
+            guard permits[i].withoutQuota > 0, var account = permits[i].account, account.view.answer.refusal == .quota
+            else { continue }
+            account.isRefused = false
+            permits[i].read(account)
+        }
     }
 
     private mutating func count() -> ShortList<Action> {
@@ -190,7 +218,7 @@ extension CallSteps {
             if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
                 account.view.countsRefused, account.view.remaining(after: account.spent) > 0,
                 permit.lacksMoreThanMayReturn,
-                isValid && !permit.neverPasses || account.view.neverAdmits(permit.totalCost)
+                isValid && !permit.neverPasses || account.view.neverAdmits(permit.quotaCost)
             {
                 permits[i].account!.tokens = permit.request.cost
                 if sharingKey(with: i).last == i { actions.append(.drain(i)) }

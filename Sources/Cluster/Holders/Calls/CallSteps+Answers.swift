@@ -54,7 +54,11 @@ extension CallSteps {
 
     mutating func looked(_ i: Int, _ look: Decision, isDoubtful: Bool, at time: ClockTime) {
         // A client's look at a blocked key says nothing about its rate.
-        guard look.isAllowed, !look.isIsolated, look.account?.blockedUntil == nil else { return }
+        guard look.account?.blockedUntil == nil else {
+            hasSeenBlock = true
+            return
+        }
+        guard look.isAllowed, !look.isIsolated else { return }
         guard !checksDebt else { return permits[i].shortenDebt(by: look) }
         let judged: Decision = permits[i].judged(by: look)
         if phase == .lastLooks {
@@ -70,7 +74,7 @@ extension CallSteps {
         }
         // A rate that has admitted the request was not over its limit.
         let hasAdmitted: Bool = sharingKey(with: i).allSatisfy { permits[$0].rate?.isAllowed == true }
-        // Only a refusal's verdict knows whether the request would fit in place of its key's turns.
+        // Only a refusal's verdict and its check know whether the request would fit in place of its key's turns.
         permits[i].isDoubtful =
             permits[i].isOverRate ? permits[i].isDoubtful || phase == .check && isDoubtful : isDoubtful
         permits[i].rate = hasAdmitted ? look : judged

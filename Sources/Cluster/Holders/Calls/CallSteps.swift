@@ -78,6 +78,8 @@ struct CallSteps {
     var yieldsToRivals: Bool = true
     /// Whether it is at an embedded client whose node would take it.
     var mayPass: Bool = false
+    /// Whether a client's look has found a key blocked, without saying for how long.
+    var hasSeenBlock: Bool = false
     private let inPlace = InPlace()
 
     init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {
@@ -152,6 +154,11 @@ struct CallSteps {
 
     /// See ``WaitingGroup/quotaLeft``.
     var quotaLeft: Int64? { permits.count == 1 && yieldsToRivals ? permit(0) { $0.quotaLeft } : nil }
+
+    /// See ``WaitingGroup/refusedTime``.
+    func refusedTime(of i: Int) -> Int64? {
+        phase == .check ? permit(i) { $0.isOverRate ? $0.bucket?.time(of: $0.rateCost) : nil } : nil
+    }
 
     /// How long it must still wait for its turn, in nanoseconds.
     func waitForTurn(now: ClockTime) -> Int64 { permits.count == 1 ? permit(0) { $0.waitForTurn(now: now) } : 0 }

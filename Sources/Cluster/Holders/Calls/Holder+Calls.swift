@@ -144,7 +144,7 @@ extension Holder {
             call.steps.gaveBack(i)
         case .drain(let i):
             let drain: Waiting = waiting(call.steps.permits[i].request, sink: call.waiting.sink, now: now)
-            drain.request.cost = call.steps.permits[i].totalCost
+            drain.request.cost = call.steps.permits[i].quotaCost
             drain.step = OpenCalls.Step(.count, of: nil, now: now)
             submitToAccount(drain, now: now)
         case .block(let i):

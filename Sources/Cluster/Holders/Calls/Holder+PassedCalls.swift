@@ -6,7 +6,7 @@ import LimiterCore
 extension Holder {
     /// The call by its names, if a node decides it better: the log keeps reservations and ids, and only a node knows
     /// enough to block the right key of several.
-    func named(_ request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> NamedCall? {
+    func named(_ request: PendingRequest) -> NamedCall? {
         guard let directory else { return nil }
         guard let call = request.joint else {
             return request.idempotencyKey == nil ? nil : NamedCall(request, in: directory)
@@ -16,19 +16,33 @@ extension Holder {
             return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
         case _ where request.idempotencyKey != nil: return NamedCall(call, in: directory)
         case .acquire where call.permits.allSatisfy({ directory.policy(of: $0.bucket)?.blockFor == nil }): return nil
-        // The owner counts those tokens as used, and might refuse the node.
-        case .reserve where call.permits.contains(where: { hasAllowance(for: $0, store: store, now: now) }): return nil
         case .acquire, .reserve: return NamedCall(call, in: directory)
         }
     }
 
-    /// Whether it has borrowed tokens of a permit's rate, under any plan.
-    private func hasAllowance(for permit: JointCall.Permit, store: some AllowanceStore, now: ClockTime) -> Bool {
-        let plans: [PlanID] = directory?.policy(of: permit.bucket)?.tiers.map(\.id) ?? []
-        return plans.contains { plan in
-            guard let rate = directory?.rate(of: permit.bucket, key: permit.key, plan: plan) else { return false }
-            return store.withTable(for: rate.id) { $0.held(rate.id, scaled: drift.longest(now.ns)) > 0 }
+    /// Returns what it has borrowed of a reservation's rates, under any plan, since their owners count that as used.
+    /// The result names those rates.
+    mutating func returnRates(of request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> [BucketID] {
+        guard let call = request.joint, case .reserve = call.kind, let directory else { return [] }
+        var returned: [BucketID] = []
+        for permit in call.permits {
+            for tier in directory.policy(of: permit.bucket)?.tiers ?? [] {
+                guard let rate = directory.rate(of: permit.bucket, key: permit.key, plan: tier.id),
+                    store.withTable(for: rate.id, { [drift] in $0.held(rate.id, scaled: drift.longest(now.ns)) > 0 })
+                        || hasSettlement(of: rate.id)
+                else { continue }
+                loans.end(rate, key: permit.key)
+                settleSpent(of: rate.id, returnsRest: true, store: store, now: now)
+                returned.append(rate.id)
+            }
         }
+        if !returned.isEmpty { settle([], now: now) }
+        return returned
+    }
+
+    /// Whether spans of a bucket have yet to get into a report.
+    func hasSettlement(of id: BucketID) -> Bool {
+        conversations.contains { $0.settled.contains { $0.bucket.id == id } }
     }
 
     /// Returns what it has borrowed of a call's quotas, and forgets what it has heard of its keys. The node must find

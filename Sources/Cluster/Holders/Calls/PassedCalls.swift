@@ -12,6 +12,8 @@ struct PassedCalls {
         let since: ClockTime
         /// Nil once it has its answer.
         var caller: Submitted?
+        /// The buckets whose settlements it must not overtake.
+        let returned: [BucketID]
         /// The requests that wait for the tokens that this end returns.
         var followers: [Submitted] = []
 
@@ -48,8 +50,8 @@ struct PassedCalls {
     /// Whether any call was ever passed, so that the cluster may have a reservation of this client.
     var isInUse: Bool { lastNumber > 0 }
 
-    mutating func add(_ call: NamedCall, for caller: Submitted?, now: ClockTime) {
-        var new = Pending(call: call, since: now, caller: caller)
+    mutating func add(_ call: NamedCall, for caller: Submitted?, behind returned: [BucketID] = [], now: ClockTime) {
+        var new = Pending(call: call, since: now, caller: caller, returned: returned)
         guard count < PassedCalls.maximumCount * (new.isEnd ? 2 : 1) else { return fail(&new, .overloaded) }
         lastNumber += 1
         pending[lastNumber] = new
@@ -68,11 +70,12 @@ struct PassedCalls {
         return true
     }
 
-    mutating func takeUnsent() -> [ClientMessage] {
+    mutating func takeUnsent(hasSettlement: (BucketID) -> Bool) -> [ClientMessage] {
         guard !unsent.isEmpty else { return [] }
-        defer { unsent = [] }
-        sent.formUnion(unsent)
-        return unsent.sorted().map { .call(number: $0, pending[$0]!.call) }
+        let due: [UInt64] = unsent.filter { !pending[$0]!.returned.contains(where: hasSettlement) }.sorted()
+        unsent.subtract(due)
+        sent.formUnion(due)
+        return due.map { .call(number: $0, pending[$0]!.call) }
     }
 
     /// Returns the call that it answers; nil if nobody waits for that.

@@ -17,6 +17,9 @@ struct PermitProgress {
     let blockFor: Int64?
     /// Its cost, with those of the call's earlier permits for the same key. They must fit together.
     var totalCost: Int64
+    /// The parts of that whose plans have no rate, and no quota.
+    var withoutRate: Int64 = 0
+    var withoutQuota: Int64 = 0
     /// What its account has said last; nil if it has none.
     var account: AccountResult?
     var isCounted: Bool = false
@@ -31,6 +34,8 @@ struct PermitProgress {
     var alone: Decision?
     var isBlocking: Bool = false
 
+    var rateCost: Int64 { max(request.cost, totalCost - withoutRate) }
+    var quotaCost: Int64 { max(request.cost, totalCost - withoutQuota) }
     var hasAccount: Bool { request.bucket.isAccount || request.mayBeBlocked }
     /// The verdict that has brought the tokens of its rate, and their bucket.
     var admitted: (AdmissionID, BucketID)? { admission.map { ($0, taken?.bucket ?? request.bucket.id) } }
@@ -54,13 +59,13 @@ struct PermitProgress {
     /// Whether it costs more than one of its limits can ever admit.
     var neverPasses: Bool {
         guard takes, taken == nil else { return false }
-        return bucket.map { $0.time(of: totalCost) == nil } == true
-            || account?.isRefused == true && account!.view.neverAdmits(totalCost)
+        return bucket.map { $0.time(of: rateCost) == nil } == true
+            || account?.isRefused == true && account!.view.neverAdmits(quotaCost)
     }
 
     /// Whether its quotas would refuse it even if allowances and the tokens of waiting calls came back.
     var lacksMoreThanMayReturn: Bool {
-        account.map { totalCost - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
+        account.map { quotaCost - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
     }
 
     /// Whether it may wait, and its quotas lack only what waiting calls have.
@@ -145,14 +150,14 @@ struct PermitProgress {
     /// Takes its account as it is, and sees whether the request would fit.
     mutating func read(_ result: AccountResult) {
         account = result
-        guard takes, result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < totalCost
+        guard takes, result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < quotaCost
         else { return }
         account!.isRefused = true
     }
 
     /// What its rate would decide, by a look at it.
     func judged(by look: Decision) -> Decision {
-        guard takes, let bucket, let wait = bucket.wait(for: totalCost, resetAfter: look.resetAfter),
+        guard takes, let bucket, let wait = bucket.wait(for: rateCost, resetAfter: look.resetAfter),
             wait > (bucket.mayWait ? request.maximumWait : 0)
         else { return look }
         var refusal: Decision = look
@@ -184,7 +189,7 @@ struct PermitProgress {
         }
         var decision: Decision =
             account?.decision(
-                about: account!.isRefused && !isCounted ? totalCost : request.cost, rate: shown,
+                about: account!.isRefused && !isCounted ? quotaCost : request.cost, rate: shown,
                 isBrief: request.isBrief, now: now)
             ?? shown
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)

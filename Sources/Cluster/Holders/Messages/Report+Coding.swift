@@ -141,8 +141,11 @@ extension ReportItem {
     private static let awaitsCalls: UInt32 = 1 << 23
     /// What their quotas had left follows.
     private static let hasQuota: UInt32 = 1 << 22
+    /// The time of the refusal that they check follows.
+    private static let checksRefusal: UInt32 = 1 << 21
     private static let groupFlags: UInt32 =
         gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims | awaitsCalls | hasQuota
+        | checksRefusal
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -182,12 +185,14 @@ extension ReportItem {
                 if group.claim != nil { bits |= Self.claims }
                 if group.awaitsCalls { bits |= Self.awaitsCalls }
                 if group.quotaLeft != nil { bits |= Self.hasQuota }
+                if group.refusedTime != nil { bits |= Self.checksRefusal }
                 writer.write(bits)
                 writer.write(group.time)
                 writer.write(group.maximumWait)
                 if group.closed != 0 { writer.write(group.closed) }
                 if group.reservation != 0 { writer.write(group.reservation) }
                 if let left = group.quotaLeft { writer.write(left) }
+                if let time = group.refusedTime { writer.write(time) }
                 group.claim?.encode(into: &writer)
             }
         }
@@ -303,6 +308,7 @@ extension ReportItem {
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
             group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
             if count & hasQuota != 0 { group.quotaLeft = try reader.read(Int64.self) }
+            if count & checksRefusal != 0 { group.refusedTime = try reader.read(Int64.self) }
             if count & claims != 0 { group.claim = try IdempotencyKey(from: &reader) }
             group.awaitsCalls = count & awaitsCalls != 0
             groups.append(group)

@@ -30,6 +30,8 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// The virtual time of what their quotas had left, if that is less than the bucket could admit at once.
     /// From nodes only, and from log format 12 on.
     package var quotaLeft: Int64?
+    /// For looks that check a refusal, the virtual time that was refused. From nodes only, and from log format 12 on.
+    package var refusedTime: Int64?
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,

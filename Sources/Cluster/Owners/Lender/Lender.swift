@@ -161,14 +161,16 @@ public struct Lender: ~Copyable {
                 continue
             }
             // The client knows nothing of this account, so it gets nothing to decide by.
-            if bucket.isAccount || blocked.contains(item.id) {
+            let needsAccount: Bool = bucket.isAccount || blocked.contains(item.id)
+            if needsAccount {
                 for group in item.waiting {
                     forward(
                         group, of: item, to: bucket.with(group.priority), mayBeBlocked: true,
                         conversation: report.conversation, holder: &holder, now: now)
                 }
-                continue
             }
+            // A blocked key's allowances still come back.
+            if bucket.isAccount { continue }
             item.terms = bucket.terms
             if item.used > 0 || item.refused > 0 {
                 holder.noteUsage(
@@ -184,11 +186,13 @@ public struct Lender: ~Copyable {
                         span, of: bucket, key: item.name?.key ?? [], epoch: settlement.asOf.epoch, now: now)
                 }
             }
-            let (allowance, closed) = serve(
-                item, bucket, conversation: report.conversation, holder: &holder, store: store, now: now)
+            let (allowance, closed): (Allowance?, Int64) =
+                needsAccount
+                ? (nil, 0)
+                : serve(item, bucket, conversation: report.conversation, holder: &holder, store: store, now: now)
             // There is no bracket if this node has never heard the range's owner.
             guard let bracket = holder.bracket(of: item.range) else { continue }
-            let known = Lender.tat(of: item, store: store, scaled: scaled)
+            let known = needsAccount ? nil : Lender.tat(of: item, store: store, scaled: scaled)
             // A client needs a reading to settle a reservation, even if this node knows nothing of the bucket.
             if seenRanges & item.range.bit == 0 {
                 seenRanges |= item.range.bit

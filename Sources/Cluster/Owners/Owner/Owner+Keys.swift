@@ -96,7 +96,7 @@ extension Owner {
             .otherRate(let tat)? where group.time == 0 && group.purpose != .reset, .absent(let tat)?:
             var look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
             if let id = waiter.bucket.key?.id {
-                look.doubt = tenures[range].doubt(ofLookAt: id, isEstimate: true, in: format, axis: look.axis)
+                look.doubt = tenures[range].doubt(ofLookAt: id, in: format, axis: look.axis)
             }
             give(look, to: waiter.conversation)
         case .noRoom?:

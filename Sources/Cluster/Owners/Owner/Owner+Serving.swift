@@ -176,8 +176,7 @@ extension Owner {
             // What later calls hold must not uphold a refusal either.
             if waiter.group.awaitsCalls { look.tat = tenures[range].withoutHeld(look.tat, of: bucket.id, axis: axis) }
             look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
-            look.doubt = tenures[range].doubt(
-                ofLookAt: bucket.id, isEstimate: bucket.record.isEstimate, in: state.format, axis: axis)
+            look.doubt = tenures[range].doubt(ofLook: waiter.group, at: bucket, in: state.format, axis: axis)
             give(look, to: waiter.conversation)
             endClaim(waiter.group.claim, to: bucket.id, state: state)
             return false

@@ -56,8 +56,21 @@ extension Tenure {
     }
 
     /// The same for a look.
-    func doubt(ofLookAt id: BucketID, isEstimate: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt {
-        doubt(of: id, isEstimate: isEstimate, blamesTurns: hasWaitingTurns(id, axis: axis), in: format, axis: axis)
+    func doubt(ofLook group: WaitingGroup, at bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Verdict.Doubt {
+        let blamesTurns: Bool =
+            hasWaitingTurns(bucket.id, axis: axis)
+            && group.refusedTime.map { time in
+                fitsInPlaceOfTurns(max(time, turns.refused[bucket.id] ?? 0), for: group, in: bucket, axis: axis)
+            } != false
+        return doubt(
+            of: bucket.id, isEstimate: bucket.record.isEstimate, blamesTurns: blamesTurns, in: format, axis: axis)
+    }
+
+    /// The same for a look at a key that has another rate, or no record.
+    func doubt(ofLookAt id: BucketID, in format: Format, axis: AxisTime) -> Verdict.Doubt {
+        let isEstimate: Bool = buckets.find(id).map { buckets[$0].isEstimate } ?? true
+        return doubt(
+            of: id, isEstimate: isEstimate, blamesTurns: hasWaitingTurns(id, axis: axis), in: format, axis: axis)
     }
 
     /// The keys of rules that block, if no crash has cost them anything. The next owner could not tell by their bounds.

@@ -66,10 +66,13 @@ struct ReservedTokens {
 
     mutating func expire(at axis: AxisTime) {
         guard count > 0 else { return }
-        // Drained ones stay while there is room, because the log hears late of a faster rate.
+        // While there is room, drained ones stay, because the log hears late of a faster rate. So do expired ones that
+        // have not drained, because those of embedded clients may last longer.
         let isCrowded: Bool = count > ReservedTokens.maximumCount / 16
-        entries = entries.mapValues { $0.filter { $0.expiry > axis && (!isCrowded || $0.end > axis) } }
-            .filter { !$0.value.isEmpty }
+        func stays(_ entry: Entry) -> Bool {
+            axis < (isCrowded ? min(entry.expiry, entry.end) : max(entry.expiry, entry.end))
+        }
+        entries = entries.mapValues { $0.filter(stays) }.filter { !$0.value.isEmpty }
         count = entries.values.reduce(0) { $0 + $1.count }
     }
 

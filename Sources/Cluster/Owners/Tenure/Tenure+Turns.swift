@@ -96,9 +96,13 @@ extension Tenure {
         guard group.purpose == .take, hasWaitingTurns(bucket.id, axis: axis) else { return false }
         let refused: Int64 = (Amount(group.time) * count + (turns.refused[bucket.id] ?? 0)).value
         turns.refused[bucket.id] = refused
+        return fitsInPlaceOfTurns(refused, for: group, in: bucket, axis: axis)
+    }
+
+    func fitsInPlaceOfTurns(_ refused: Int64, for group: WaitingGroup, in bucket: OwnedBucket, axis: AxisTime) -> Bool {
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: 0, axis: axis)
-        guard axis + refused <= allowed else { return false }
+        guard refused <= allowed - axis else { return false }
         let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.due > axis ? $1.end - $1.start : 0) }
         return shownTat(of: bucket, axis: axis) - waiting + refused <= allowed
     }

@@ -48,12 +48,13 @@ package struct HeldTokens: Sendable {
         }
         store.withTable(for: rate.id) { table in
             if used > 0, takenAt != nil { table.noteUse(of: used, rate.id) }
-            guard let span, let time = rate.time(of: used), !table.wasForgotten(rate.id, since: since) else { return }
+            guard let span, let time = rate.time(of: used), !table.wasReset(rate.id, since: since) else { return }
             let settled = SettledReservation(bucket: rate, key: key, span: span, used: time)
             // The owner keeps a receipt until it is settled, even if nothing is left.
             guard used < cost || span.receipt != nil else { return table.settle(spent: settled, scaled: scaled) }
             // No loan would end such a span, so it must not stay here if its owner changes.
-            guard returns || !table.putBack(settled.rest, of: rate.id, scaled: scaled) else { return }
+            let mustReturn: Bool = returns || table.wasForgotten(rate.id, since: since)
+            guard mustReturn || !table.putBack(settled.rest, of: rate.id, scaled: scaled) else { return }
             table.doubtRefusals(of: rate.id, scaled: scaled)
             table.settle(settled)
         }

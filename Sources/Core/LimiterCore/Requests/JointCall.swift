@@ -40,8 +40,10 @@ public final class JointCall: Sendable {
 
     /// The maximum number of permits.
     public static let maximumPermits: Int = 256
-    /// The longest life of a reservation, in nanoseconds: an hour.
+    /// The longest life of a reservation that a front end makes, in nanoseconds: an hour.
     public static let maximumLife: Int64 = 3_600_000_000_000
+    /// The longest one in the log: a week. Embedded clients may ask for any life, but a bill waits for its reservations.
+    package static let maximumLoggedLife: Int64 = 7 * 24 * maximumLife
 
     public init(_ kind: Kind, permits: [Permit] = []) {
         let isEnd: Bool = if case .end = kind { true } else { false }

@@ -4,8 +4,8 @@ extension AllowanceTable {
     /// The maximum number of such buckets that a shard remembers. Then it forgets the older half.
     static let maximumForgotten: Int = 1_024
 
-    /// Drops a bucket's allowances and its known `tat`. Tokens that were held before do not go back: a reset has
-    /// returned them already, and a blocked key must not spend them.
+    /// Drops a bucket's allowances and its known `tat`. Tokens that were held before must not come back here: a
+    /// reset has returned them already, and those of a blocked key go to its owner.
     package mutating func forget(_ id: BucketID, isReset: Bool, now: ClockTime) {
         if let at = table.find(id) {
             (table[at].end, table[at].tat) = (table[at].start, AxisTime.never.ns)
@@ -17,13 +17,17 @@ extension AllowanceTable {
         }
         if isReset { settled.removeAll { $0.bucket.id == id } }
         if forgotten.count >= AllowanceTable.maximumForgotten {
-            let median: ClockTime = forgotten.values.sorted()[forgotten.count / 2]
-            forgotten = forgotten.filter { $0.value > median }
+            let median: ClockTime = forgotten.values.map(\.at).sorted()[forgotten.count / 2]
+            forgotten = forgotten.filter { $0.value.at > median }
         }
-        forgotten[id] = now
+        forgotten[id] = (now, isReset ? now : forgotten[id]?.resetAt)
     }
 
     func wasForgotten(_ id: BucketID, since: ClockTime) -> Bool {
-        !forgotten.isEmpty && forgotten[id].map { $0 > since } == true
+        !forgotten.isEmpty && forgotten[id].map { $0.at > since } == true
+    }
+
+    func wasReset(_ id: BucketID, since: ClockTime) -> Bool {
+        !forgotten.isEmpty && forgotten[id]?.resetAt.map { $0 > since } == true
     }
 }

@@ -94,7 +94,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
     /// The allowances of quotas.
     package var accounts = AccountAllowances()
     /// When buckets were last reset or blocked: see ``forget(_:isReset:now:)``.
-    var forgotten: [BucketID: ClockTime] = [:]
+    var forgotten: [BucketID: (at: ClockTime, resetAt: ClockTime?)] = [:]
     /// How many times everything was discarded.
     var generation: UInt32 = 0
     /// The drift-adjusted clock until which it decides. A process that was paused must first return what is overdue.

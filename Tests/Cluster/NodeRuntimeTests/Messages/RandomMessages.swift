@@ -141,6 +141,7 @@ extension SplitMix64 {
         (group.gathers, group.mayRefund, group.awaitsCalls) = (chance(oneIn: 2), chance(oneIn: 2), chance(oneIn: 2))
         group.priority = chance(oneIn: 2) ? .critical : .normal
         if chance(oneIn: 2) { group.quotaLeft = number(Int64.self) }
+        if chance(oneIn: 2) { group.refusedTime = number(Int64.self) }
         group.closed = chance(oneIn: 2) ? 0 : number()
         group.reservation = chance(oneIn: 2) ? 0 : number()
         return group
