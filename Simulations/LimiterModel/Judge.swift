@@ -47,6 +47,8 @@ package struct Judge {
     private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// The calls of the last ``shortLife`` seconds that came one by one.
     private var lastCalls: [(name: Model.Name, node: Int?, time: Double)] = []
+    /// The tokens of the turns that were given up in the last ``returnTime`` seconds.
+    private var returning: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
     private let precision: Double
     /// The ends of the blocks that may have begun up to a second later than the model says.
@@ -59,6 +61,8 @@ package struct Judge {
     private static let slack: Double = 5
     /// Allowances that end this soon expire unused. The others are back by then.
     private static let shortLife: Double = 2
+    /// How long the tokens of a turn may be on their way back, in seconds.
+    private static let returnTime: Double = 0.1
     /// Nodes may have borrowed tokens of a key with so many ``lastCalls``.
     private static let busyCalls: Int = 5
 
@@ -103,6 +107,7 @@ package struct Judge {
         guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, at: time) else { return }
         let isFromBeforeCrash: Bool = model.reservations[turn]!.takenAt < crashedAt
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
+        returning = returning.filter { $0.time > time - Judge.returnTime } + [(permit.name, Double(permit.cost), time)]
         guard isFromBeforeCrash, turn != turns.last || doubt(of: permit.name).hasUnlistedTurns else { return }
         doubts[permit.name]?.more += Double(permit.cost)
     }
@@ -286,10 +291,15 @@ package struct Judge {
         guard let due = answer.dueIn, let first = times.min() else { return true }
         // A reading that refuses the call sets no latest time. A shadow rule refuses a charge by taking no tokens.
         var mayBeRefused: Bool = times.count < readings.count
-        if case .charge(let permit) = call.plain, Set(readings.map { $0.model[permit.name].bucket.used }).count > 1 {
-            mayBeRefused = true
+        var last: Double = times.max()!
+        if case .charge(let permit) = call.plain {
+            if Set(readings.map { $0.model[permit.name].bucket.used }).count > 1 { mayBeRefused = true }
+            // It may overtake a return.
+            for turn in returning where turn.name == permit.name && turn.time > model.now - Judge.returnTime {
+                last += turn.tokens / readings[0].model[permit.name].bucket.perSecond
+            }
         }
-        let last: Double = mayBeRefused ? .infinity : times.max()!
+        if mayBeRefused { last = .infinity }
         return (first - 2 * precision...last + 2 * precision).contains(due)
     }
 
