@@ -135,7 +135,7 @@ extension SplitMix64 {
 
     mutating func group() -> WaitingGroup {
         var group = WaitingGroup(
-            firstTicket: number(), count: number(UInt32.self) & 0x003f_ffff, purpose: pick(Purpose.allCases),
+            firstTicket: number(), count: number(UInt32.self) & 0x001f_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
         if chance(oneIn: 2) { group.claim = IdempotencyKey("\(below(1_000))") }
         (group.gathers, group.mayRefund, group.awaitsCalls) = (chance(oneIn: 2), chance(oneIn: 2), chance(oneIn: 2))
