@@ -319,6 +319,22 @@ struct BorrowedTokenTests {
         #expect(extra.contains { $0 > 0 } && run.disagreement == nil)
     }
 
+    /// The last calls come at many moments of an allowance's life, also while its node renews it.
+    @Test(.slow) func aCallGetsWhatItsOwnNodeIsAboutToBorrow() {
+        let run = ModelRun(
+            Model.Rule("r", quotas: monthly(500)), Model.Rule("s", rate: daily(10), quotas: monthly(500)))
+        for step in 0..<80 {
+            let key = "\(step)"
+            run.cluster.run(for: 1_000_000_000 + Int64(step) * 250_000)
+            for _ in 0..<22 {
+                _ = run.answers(to: .acquire([Model.Permit("r", key)]), at: 1)
+                run.cluster.run(for: 5_000_000)
+            }
+            let rest = Model.Call.acquire([Model.Permit("r", key, cost: 478), Model.Permit("s", key)])
+            #expect(run.answers(to: rest, at: 1)[0].status == .ok, "step \(step)")
+        }
+    }
+
     /// The key goes quiet while its bucket still lacks what an allowance has left unused.
     @Test func aSlowerRateCountsNoExpiredAllowanceOfAQuietKey() {
         var rule = Model.Rule("r", rate: Model.Rate(100, per: 10), quotas: monthly(500))

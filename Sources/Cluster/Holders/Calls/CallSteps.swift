@@ -80,6 +80,8 @@ struct CallSteps {
     var mayPass: Bool = false
     /// Whether a client's look has found a key blocked, without saying for how long.
     var hasSeenBlock: Bool = false
+    /// Whether its count has followed requests of its own holder, which may have borrowed tokens.
+    var mayFollowOwnLoan: Bool = false
     private let inPlace = InPlace()
 
     init(_ permits: [PermitProgress], reserves: Bool, hasID: Bool = false) {
@@ -111,11 +113,13 @@ struct CallSteps {
     }
 
     /// Whether it gets a second attempt. Calls that the log then refuses may have taken a charge's room, and a call
-    /// that may wait may be the retry of one whose tokens are on their way back.
+    /// that may wait may be the retry of one whose tokens are on their way back. So is what its own holder has
+    /// borrowed just ahead of its count.
     var triesAgain: Bool {
         attempts == 1
             && permits.contains {
-                $0.request.purpose == .charge ? $0.hasAccount && $0.rate?.outcome == .limited : $0.mayFollowOwnTurn
+                guard $0.request.purpose != .charge else { return $0.hasAccount && $0.rate?.outcome == .limited }
+                return $0.mayFollowOwnTurn || mayFollowOwnLoan && $0.isOverQuota && !$0.lacksMoreThanMayReturn
             }
     }
 

@@ -201,7 +201,10 @@ extension Holder {
             for waiting in steps { submitToAccount(waiting, now: now) }
         } else {
             let ids: [BucketID?] = steps.map { openAccount(for: $0, now: now) }
-            for case let id? in ids { returnAll(of: id, store: store, now: now) }
+            for case let id? in ids {
+                if accounts.open[known: id].operations > 0 { call.steps.mayFollowOwnLoan = true }
+                returnAll(of: id, store: store, now: now)
+            }
             let number: UInt32 = nextCallNumber()
             for case (let id?, let waiting) in zip(ids, steps) {
                 ask(id, about: waiting.request.bucket, [waiting], borrows: false, call: number, now: now)
