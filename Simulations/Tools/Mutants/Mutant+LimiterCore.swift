@@ -53,7 +53,7 @@ extension Mutant {
             "Tokens that go back are credited twice (design, section 5).",
             .insert(
                 "_ = table.putBack(settled.rest, of: bucket.id, scaled: scaled)",
-                before: "guard returns || !table.putBack(", in: heldTokens)),
+                before: "guard mustReturn || !table.putBack(", in: heldTokens)),
         Mutant(
             "limiter.returns-used",
             "All tokens of a reservation go back, also those that were used (design, section 5).",

@@ -42,7 +42,7 @@ public final class JointCall: Sendable {
     public static let maximumPermits: Int = 256
     /// The longest life of a reservation that a front end makes, in nanoseconds: an hour.
     public static let maximumLife: Int64 = 3_600_000_000_000
-    /// The longest one in the log: a week. Embedded clients may ask for any life, but a bill waits for its reservations.
+    /// The longest one in the log: a week. Embedded clients may ask for more, but a bill waits for its reservations.
     package static let maximumLoggedLife: Int64 = 7 * 24 * maximumLife
 
     public init(_ kind: Kind, permits: [Permit] = []) {
