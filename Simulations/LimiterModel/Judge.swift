@@ -84,6 +84,7 @@ package struct Judge {
         for turn in model.reservations.values where turn.dueAt > turn.takenAt {
             ends.append(turn.dueAt)
         }
+        ends += model.reservations.flatMap { $0 > 0 ? Array($1.finalAt.values) : [] }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
             || lateBlocks.contains { (0..<1 + margin).contains(time - $0) }

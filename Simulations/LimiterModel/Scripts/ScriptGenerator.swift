@@ -100,8 +100,8 @@ package struct ScriptGenerator {
         switch kind {
         case .acquire: return call(.acquire([asked], isCritical: chance(20)))
         case .permits where rules[asked.rule]?.isShadow == false && chance(35):
-            var again: Model.Permit = asked
-            again.cost = permit(asked.rule).cost
+            var again: Model.Permit = permit(asked.rule)
+            again.key = asked.key
             return call(.acquire([asked, again], isCritical: chance(20)))
         case .permits: return call(.acquire([permit("r"), permit("s")], isCritical: chance(20)))
         case .burst:
@@ -253,7 +253,8 @@ extension Model.Call {
 
     /// An embedded client's reservation may last longer than an hour.
     fileprivate var lengthened: Model.Call {
-        if case .reserve(let id, let permit, 3_600) = self { .reserve(id: id, permit, life: 2 * 86_400) } else { self }
+        guard case .reserve(let id, let permit, 3_600) = self else { return self }
+        return .reserve(id: id, permit, life: (id.isMultiple(of: 2) ? 2 : 400) * 86_400)
     }
 
     fileprivate var mayRaceItself: Bool {

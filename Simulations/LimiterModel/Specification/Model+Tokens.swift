@@ -8,6 +8,8 @@ extension Model {
         var limits: Limits
         /// How long it may wait for its turn.
         var delay: Double
+        /// Its cost, with what its key's earlier permits count in quotas.
+        var quotaCost: Int
         var block: Double = 0
         var quota: Double = 0
         var rate: Double = 0
@@ -31,11 +33,14 @@ extension Model {
             }
             guard !rule.rejects(permit, isCritical: isCritical) else { return Answer(.neverPasses) }
             let delay: Double = permits.count == 1 && reserving == nil ? rule.delay ?? 0 : 0
-            // Permits of one key add up.
-            if let at = all.firstIndex(where: { $0.permit.name == permit.name }) {
+            // Permits of one key add up, each under its own plan.
+            if let at = all.lastIndex(where: { $0.permit.name == permit.name }), all[at].limits.plan == limits.plan {
                 permit.cost += all.remove(at: at).permit.cost
             }
-            all.append(waits(of: permit, rule, limits, isCritical: isCritical, delay: delay))
+            let earlier: [Waits] = all.filter { $0.permit.name == permit.name }
+            var model: Model = self
+            for other in earlier { model.spend(other) }
+            all.append(model.waits(of: permit, after: earlier, rule, limits, isCritical: isCritical, delay: delay))
         }
         all.removeAll { $0.permit.cost == 0 }
         let enforced: [Waits] = all.filter { !$0.rule.isShadow }
@@ -58,17 +63,17 @@ extension Model {
             let held: (id: Int, life: Double)? = reserving ?? turn
             let dueIn: Double = turn == nil ? waits.turn : toldTurn ?? waits.turn
             if answer.status == .ok, waits.longest == 0 {
-                if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: held?.id, dueIn: dueIn) }
-                windows = count(cost, for: name, waits.limits)
+                windows = spend(waits, reserving: held?.id, dueIn: dueIn)
             } else if waits.isOverQuota, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
                 answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity
             {
-                count(cost, for: name, waits.limits)
+                count(waits.quotaCost, for: name, waits.limits)
             }
             if answer.status == .ok, let (id, life) = held {
                 let finalAt: [Period.Counter: Double] = self[name].windows.reduce(into: [:]) { all, counted in
                     guard windows[counted.key] != nil, !counted.key.slides else { return }
-                    all[counted.key] = counted.value.end + min(3_660, counted.key.length / 2)
+                    let waits: [Double] = [3_660, counted.key.length / 2]
+                    all[counted.key] = counted.value.end + (reserving == nil ? waits.min()! : waits.max()!)
                 }
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
@@ -88,9 +93,24 @@ extension Model {
         return answer
     }
 
-    private func waits(of permit: Permit, _ rule: Rule, _ limits: Limits, isCritical: Bool, delay: Double) -> Waits {
+    /// Returns the windows that have counted the permit.
+    @discardableResult
+    private mutating func spend(_ waits: Waits, reserving id: Int? = nil, dueIn: Double = 0) -> [Period.Counter: Double]
+    {
+        let (name, cost) = (waits.permit.name, waits.permit.cost)
+        self[name].bucket.follow(waits.limits)
+        if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: id, dueIn: dueIn) }
+        return count(cost, for: name, waits.limits)
+    }
+
+    private func waits(
+        of permit: Permit, after earlier: [Waits], _ rule: Rule, _ limits: Limits, isCritical: Bool, delay: Double
+    ) -> Waits {
+        func cost(where counts: (Limits) -> Bool) -> Int {
+            earlier.filter { counts($0.limits) }.reduce(permit.cost) { $0 + $1.permit.cost }
+        }
         var waits = Waits(
-            permit: permit, rule: rule, limits: limits, delay: delay,
+            permit: permit, rule: rule, limits: limits, delay: delay, quotaCost: cost { !$0.quotas.isEmpty },
             block: max(0, self[permit.name].blockedUntil - now))
         // Quotas have counted these, but get them back if their callers leave.
         let waiting: [Reservation] = turns(of: permit.name).map { reservations[$0]! }
@@ -100,7 +120,7 @@ extension Model {
             let credits: Int = quota.period == limits.longest ? self[permit.name].credits : 0
             guard permit.cost > window.room(quota.tokens) + credits else { continue }
             let mayPass: Bool =
-                quota.tokens == 0 || permit.cost <= max(quota.tokens, window.limit(quota.tokens)) + credits
+                quota.tokens == 0 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits
             var wait: Double = window.end(for: permit.cost, quota) - now
             if permit.cost > window.room(quota.tokens) + credits + waiting.reduce(0, { $0 + $1.permit.cost }) {
                 waits.isOverQuota = true
@@ -119,7 +139,7 @@ extension Model {
             if times[0] > 0, delay > 0, waits.longest == 0 {
                 times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)
             }
-            waits.rate = permit.cost > burst ? .infinity : times[0] > delay ? times.last! : 0
+            waits.rate = cost { $0.rate != nil } > burst ? .infinity : times[0] > delay ? times.last! : 0
             waits.turn = min(times[0], delay)
             // Refused calls may be the retries of callers that have left. So they are over the limit only if they
             // would not fit in place of all turns.
@@ -164,14 +184,14 @@ extension Model {
         return opened
     }
 
-    /// Ends a reservation. Its rest goes back to its credits first, to the windows that counted it, and to the rate.
+    /// Ends a reservation. Its rest goes back to its credits first, to its windows that are not final, and to the rate.
     mutating func commit(_ id: Int, actual: Int) -> Answer {
         guard let reservation = reservations.removeValue(forKey: id) else { return Answer(.invalid) }
         let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
         self[name].bucket.giveBack(rest, ofReservation: id)
         let credits: Int = min(rest, reservation.credits)
         self[name].credits += credits
-        for (counter, opened) in reservation.windows {
+        for (counter, opened) in reservation.windows where id < 0 || now < reservation.finalAt[counter] ?? .infinity {
             self[name].windows[counter]?.giveBack(
                 rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }

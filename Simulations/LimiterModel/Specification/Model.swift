@@ -39,7 +39,7 @@ package struct Model {
         var id: String?
         var callers: [Double]
         var dueAt: Double
-        /// When the bill of each window becomes final. A turn that is given up later stays on it.
+        /// When the bill of each window becomes final. Tokens that come back later stay on it.
         var finalAt: [Period.Counter: Double]
     }
 

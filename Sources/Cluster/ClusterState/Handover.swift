@@ -11,7 +11,7 @@ package struct Handover: Hashable, Sendable {
         /// When they would have drained if nothing were ahead of them.
         package var soonest: AxisTime
         package var end: AxisTime
-        /// When the reservation has certainly ended.
+        /// When the reservation has ended, unless an embedded client has made it.
         package var expiry: AxisTime
 
         package init(key: BucketID, id: UInt64, soonest: AxisTime, end: AxisTime, expiry: AxisTime) {

@@ -201,8 +201,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func pass(_ call: NamedCall, for caller: PassedCalls.Submitted, now: ClockTime) {
-        holder.makeWay(for: caller.request, store: store, now: now)
-        passed.add(call, for: caller, behind: holder.returnRates(of: caller.request, store: store, now: now), now: now)
+        passed.add(call, for: caller, behind: holder.prepareToPass(caller.request, store: store, now: now), now: now)
         lastPassedAt = now
     }
 

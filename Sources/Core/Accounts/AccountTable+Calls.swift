@@ -88,7 +88,8 @@ extension AccountTable {
             all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
             (reserved.parts[i].limits, reserved.parts[i].counters) = (limits, all.map(\.id))
         }
-        return reservations.add(reserved.entry(until: clock.steady + reserved.life), as: reserved.id)
+        let deadline: Int64 = min(clock.steady + reserved.life, Period.latestTime)
+        return reservations.add(reserved.entry(until: deadline), as: reserved.id)
     }
 
     /// Ends a reservation, and puts its rest back into the windows that have counted it. Nil if it is not open.

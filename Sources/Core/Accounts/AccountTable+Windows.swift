@@ -142,7 +142,13 @@ extension AccountTable {
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
         var freed: Int64 = bill?[keyPath: window].fromCredits ?? 0
         switch (credits, bill?[keyPath: window]) {
-        case (.upTo(let most), _): freed = min(freed, most)
+        case (.upTo(let most), let billed):
+            if let terms, case let end = isLatest ? counter.end : billed?.end ?? terms.end(ofWindowAt: time),
+                closing.isClosedToReservations(end, of: terms.period, at: clock)
+            {
+                return .final
+            }
+            freed = min(freed, most)
         case (.of(let returned), var billed?):
             if let terms, closing.isClosed(isLatest ? counter.end : billed.end, of: terms.period, at: clock) {
                 return .final

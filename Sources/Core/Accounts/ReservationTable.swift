@@ -9,11 +9,15 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         var keys: [BucketID]
         fileprivate var caller: Caller
         var deadline: Int64
+        /// From when on its caller counts as dead if places are short.
+        fileprivate var staleAt: Int64
         /// Whether it has some of the ``ReservationTable/keptPlaces``.
         var isKept: Bool = false
 
-        package init(_ value: Value, keys: [BucketID], rule: UInt64, address: UInt64, deadline: Int64) {
-            (self.value, self.keys, self.deadline) = (value, keys, deadline)
+        package init(
+            _ value: Value, keys: [BucketID], rule: UInt64, address: UInt64, deadline: Int64, staleAt: Int64 = .max
+        ) {
+            (self.value, self.keys, self.deadline, self.staleAt) = (value, keys, deadline, staleAt)
             caller = Caller(address: address, rule: rule)
         }
 
@@ -35,6 +39,7 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     private var byCaller: [Caller: Int] = [:]
     private var keptByAddress: [UInt64: Int] = [:]
     private var deadlines = Deadlines()
+    private var staleTimes = Deadlines()
 
     /// The maximum number of open reservations.
     package let capacity: Int
@@ -58,8 +63,13 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         open[id] = entry
         tally(entry, sign: 1)
         for key in entry.keys { byKey[key, default: []].insert(id) }
-        deadlines.insert(id, at: ClockTime(ns: entry.deadline))
+        schedule(entry, as: id)
         return true
+    }
+
+    private mutating func schedule(_ entry: Entry, as id: UInt64) {
+        deadlines.insert(id, at: ClockTime(ns: entry.deadline))
+        if entry.staleAt < entry.deadline { staleTimes.insert(id, at: ClockTime(ns: entry.staleAt)) }
     }
 
     /// Removes a reservation; nil if it is not open.
@@ -70,19 +80,23 @@ package struct ReservationTable<Value: Sendable>: Sendable {
             byKey[key]?.remove(id)
             if byKey[key]?.isEmpty == true { byKey[key] = nil }
         }
-        if deadlines.count > 4 * open.count + 64 {
-            deadlines = Deadlines()
-            // The heap's answers do not depend on the order of insertion.
-            for (id, entry) in open { deadlines.insert(id, at: ClockTime(ns: entry.deadline)) }
+        if deadlines.count + staleTimes.count > 4 * open.count + 64 {
+            (deadlines, staleTimes) = (Deadlines(), Deadlines())
+            // A heap's answers do not depend on the order of insertion.
+            for (id, entry) in open { schedule(entry, as: id) }
         }
         return entry
     }
 
-    /// Removes those whose deadline has come.
+    /// Removes those whose deadline has come, and the stale ones if over a quarter of the places are still taken.
     package mutating func takeExpired(at time: Int64) -> [Value] {
         var expired: [Value] = []
         while let id = deadlines.takeDue(at: ClockTime(ns: time)) {
             if let entry = open[id], entry.deadline <= time { expired.append(take(id)!.value) }
+        }
+        guard count > capacity / 4 else { return expired }
+        while let id = staleTimes.takeDue(at: ClockTime(ns: time)) {
+            if let entry = open[id], entry.staleAt <= time { expired.append(take(id)!.value) }
         }
         return expired
     }

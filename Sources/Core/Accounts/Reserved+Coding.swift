@@ -34,7 +34,7 @@ extension ByteWriter {
 extension ByteReader {
     mutating func readReserved() throws(DecodingFailure) -> Reserved {
         Reserved(
-            id: try read(), life: try readVarying(upTo: JointCall.maximumLoggedLife), caller: try read(),
+            id: try read(), life: try readVarying(upTo: JointCall.maximumClientLife), caller: try read(),
             cost: try readVarying(),
             parts: try readEach(limit: JointCall.maximumPermits, bytesEach: 41) {
                 (reader: inout ByteReader) throws(DecodingFailure) -> Reserved.Part in try reader.readPart()

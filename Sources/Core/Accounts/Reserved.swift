@@ -51,12 +51,17 @@ public struct Reserved: Hashable, Sendable {
     package var cost: Int64
     package var parts: [Part]
 
+    /// A week. Without such an age, those of dead callers could fill the table for years.
+    private static let staleAge: Int64 = 7 * 86_400_000_000_000
+
     package init(id: UInt64, life: Int64, caller: UInt64, cost: Int64, parts: [Part]) {
         (self.id, self.life, self.caller, self.cost, self.parts) = (id, life, caller, cost, parts)
     }
 
     func entry(until deadline: Int64) -> ReservationTable<Reserved>.Entry {
-        .init(self, keys: parts.map(\.account), rule: parts.first?.rule ?? 0, address: caller, deadline: deadline)
+        .init(
+            self, keys: parts.map(\.account), rule: parts.first?.rule ?? 0, address: caller, deadline: deadline,
+            staleAt: deadline - life + Reserved.staleAge)
     }
 
     /// Notes that a key has got another rate.

@@ -78,11 +78,10 @@ struct PassedCallTests {
     }
 
     @Test func itsOwnHolderDecidesWhatTheNodeCannot() throws {
-        let (old, declined, long) = (try Client(takesCalls: false), try Client(), try Client())
+        let (old, declined) = (try Client(takesCalls: false), try Client())
         old.reserve()
-        long.reserve(life: JointCall.maximumLoggedLife + 1)
         declined.reserve()
-        #expect(old.calls.isEmpty && old.hasAsked && long.calls.isEmpty && long.hasAsked && !declined.hasAsked)
+        #expect(old.calls.isEmpty && old.hasAsked && !declined.hasAsked)
         try declined.reply(.declined)
         #expect(declined.hasAsked && declined.outcomes.isEmpty)
     }

@@ -126,6 +126,23 @@ struct ExportTests {
         #expect(lines.map(\.used) == [30, 24] && lines.map(\.isFinal) == [false, true])
     }
 
+    @Test(arguments: [(14, 24, false), (16, 30, true)] as [(Int64, Int64, Bool)])
+    func aBillWaitsHalfAPeriodForAReservation(days: Int64, billed: Int64, wasFinal: Bool) throws {
+        var ledger = Ledger(api)
+        ledger.wait(31 * day - second)
+        var part = Reserved.Part(account: ledger.account("k"), rule: 0, cost: 10)
+        (part.limits, part.time) = (ledger.limits(), ledger.take(30).time)
+        let reserved = Reserved(id: 1, life: JointCall.maximumClientLife, caller: 0, cost: 10, parts: [part])
+        _ = ledger.apply(.reserve(reserved, call: 0))
+        ledger.wait(days * day)
+        try ledger.restart()
+        _ = ledger.apply(.readClock)
+        var lines = ledger.usage(.previous)
+        _ = ledger.apply(.end(reservation: 1, actual: 4))
+        lines += ledger.usage(.previous)
+        #expect(lines.map(\.used) == [30, billed] && lines.map(\.isFinal) == [wasFinal, true])
+    }
+
     @Test func noWindowBecomesFinalInAnOutageAndNoneOpensAgain() throws {
         var ledger = Ledger(api)
         ledger.wait(31 * day - second)

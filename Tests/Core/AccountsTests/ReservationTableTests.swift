@@ -1,6 +1,7 @@
-import Accounts
 import LimiterCore
 import Testing
+
+@testable import Accounts
 
 /// Who gets a place when many reservations are open.
 struct ReservationTableTests {
@@ -34,6 +35,17 @@ struct ReservationTableTests {
     @Test func theNumberOfOpenReservationsIsLimited() {
         #expect((0...UInt64(Self.capacity)).count { desk.reserve(from: $0) } == Self.capacity)
         #expect(desk.end(1) && desk.reserve(from: .max))
+    }
+
+    @Test(arguments: [(25, 25), (26, 6)]) func thoseOfOverAWeekEndIfPlacesAreShort(open: UInt64, left: Int) {
+        var table = ReservationTable<Reserved>(capacity: 100)
+        for id in 1...open {
+            let reserved = Reserved(id: id, life: 365 * day, caller: id, cost: 1, parts: [])
+            #expect(table.add(reserved.entry(until: (id > 20 ? 366 : 365) * day), as: id) == true)
+        }
+        #expect(table.takeExpired(at: 7 * day - 1).isEmpty == true)
+        _ = table.takeExpired(at: 7 * day)
+        #expect(table.count == left)
     }
 
     @Test func oneAddressLeavesAnEighthOfTheSharedPlaces() {

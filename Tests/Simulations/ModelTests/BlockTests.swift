@@ -1,6 +1,6 @@
-import Simulator
 import LimiterCore
 import ModelRuns
+import Simulator
 import TestSupport
 import Testing
 

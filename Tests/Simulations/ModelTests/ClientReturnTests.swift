@@ -34,7 +34,7 @@ struct ClientReturnTests {
         #expect(run.answers(to: .reserve(id: 1, Model.Permit("r", "k", cost: 1_350)), at: client)[0].status == .ok)
     }
 
-    @Test(arguments: [60, 2 * hour], [false, true])
+    @Test(arguments: [60, 2 * hour, 3_650 * day], [false, true])
     func theRestOfABusyKeysReservation(life: Double, isBlocked: Bool) {
         let run = busyRun()
         _ = run.answers(to: .reserve(id: 1, Model.Permit("r", "k", cost: 8), life: life), at: client)
@@ -43,13 +43,12 @@ struct ClientReturnTests {
         #expect(remaining(run) == 1_347)
     }
 
-    /// Only the client knows a reservation of more than a week.
-    @Test func theRestOfItsOwnReservationAfterABlock() {
-        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 3_600, burst: 10)))
+    @Test func theRestOfAReservationOfWeeks() {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 30 * 86_400, burst: 10)))
         run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 8), life: 30 * day), at: client)
-        run.change(.block(seconds: 20))
+        for step in [.wait(seconds: 20 * day), .restart([0, 1, 2])] as [ScriptStep] { run.perform(step) }
         run.call(.commit(id: 1, actual: 3), at: client)
-        #expect(remaining(run) == 7)
+        #expect(remaining(run) == 7 && run.disagreement == nil)
     }
 
     @Test func aReservationOfHoursDrainsBehindEarlierTokens() {

@@ -5,7 +5,7 @@ import LimiterCore
 
 extension CallSteps {
     /// A call that keeps finding its tokens held by others is refused, and told to retry at once.
-    private static let maximumAttempts: Int = 4
+    static let maximumAttempts: Int = 4
 
     /// What to do next. `isKnownShort` says whether the holder has heard that a bucket lacks so many tokens.
     mutating func next(isKnownShort: (RequestedBucket, Int64) -> Bool, now: ClockTime) -> ShortList<Action> {
@@ -54,7 +54,7 @@ extension CallSteps {
         case .rates, .counts, .pauseBeforeCount:
             return refusing.isEmpty && verdict?.isAllowed != false ? count() : refuse()
         // A client hears nothing of a blocked key's rate, so it cannot work out the call's wait.
-        case .looks where mayPass && (hasSeenBlock || permits.contains(where: \.isBlockedWithOthers)): return [.pass]
+        case .looks where mayPass && hasSeenBlock: return [.pass]
         // Other calls may hold the tokens. They need a moment to reach the log, and another one to return them.
         case .looks where triesAgain || !suspects.isEmpty && permits.contains(where: \.hasAccount):
             phase = .pauseBeforeRecall
@@ -205,7 +205,9 @@ extension CallSteps {
             PermitProgress(request: $0.request, need: $0.need, blockFor: $0.blockFor, totalCost: $0.totalCost)
         }
         (phase, hasCountedRequired, needsID, isNew, claimant) = (.start, false, hasID, false, nil)
-        (goesInOrder, hasAskedRates, isOvertaken) = (goesInOrder || hasAskedRates, false, false)
+        (goesInOrder, hasAskedRates, isOvertaken, mayFollowOwnLoan) = (
+            goesInOrder || hasAskedRates, false, false, false
+        )
         return []
     }
 

@@ -48,6 +48,7 @@ extension CallSteps {
         }
         (permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)
         if decision.isAllowed, permits[i].request.cost > 0 { permits[i].taken = tokens }
+        if decision.account?.blockedUntil != nil, permit(i, { $0.totalCost > $0.request.cost }) { hasSeenBlock = true }
     }
 
     mutating func note(_ admission: AdmissionID?, of i: Int) { permits[i].admission = admission }

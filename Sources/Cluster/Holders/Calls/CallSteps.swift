@@ -78,9 +78,9 @@ struct CallSteps {
     var yieldsToRivals: Bool = true
     /// Whether it is at an embedded client whose node would take it.
     var mayPass: Bool = false
-    /// Whether a client's look has found a key blocked, without saying for how long.
+    /// Whether a client has found a key blocked, and so lacks what it needs for the call's wait.
     var hasSeenBlock: Bool = false
-    /// Whether its count has followed requests of its own holder, which may have borrowed tokens.
+    /// Whether this attempt's count has followed requests of its own holder, which may have borrowed tokens.
     var mayFollowOwnLoan: Bool = false
     private let inPlace = InPlace()
 
@@ -112,15 +112,18 @@ struct CallSteps {
         permits.count == 1 && permits[0].request.bucket.isShadow && !refusing.isEmpty && !onlyRecalls
     }
 
-    /// Whether it gets a second attempt. Calls that the log then refuses may have taken a charge's room, and a call
+    /// Whether it gets another attempt. Calls that the log then refuses may have taken a charge's room, and a call
     /// that may wait may be the retry of one whose tokens are on their way back. So is what its own holder has
     /// borrowed just ahead of its count.
     var triesAgain: Bool {
-        attempts == 1
-            && permits.contains {
-                guard $0.request.purpose != .charge else { return $0.hasAccount && $0.rate?.outcome == .limited }
-                return $0.mayFollowOwnTurn || mayFollowOwnLoan && $0.isOverQuota && !$0.lacksMoreThanMayReturn
+        permits.contains {
+            guard $0.request.purpose != .charge else {
+                return attempts == 1 && $0.hasAccount && $0.rate?.outcome == .limited
             }
+            return attempts == 1 && $0.mayFollowOwnTurn
+                || mayFollowOwnLoan && attempts < CallSteps.maximumAttempts && $0.isOverQuota
+                    && !$0.lacksMoreThanMayReturn
+        }
     }
 
     /// The permits of shadow rules whose quotas must be read again: they count refusals, and other calls may have

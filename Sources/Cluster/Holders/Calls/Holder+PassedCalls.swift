@@ -20,9 +20,10 @@ extension Holder {
         }
     }
 
-    /// Returns what it has borrowed of a reservation's rates, under any plan, since their owners count that as used.
-    /// The result names those rates.
-    mutating func returnRates(of request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> [BucketID] {
+    /// Prepares for passing a call: see ``makeWay(for:store:now:)``. It also returns what it has borrowed of a
+    /// reservation's rates, under any plan, since their owners count that as used. The result names those rates.
+    mutating func prepareToPass(_ request: PendingRequest, store: some AllowanceStore, now: ClockTime) -> [BucketID] {
+        makeWay(for: request, store: store, now: now)
         guard let call = request.joint, case .reserve = call.kind, let directory else { return [] }
         var returned: [BucketID] = []
         for permit in call.permits {

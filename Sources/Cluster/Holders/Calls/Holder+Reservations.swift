@@ -13,8 +13,7 @@ extension Holder {
         }
         // Under a shadow rule it may hold nothing. The idempotency key of its end still belongs to its key.
         return Reserved(
-            id: id, life: min(life, JointCall.maximumLoggedLife), caller: caller,
-            cost: call.steps.permits.map(\.request.cost).max() ?? 0,
+            id: id, life: life, caller: caller, cost: call.steps.permits.map(\.request.cost).max() ?? 0,
             parts: parts.isEmpty ? call.steps.permits.prefix(1).map { part(for: $0.request, cost: 0) } : parts)
     }
 

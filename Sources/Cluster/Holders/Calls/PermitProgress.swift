@@ -112,9 +112,6 @@ struct PermitProgress {
         return quotaLeft != nil || blockFor != nil && takes && needsRate
     }
 
-    /// Whether its rate has found its key blocked, and an earlier permit of its call has the same key.
-    var isBlockedWithOthers: Bool { totalCost > request.cost && rate?.account?.blockedUntil != nil }
-
     /// Whether its refusal blocks its key.
     var deservesBlock: Bool {
         guard blockFor != nil, let answer = account?.view.answer, answer.blockedUntil == 0 else { return false }

@@ -27,7 +27,6 @@ public struct NamedCall: Hashable, Sendable {
     /// Nil if no message can express the call.
     package init?(_ call: JointCall, in directory: RuleDirectory) {
         guard call.permits.count <= NamedCall.maximumPermits else { return nil }
-        if case .reserve(_, let life, _) = call.kind, !(0...JointCall.maximumLoggedLife).contains(life) { return nil }
         kind = call.kind
         for permit in call.permits {
             let bucket: RequestedBucket = permit.bucket
@@ -111,7 +110,7 @@ public struct NamedCall: Hashable, Sendable {
         switch tag {
         case 0: kind = .acquire
         case 1 where id != 0:
-            kind = .reserve(id: id, life: try reader.readVarying(upTo: JointCall.maximumLoggedLife), caller: 0)
+            kind = .reserve(id: id, life: try reader.readVarying(upTo: JointCall.maximumClientLife), caller: 0)
         case 2 where id != 0: kind = .end(id: id, actual: try reader.readVarying())
         default: throw DecodingFailure("a call of kind \(tag) for the reservation \(id)")
         }

@@ -66,12 +66,14 @@ struct ReservedTokens {
 
     mutating func expire(at axis: AxisTime) {
         guard count > 0 else { return }
-        // While there is room, drained ones stay, because the log hears late of a faster rate. So do expired ones that
-        // have not drained, because those of embedded clients may last longer.
-        let isCrowded: Bool = count > ReservedTokens.maximumCount / 16
-        func stays(_ entry: Entry) -> Bool {
-            axis < (isCrowded ? min(entry.expiry, entry.end) : max(entry.expiry, entry.end))
-        }
+        // While there are few, drained ones stay, because the log hears late of a faster rate.
+        let keepsDrained: Bool = count <= ReservedTokens.maximumCount / 16
+        keep { axis < $0.end || keepsDrained && axis < $0.expiry }
+        // Expired ones stay while there is room, because those of embedded clients may last longer.
+        if count > ReservedTokens.maximumCount / 8 * 7 { keep { axis < $0.expiry } }
+    }
+
+    private mutating func keep(where stays: (Entry) -> Bool) {
         entries = entries.mapValues { $0.filter(stays) }.filter { !$0.value.isEmpty }
         count = entries.values.reduce(0) { $0 + $1.count }
     }

@@ -78,10 +78,11 @@ extension AccountTable {
         (line.fromCredits, line.limit) = (billed.fromCredits, billed.limit < 0 ? nil : billed.limit)
         line.plan = policy.index(of: billed.plan).flatMap { policy.tiers[$0].name } ?? books.planNames[billed.plan]
         line.isFinal =
-            closing.isClosed(billed.end, of: period, at: clock)
-            && !reservations.hasAny(of: account) {
-                $0.parts.contains { $0.counters.contains(window.terms.id) && $0.time < billed.end }
-            }
+            closing.isClosedToReservations(billed.end, of: period, at: clock)
+            || closing.isClosed(billed.end, of: period, at: clock)
+                && !reservations.hasAny(of: account) {
+                    $0.parts.contains { $0.counters.contains(window.terms.id) && $0.time < billed.end }
+                }
         return line
     }
 }

@@ -1,6 +1,6 @@
 import LimiterCore
 
-/// Says when a window takes back only the rest of reservations. Otherwise no bill would ever be final.
+/// Says when a window takes no more tokens back. Otherwise no bill would ever be final.
 struct WindowClosing: Sendable {
     /// The cluster's time before its last outage.
     var haltedAt: Int64 = 0
@@ -19,9 +19,22 @@ struct WindowClosing: Sendable {
         heldUntil = new.steady + WindowClosing.delay
     }
 
-    /// A window must close in time for its export, which ends with the next window.
+    /// Whether it takes back only the rest of reservations.
     func isClosed(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
-        let reached: Int64 = clock.steady < heldUntil ? min(haltedAt, clock.time) : clock.time
-        return reached - end >= WindowClosing.delay || clock.time - end >= (period?.length ?? 0) / 2
+        hasWaited(since: end, at: clock) || isDue(end, of: period, at: clock)
+    }
+
+    /// Whether it takes back nothing. Only the reservations of embedded clients can last so long.
+    func isClosedToReservations(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
+        hasWaited(since: end, at: clock) && isDue(end, of: period, at: clock)
+    }
+
+    private func hasWaited(since end: Int64, at clock: ClusterClock) -> Bool {
+        (clock.steady < heldUntil ? min(haltedAt, clock.time) : clock.time) - end >= WindowClosing.delay
+    }
+
+    /// A window must close in time for its export, which ends with the next window.
+    private func isDue(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
+        clock.time - end >= (period?.length ?? 0) / 2
     }
 }

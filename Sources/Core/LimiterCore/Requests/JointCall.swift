@@ -42,8 +42,8 @@ public final class JointCall: Sendable {
     public static let maximumPermits: Int = 256
     /// The longest life of a reservation that a front end makes, in nanoseconds: an hour.
     public static let maximumLife: Int64 = 3_600_000_000_000
-    /// The longest one in the log: a week. Embedded clients may ask for more, but a bill waits for its reservations.
-    package static let maximumLoggedLife: Int64 = 7 * 24 * maximumLife
+    /// The longest one of an embedded client: over seventy years. It keeps sums of times from overflowing.
+    package static let maximumClientLife: Int64 = 1 << 61
 
     public init(_ kind: Kind, permits: [Permit] = []) {
         let isEnd: Bool = if case .end = kind { true } else { false }
