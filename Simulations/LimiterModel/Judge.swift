@@ -103,9 +103,9 @@ package struct Judge {
     }
 
     /// Notes that a node has given up the turn of a request that was made at `asked`.
-    mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, at time: Double) {
+    mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, dueIn: Double, at time: Double) {
         let turns: [Int] = model.turns(of: permit.name)
-        guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, at: time) else { return }
+        guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, dueIn: dueIn, at: time) else { return }
         let isFromBeforeCrash: Bool = model.reservations[turn]!.takenAt < crashedAt
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
         returning = returning.filter { $0.time > time - Judge.returnTime } + [(permit.name, Double(permit.cost), time)]
@@ -177,6 +177,7 @@ package struct Judge {
         defer { (otherCountFrom, keepsRates, callDuration) = (.max, false, 0) }
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
+        if answers.contains(where: { $0.status == .ok }) { addDoubts(ofRatesWithin: call) }
         let isBusy: Bool = names(of: call).contains(where: isBusy)
         // A node knows what has become of its own allowances.
         let isLent: Bool = names(of: call).contains { name in
@@ -385,6 +386,15 @@ package struct Judge {
                 hasUnlistedTurns: doubt.hasUnlistedTurns && spilled == 0)
         }
         model.advance(to: time)
+    }
+
+    /// Between a call's permits for one key, the earlier one's rate is in force.
+    private mutating func addDoubts(ofRatesWithin call: Model.Call) {
+        guard case .acquire(let permits, _) = call.plain else { return }
+        for (first, next) in zip(permits, permits.dropFirst()) where first.name == next.name {
+            let rates: [Double?] = [first, next].map { model.limits(of: $0.name, plan: $0.plan)?.rate?.perSecond }
+            if let rate = rates[0], rate != rates[1] { doubts[first.name]!.fewer += precision * rate }
+        }
     }
 
     mutating func addDoubts(after call: Model.Call, before: Model) {

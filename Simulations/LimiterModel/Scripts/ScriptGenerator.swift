@@ -62,7 +62,7 @@ package struct ScriptGenerator {
             else { continue }
             if case .key = call.plain { continue }
             if case .commit(let id, _) = call.plain, id > confirmed { continue }
-            calls.append(call)
+            if !mayChangeRate(within: call) { calls.append(call) }
         }
         if chance(25), let copied = calls.first(where: \.mayRaceItself) {
             repeatable.append(("id\(repeatable.count)", copied))
@@ -73,6 +73,16 @@ package struct ScriptGenerator {
             kind: pick(ScriptStep.Fault.Kind.allCases), node: pick([0, 1, 2]),
             microseconds: Int(random.next(below: 8_000)))
         return .race(calls, chance(65) ? fault : nil)
+    }
+
+    /// Another call's permit may come between those of such a call. Each stays within its own rate, but then the calls
+    /// have no order.
+    private func mayChangeRate(within call: Model.Call) -> Bool {
+        guard case .acquire(let permits, _) = call, permits.count == 2, permits[0].name == permits[1].name else {
+            return false
+        }
+        return permits[0].plan != permits[1].plan
+            && rules[permits[0].rule]?.plans.values.contains { $0.rate != nil } == true
     }
 
     enum Kind: CaseIterable {

@@ -18,6 +18,8 @@ extension Model {
         /// Whether these would refuse it even if all calls that wait gave up.
         var isOverQuota: Bool = false
         var isOverRate: Bool = false
+        /// Whether an earlier permit for its key has another rate.
+        var changesRate: Bool = false
 
         var longest: Double { max(block, quota, rate) }
         /// A request that its account refuses does not reach its rate.
@@ -34,24 +36,31 @@ extension Model {
             guard !rule.rejects(permit, isCritical: isCritical) else { return Answer(.neverPasses) }
             let delay: Double = permits.count == 1 && reserving == nil ? rule.delay ?? 0 : 0
             // Permits of one key add up, each under its own plan.
-            if let at = all.lastIndex(where: { $0.permit.name == permit.name }), all[at].limits.plan == limits.plan {
+            if let at = all.lastIndex(where: { $0.permit.name == permit.name }), all[at].limits.rate == limits.rate,
+                all[at].limits.quotas == limits.quotas
+            {
                 permit.cost += all.remove(at: at).permit.cost
             }
             let earlier: [Waits] = all.filter { $0.permit.name == permit.name }
-            var model: Model = self
-            for other in earlier { model.spend(other) }
-            all.append(model.waits(of: permit, after: earlier, rule, limits, isCritical: isCritical, delay: delay))
+            all.append(waits(of: permit, after: earlier, rule, limits, isCritical: isCritical, delay: delay))
         }
         all.removeAll { $0.permit.cost == 0 }
         let enforced: [Waits] = all.filter { !$0.rule.isShadow }
         var answer = Answer(.ok, retryAfter: enforced.map(\.longest).max() ?? 0)
         if answer.retryAfter > 0 { answer.status = answer.retryAfter < .infinity ? .refused : .neverPasses }
-        for waits in all {
+        // A key counts a refusal once, at the last permit that is over such a quota.
+        let counting: [Int] = all.indices.filter { i in
+            let waits: Waits = all[i]
+            return waits.isOverQuota && waits.block == 0 && reserving == nil
+                && countsRefusal(of: waits.permit.name, waits.limits)
+                && (answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity)
+        }
+        for (i, waits) in all.enumerated() {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
             let reachesRate: Bool = waits.reachesRate && enforced.allSatisfy(\.reachesRate)
             let blamesTurns: Bool = self[name].bucket.hasTurns || waits.quota > 0 && !waits.isOverQuota
             let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !blamesTurns
-            if reachesRate { self[name].bucket.follow(waits.limits) }
+            if reachesRate, !all.contains(where: \.changesRate) { self[name].bucket.follow(waits.limits) }
             if reachesRate, waits.rate > 0 { self[name].bucket.refuse(cost) }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits
@@ -64,9 +73,7 @@ extension Model {
             let dueIn: Double = turn == nil ? waits.turn : toldTurn ?? waits.turn
             if answer.status == .ok, waits.longest == 0 {
                 windows = spend(waits, reserving: held?.id, dueIn: dueIn)
-            } else if waits.isOverQuota, waits.block == 0, reserving == nil, countsRefusal(of: name, waits.limits),
-                answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity
-            {
+            } else if counting.last(where: { all[$0].permit.name == name }) == i {
                 count(waits.quotaCost, for: name, waits.limits)
             }
             if answer.status == .ok, let (id, life) = held {
@@ -106,23 +113,32 @@ extension Model {
     private func waits(
         of permit: Permit, after earlier: [Waits], _ rule: Rule, _ limits: Limits, isCritical: Bool, delay: Double
     ) -> Waits {
-        func cost(where counts: (Limits) -> Bool) -> Int {
+        func total(where counts: (Limits) -> Bool) -> Int {
             earlier.filter { counts($0.limits) }.reduce(permit.cost) { $0 + $1.permit.cost }
         }
         var waits = Waits(
-            permit: permit, rule: rule, limits: limits, delay: delay, quotaCost: cost { !$0.quotas.isEmpty },
+            permit: permit, rule: rule, limits: limits, delay: delay, quotaCost: total { !$0.quotas.isEmpty },
             block: max(0, self[permit.name].blockedUntil - now))
+        waits.changesRate = limits.rate != nil && earlier.contains { $0.limits.rate ?? limits.rate != limits.rate }
         // Quotas have counted these, but get them back if their callers leave.
         let waiting: [Reservation] = turns(of: permit.name).map { reservations[$0]! }
             .filter { $0.dueAt > now + callTime && !$0.windows.isEmpty }
         for quota in limits.quotas {
             let window: Window = window(of: permit.name, quota.period, tokens: quota.tokens)
             let credits: Int = quota.period == limits.longest ? self[permit.name].credits : 0
-            guard permit.cost > window.room(quota.tokens) + credits else { continue }
+            var lacking: Int = waits.quotaCost - window.room(quota.tokens)
+            if credits > 0 {
+                // Its key's earlier permits pay by their own plans.
+                var later: Model = self
+                for other in earlier { later.spend(other) }
+                let room: Int = later.window(of: permit.name, quota.period, tokens: quota.tokens).room(quota.tokens)
+                lacking = permit.cost - room - later[permit.name].credits
+            }
+            guard lacking > 0 else { continue }
             let mayPass: Bool =
                 quota.tokens == 0 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits
-            var wait: Double = window.end(for: permit.cost, quota) - now
-            if permit.cost > window.room(quota.tokens) + credits + waiting.reduce(0, { $0 + $1.permit.cost }) {
+            var wait: Double = window.end(for: waits.quotaCost, quota) - now
+            if lacking > waiting.reduce(0, { $0 + $1.permit.cost }) {
                 waits.isOverQuota = true
             } else {
                 wait = min(wait, waiting.map { $0.dueAt - now }.reduce(Model.shortWait, max))
@@ -132,18 +148,19 @@ extension Model {
         if let rate = limits.rate {
             let burst: Int = rule.burst(of: rate, isCritical: isCritical)
             let extra: Double = extraUsage(permit.name, rate)
+            let cost: Int = total { $0.rate != nil }
             var bucket: Bucket = self[permit.name].bucket
             bucket.follow(limits)
-            var times: [Double] = [wait(of: permit.name, for: permit.cost, rate, burst: burst)]
+            var times: [Double] = [wait(of: permit.name, for: cost, rate, burst: burst)]
             // Only a call that may wait goes ahead of those that do.
             if times[0] > 0, delay > 0, waits.longest == 0 {
                 times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)
             }
-            waits.rate = cost { $0.rate != nil } > burst ? .infinity : times[0] > delay ? times.last! : 0
+            waits.rate = cost > burst ? .infinity : times[0] > delay ? times.last! : 0
             waits.turn = min(times[0], delay)
             // Refused calls may be the retries of callers that have left. So they are over the limit only if they
             // would not fit in place of all turns.
-            let asked: Double = extra + Double(permit.cost * (1 + laterRefusals) - burst)
+            let asked: Double = extra + Double(cost * (1 + laterRefusals) - burst)
             waits.isOverRate = waits.rate > 0 && (bucket.usedByRefused ?? .infinity) + asked > delay * rate.perSecond
         }
         return waits
@@ -204,8 +221,10 @@ extension Model {
     }
 
     /// The call that was made at `asked` no longer waits. Returns its turn if no repeat does. That must be cancelled.
-    mutating func leaveTurn(of permit: Permit, id: String?, asked: Double, at time: Double) -> Int? {
-        for number in turns(of: permit.name).reversed() {
+    mutating func leaveTurn(of permit: Permit, id: String?, asked: Double, dueIn: Double, at time: Double) -> Int? {
+        // Equal calls at once differ only in their turns.
+        func distance(_ number: Int) -> Double { abs(reservations[number]!.dueAt - asked - dueIn) }
+        for number in turns(of: permit.name).reversed().sorted(by: { distance($0) < distance($1) }) {
             let turn: Reservation = reservations[number]!
             guard turn.id == id, id != nil || turn.permit == permit,
                 let at = turn.callers.firstIndex(where: { abs($0 - asked) < 1e-3 })

@@ -54,8 +54,9 @@ struct QuotaDriver {
                 cost += within(0...6)
                 use = .reserve(actual: within(0...cost), after: within(0...3 * QuotaDriver.second / 2))
             }
+            let inParts: Bool = cost > 2 && !key.tariff.isCallers && !key.tariff.isBucket
             cluster.after(delay + within(0...duration)) { [cost, use] in
-                $0.ask(key, at: callers[caller], cost: cost, plan: plansOfCallers[caller], use)
+                $0.ask(key, at: callers[caller], cost: cost, plan: plansOfCallers[caller], use, inParts: inParts)
             }
         }
     }

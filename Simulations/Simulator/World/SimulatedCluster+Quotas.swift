@@ -41,9 +41,11 @@ extension SimulatedCluster {
     // MARK: Requests
 
     /// Asks for tokens, or looks at the key if `cost` is 0. Returns nil if the caller is down, paused or without rules.
+    /// With `inParts`, it asks for two permits, which must count together or not at all.
     @discardableResult
     func ask(
-        _ ledger: QuotaLedger, at place: Int, cost: Int64 = 1, plan: String? = nil, _ use: Use = .spend
+        _ ledger: QuotaLedger, at place: Int, cost: Int64 = 1, plan: String? = nil, _ use: Use = .spend,
+        inParts: Bool = false
     ) -> QuotaLedger.Request? {
         let key = Array(ledger.key.utf8)
         guard let caller = caller(at: place),
@@ -59,7 +61,11 @@ extension SimulatedCluster {
             reserve(permit, request, of: ledger, by: caller, using: actual, after: wait)
             return request
         }
-        switch submit(Call(taking: cost, from: bucket, key: key, within: 0), to: caller.store, now: clock(of: caller)) {
+        let call: Call =
+            inParts
+            ? Call(taking: [1, cost - 1].map { JointCall.Permit(bucket: bucket, key: key, cost: $0) })
+            : Call(taking: cost, from: bucket, key: key, within: 0)
+        switch submit(call, to: caller.store, now: clock(of: caller)) {
         case .answered(let answer):
             if answer.decision.isAllowed, bucket.isAccount { marks.reach(.quotaAllowance) }
             hear(answer.decision, about: request, of: ledger)

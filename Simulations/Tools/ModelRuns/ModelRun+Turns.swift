@@ -31,13 +31,16 @@ extension ModelRun {
         node == ScriptStep.client ? nil : cluster.nodes[node].process
     }
 
+    private func gaveUp(_ turn: Turn) {
+        judge.gaveUpTurn(
+            of: turn.permit, id: turn.id, asked: turn.asked, dueIn: Double(turn.decision.dueIn) / 1e9, at: now)
+    }
+
     /// Stops nodes as SIGTERM does.
     func stop(_ nodes: [Int]) {
         cluster.stop(nodes)
         for turn in turns.reversed() where turn.process === process(of: turn.node) {
-            if turn.process?.hasGivenUp(turn.decision) == true {
-                judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now)
-            }
+            if turn.process?.hasGivenUp(turn.decision) == true { gaveUp(turn) }
         }
         turns.removeAll { nodes.contains($0.node) }
     }
@@ -68,7 +71,7 @@ extension ModelRun {
         } else {
             cluster.act(node) { runtime, _ in runtime.abandon(turns: numbers) }
         }
-        for turn in gone.reversed() { judge.gaveUpTurn(of: turn.permit, id: turn.id, asked: turn.asked, at: now) }
+        for turn in gone.reversed() { gaveUp(turn) }
         cluster.run(for: ModelRun.second / 10)
     }
 

@@ -217,7 +217,7 @@ extension WaitingGroup {
         (gathers, closed, reservation) = (waiting.request.gathers, waiting.request.closed, waiting.reservation)
         guard knowsCalls else { return }
         guard waiting.step != nil else {
-            mayRefund = !gathers && waiting.request.keepsShortTurns
+            mayRefund = gathers ? waiting.isPermitOfClient : waiting.request.keepsShortTurns
             return
         }
         mayRefund = gathers || waiting.request.maximumWait > 0

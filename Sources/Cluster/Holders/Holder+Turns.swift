@@ -58,8 +58,10 @@ extension Holder {
         now: ClockTime
     ) {
         let wait: Int64 = decided[decided.count - 1].decision.dueIn
-        guard wait > 0, case let turn = decided[decided.count - 1].decision.turn,
-            turn > now || call != nil || waiting.request.keepsShortTurns,
+        // Without its span, a client's permit comes back as a turn does.
+        let lacksSpan: Bool = waiting.isPermitOfClient && call == nil && decided[decided.count - 1].span == nil
+        guard wait > 0 || lacksSpan, case let turn = decided[decided.count - 1].decision.turn,
+            turn > now || call != nil || waiting.request.keepsShortTurns || lacksSpan,
             call?.waiting.request.purpose ?? .take == .take
         else { return }
         let counted: AccountResult? = call?.steps.permits[0].account
@@ -160,6 +162,11 @@ extension Holder {
         guard role.isClient, let rate = turn.tokens?.rate else { return }
         expectRest(of: EndedReservation(reserved: rate, actual: 0), store: store, now: now)
     }
+}
+
+extension Holder.Waiting {
+    /// Whether a client has asked for it, and may return its tokens.
+    var isPermitOfClient: Bool { request.gathers && sink == Holder.clientSink }
 }
 
 extension PendingRequest {

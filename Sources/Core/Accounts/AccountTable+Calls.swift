@@ -39,26 +39,36 @@ extension AccountTable {
             return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }
         }
         let hopeless: [BucketID] = operations.compactMap { neverAdmitting($0, drift: drift) }
-        return zip(operations, answers).map { operation, tried in
+        return zip(operations.indices, answers).map { place, tried in
             guard tried.admitted == 0, tried.refusal != .notYet else { return .answer(AccountAnswer(.withheld)) }
-            guard case .request(let request) = operation else { return .answer(tried) }
+            guard case .request(let request) = operations[place] else { return .answer(tried) }
             // Only a permit that is over its limit by itself blocks its key, or counts although it is refused.
             var answer: AccountAnswer = tried
             (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
             guard ruling(on: request, at: clock, drift: drift).answer.admitted == 0 else { return .answer(answer) }
             // A call that can never pass changes nothing for its other keys.
             guard hopeless.isEmpty || hopeless.contains(request.account) else { return .answer(answer) }
-            // The permits of one key add up.
             var whole: AccountRequest = request
-            whole.cost = operations.reduce(0) { sum, other in
-                guard case .request(let other) = other, other.account == request.account else { return sum }
-                return min(sum + other.cost, Quota.maximumTokens)
-            }
+            whole.cost = totalCost(of: request, at: place, among: operations)
             let refusal: Ruling = ruling(on: whole, at: clock, drift: drift)
             store(refusal, about: whole)
             answer = refusal.answer
             answer.counted = min(answer.counted, request.cost)
             return .answer(answer)
+        }
+    }
+
+    /// The permits of one key add up. Later ones with other quotas need not fit into this one's.
+    private func totalCost(of request: AccountRequest, at place: Int, among all: ArraySlice<AccountOperation>) -> Int64
+    {
+        func quotas(of request: AccountRequest) -> [Int64?] {
+            allCounters(of: request.account, by: request.limits).sorted { $0.id < $1.id }.map(\.tokens)
+        }
+        return all.indices.reduce(0) { sum, i in
+            guard case .request(let other) = all[i], other.account == request.account,
+                i <= place || quotas(of: other) == quotas(of: request)
+            else { return sum }
+            return min(sum + other.cost, Quota.maximumTokens)
         }
     }
 

@@ -320,9 +320,10 @@ struct BorrowedTokenTests {
     }
 
     /// The last calls come at many moments of an allowance's life, also while its node renews it.
-    @Test(.slow) func aCallGetsWhatItsOwnNodeIsAboutToBorrow() {
+    @Test(.slow, arguments: [false, true]) func aCallGetsWhatItsOwnNodeIsAboutToBorrow(looksFirst: Bool) {
         let run = ModelRun(
-            Model.Rule("r", quotas: monthly(500)), Model.Rule("s", rate: daily(10), quotas: monthly(500)))
+            Model.Rule("r", quotas: monthly(500)),
+            Model.Rule("s", rate: daily(10), quotas: monthly(500), plans: ["a": Model.Plan(rate: daily(20))]))
         for step in 0..<80 {
             let key = "\(step)"
             run.cluster.run(for: 1_000_000_000 + Int64(step) * 250_000)
@@ -330,7 +331,9 @@ struct BorrowedTokenTests {
                 _ = run.answers(to: .acquire([Model.Permit("r", key)]), at: 1)
                 run.cluster.run(for: 5_000_000)
             }
-            let rest = Model.Call.acquire([Model.Permit("r", key, cost: 478), Model.Permit("s", key)])
+            let rest = Model.Call.acquire(
+                [Model.Permit("r", key, cost: 478), Model.Permit("s", key)]
+                    + (looksFirst ? [Model.Permit("s", key, plan: "a")] : []))
             #expect(run.answers(to: rest, at: 1)[0].status == .ok, "step \(step)")
         }
     }

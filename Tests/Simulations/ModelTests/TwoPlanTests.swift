@@ -21,6 +21,57 @@ struct TwoPlanTests {
         }
     }
 
+    @Test(arguments: [0, ScriptStep.client]) func aRefusalKeepsTheLaterRateOutOfForce(node: Int) {
+        let run = ModelRun(Model.Rule("r", rate: daily(10), plans: ["pro": Model.Plan(rate: .init(100, per: 1))]))
+        #expect(status(run, key: 0, [(nil, 8)], at: 0) == .ok)
+        #expect(status(run, key: 0, [(nil, 8), ("pro", 1)], at: node) == .refused)
+        run.perform(.wait(seconds: 5))
+        #expect(status(run, key: 0, [(nil, 8)], at: node) == .refused)
+    }
+
+    @Test(arguments: [0, ScriptStep.client]) func aRefusalCountsTheEarlierPermitOnce(node: Int) {
+        let run = ModelRun(
+            Model.Rule("r", rate: Model.Rate(3, per: 900, burst: 100), plans: ["a": .init(rate: daily(3))]))
+        run.take(2)
+        let answer = run.call(.acquire([Model.Permit("r", "k"), Model.Permit("r", "k", plan: "a")]), at: node)
+        #expect((7 * hour...8 * hour).contains(answer.retryAfter) && run.disagreement == nil)
+        #expect(run.call(.acquire([Model.Permit("r", "k", plan: "a")]), at: node).status == .ok)
+    }
+
+    @Test func copiesOfARefusedCallDoNotWaitForEachOther() {
+        let run = ModelRun(Model.Rule("r", rate: daily(40), plans: ["a": .init(rate: daily(100))]))
+        run.take(35)
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 8, plan: "a"), Model.Permit("r", "k", cost: 2)])
+        run.perform(.race(Array(repeating: .once(id: "a", call), count: 3), nil))
+        #expect(run.disagreement == nil)
+    }
+
+    @Test(arguments: [0, ScriptStep.client]) func roomInAnotherPlanCostsNoCredits(node: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(20), plans: ["pro": Model.Plan(quotas: monthly(100))]))
+        run.call(.acquire([Model.Permit("r", "0", cost: 25, plan: "pro")]))
+        run.call(.key(rule: "r", key: "0", .credit(4)))
+        #expect(status(run, key: 0, [("pro", 3), (nil, 5)], at: node) == .refused)
+        #expect(status(run, key: 0, [("pro", 3), (nil, 4)], at: node) == .ok)
+    }
+
+    @Test func aRefusalCountsUnderThePlanThatIsOver() {
+        let strict = Model.Plan(quotas: [Model.Quota(10, per: .duration(day), countsRefused: true)])
+        let run = ModelRun(Model.Rule("r", quotas: monthly(100), plans: ["s": strict]))
+        run.take(8)
+        run.call(.acquire([Model.Permit("r", "k", cost: 3, plan: "s"), Model.Permit("r", "k", cost: 25)]))
+        #expect(run.look()?.quotas.first?.used == 11 && run.disagreement == nil)
+    }
+
+    /// The first permit takes three credits, and three of the day's tokens as well.
+    @Test func creditsThatPayInAnotherPeriodAreGone() {
+        let run = ModelRun(
+            Model.Rule("r", quotas: quota(0, in: 30 * day), plans: ["d": .init(quotas: quota(10, in: day))]))
+        run.call(.acquire([Model.Permit("r", "k", cost: 2, plan: "d")]))
+        run.change(.credit(4))
+        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 3), Model.Permit("r", "k", cost: 7, plan: "d")]))
+        #expect(answer.retryAfter > hour && run.disagreement == nil)
+    }
+
     @Test(arguments: [0, ScriptStep.client], [false, true])
     func anUnlimitedPlanCountsNothing(node: Int, hasRate: Bool) {
         var staff = Model.Plan()

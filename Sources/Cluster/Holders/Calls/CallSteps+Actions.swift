@@ -25,13 +25,8 @@ extension CallSteps {
         case .reads:
             askedAt = now
             if permits.count > 1 { addUpByPlan() }
-            // A flood on one permit must not keep the tokens of the others held.
-            let isShort: Bool =
-                permits.count > 1 && attempts == 1
-                && permits.contains {
-                    $0.need == .required && $0.bucket != nil && isKnownShort($0.bucket!, $0.request.cost)
-                }
-            guard refusing.isEmpty, !isShort else { return refuse() }
+            let waits: Bool = permits.count > 1 && attempts == 1 && looksFirst(isKnownShort: isKnownShort)
+            guard refusing.isEmpty, !waits else { return refuse() }
             if mayPass, permit(0, { $0.needsNode }) { return [.pass] }
             (phase, hasAskedRates) = (.rates, true)
             let claims: Bool = hasID && yieldsToRivals
@@ -39,7 +34,8 @@ extension CallSteps {
             if claims { claimant = first.first { permits[$0].request.cost > 0 } }
             return first.mapped(Action.take)
         case .rates where permits.count > 1 && permits.contains(where: \.needsRate):
-            return refusing.isEmpty || !goesInOrder ? nextRates(inOrder: goesInOrder).mapped(Action.take) : refuse()
+            let next: ShortList<Int> = refusing.isEmpty || !goesInOrder ? nextRates(inOrder: goesInOrder) : []
+            return next.isEmpty ? refuse() : next.mapped(Action.take)
         // Calls that have passed the rate need one round of the log to reach it, and are decided after the next.
         case .rates where !staleShadows.isEmpty && (refusing.isEmpty || isShadowed), .firstRound:
             phase = phase == .rates ? .firstRound : .secondRound
@@ -84,16 +80,27 @@ extension CallSteps {
         }
     }
 
+    /// Whether it takes nothing until looks have shown that all permits fit. A flood on one permit must not keep the
+    /// tokens of the others held, and a refused call must not move a key's usage from one rate to another.
+    private func looksFirst(isKnownShort: (RequestedBucket, Int64) -> Bool) -> Bool {
+        permits.indices.contains { i in
+            guard permits[i].need == .required, let bucket = permits[i].bucket else { return false }
+            return isKnownShort(bucket, permits[i].request.cost)
+                || permits[i].totalCost > permits[i].request.cost
+                    && sharingKey(with: i).contains { permits[$0].bucket?.id ?? bucket.id != bucket.id }
+        }
+    }
+
     private mutating func recall() -> ShortList<Action> {
         (phase, isNew) = (.recall, true)
         return all(where: \.hasAccount).mapped(Action.recall)
     }
 
     /// The permits whose rates are asked next: all, or those of the first key. A key has one usage, so its permits
-    /// under another rate wait for its earlier ones.
+    /// under another rate wait until its earlier ones have passed.
     private func nextRates(inOrder: Bool) -> ShortList<Int> {
         let open: ShortList<Int> = all(where: \.needsRate)
-        guard open.count > 1 else { return open }
+        guard permits.count > 1 else { return open }
         let first: BucketID? = inOrder ? open.lazy.map { permit($0) { $0.request.bucket.id } }.min() : nil
         return ShortList(
             open.lazy.filter { i in
@@ -103,7 +110,8 @@ extension CallSteps {
                 guard !inOrder || key == first else { return false }
                 return isFirst
                     || sharingKey(with: i).allSatisfy {
-                        $0 >= i || !permits[$0].needsRate || permits[$0].bucket?.id == permits[i].bucket?.id
+                        $0 >= i || !permits[$0].needsRate && permits[$0].outcome == .allowed
+                            || permits[$0].bucket?.id == permits[i].bucket?.id
                     }
             })
     }
@@ -115,8 +123,10 @@ extension CallSteps {
                 guard let view = earlier.account?.view else { continue }
                 if earlier.bucket == nil { permits[i].withoutRate += earlier.request.cost }
                 if !view.hasQuotas { permits[i].withoutQuota += earlier.request.cost }
+                permits[i].shareCredits(with: earlier)
             }
-            guard permits[i].withoutQuota > 0, var account = permits[i].account, account.view.answer.refusal == .quota
+            guard permits[i].withoutQuota != 0 || permits[i].overdraft > 0, var account = permits[i].account,
+                account.view.answer.refusal == .quota
             else { continue }
             account.isRefused = false
             permits[i].read(account)
@@ -215,15 +225,18 @@ extension CallSteps {
         guard !isInDoubt, !all(where: { $0.outcome != .allowed }).isEmpty else { return [.finish] }
         var actions: ShortList<Action> = []
         let isValid: Bool = !permits.contains { $0.need == .required && $0.neverPasses }
+        let counting: ShortList<Int> = all { permit in
+            guard permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account
+            else { return false }
+            return account.view.countsRefused && account.view.remaining(after: account.spent) > 0
+                && permit.lacksMoreThanMayReturn
+                && (isValid && !permit.neverPasses || account.view.neverAdmits(permit.quotaCost))
+        }
         for (i, permit) in permits.enumerated() {
             permits[i].isBlocking = isValid && permit.deservesBlock
-            if permit.isOverQuota, !permit.isCounted, permit.request.isDemand, let account = permit.account,
-                account.view.countsRefused, account.view.remaining(after: account.spent) > 0,
-                permit.lacksMoreThanMayReturn,
-                isValid && !permit.neverPasses || account.view.neverAdmits(permit.quotaCost)
-            {
+            if counting.contains(i) {
                 permits[i].account!.tokens = permit.request.cost
-                if sharingKey(with: i).last == i { actions.append(.drain(i)) }
+                if sharingKey(with: i).last(where: counting.contains) == i { actions.append(.drain(i)) }
             } else if permits[i].isBlocking {
                 actions.append(.block(i))
             }

@@ -20,6 +20,8 @@ struct PermitProgress {
     /// The parts of that whose plans have no rate, and no quota.
     var withoutRate: Int64 = 0
     var withoutQuota: Int64 = 0
+    /// The part that other plans have room for, and that leaves its credits alone although its own plan has none.
+    var overdraft: Int64 = 0
     /// What its account has said last; nil if it has none.
     var account: AccountResult?
     var isCounted: Bool = false
@@ -65,7 +67,7 @@ struct PermitProgress {
 
     /// Whether its quotas would refuse it even if allowances and the tokens of waiting calls came back.
     var lacksMoreThanMayReturn: Bool {
-        account.map { quotaCost - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
+        account.map { quotaCost - overdraft - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
     }
 
     /// Whether it may wait, and its quotas lack only what waiting calls have.
@@ -147,9 +149,20 @@ struct PermitProgress {
     /// Takes its account as it is, and sees whether the request would fit.
     mutating func read(_ result: AccountResult) {
         account = result
-        guard takes, result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < quotaCost
+        guard takes,
+            result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < quotaCost - overdraft
         else { return }
         account!.isRefused = true
+    }
+
+    /// Notes what an earlier permit for its key leaves of its credits, if that has another plan.
+    mutating func shareCredits(with earlier: PermitProgress) {
+        guard let own = account, let other = earlier.account, other.view.hasQuotas,
+            own.view.answer.plan != other.view.answer.plan, own.view.credits(after: own.spent) > 0
+        else { return }
+        let (cost, before): (Int64, Int64) = (earlier.request.cost, earlier.quotaCost - earlier.request.cost)
+        let lost: Int64 = own.view.loss(to: cost, under: other.view, after: (own.spent + before, other.spent + before))
+        if lost < cost { overdraft += cost - lost } else { withoutQuota -= lost - cost }
     }
 
     /// What its rate would decide, by a look at it.

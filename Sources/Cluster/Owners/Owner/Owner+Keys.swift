@@ -88,7 +88,8 @@ extension Owner {
 
     /// Answers requests whose bucket could not be opened, or lets them wait until their rate can be put in force.
     mutating func turnAway(
-        _ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, format: Format, now: ClockTime
+        _ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, state: borrowing ReplicatedState,
+        now: ClockTime
     ) {
         let group = waiter.group
         switch opening {
@@ -96,7 +97,8 @@ extension Owner {
             .otherRate(let tat)? where group.time == 0 && group.purpose != .reset, .absent(let tat)?:
             var look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
             if let id = waiter.bucket.key?.id {
-                look.doubt = tenures[range].doubt(ofLookAt: id, in: format, axis: look.axis)
+                look.doubt = tenures[range].doubt(ofLookAt: id, in: state.format, axis: look.axis)
+                if group.time == 0 { endClaim(group.claim, to: id, state: state) }
             }
             give(look, to: waiter.conversation)
         case .noRoom?:

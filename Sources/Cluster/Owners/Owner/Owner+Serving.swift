@@ -99,7 +99,7 @@ extension Owner {
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
             for group in item.waiting where !dismissIfCopy(waiter(group), in: range, state: state, now: now) {
-                turnAway(waiter(group), opening, in: range, format: state.format, now: now)
+                turnAway(waiter(group), opening, in: range, state: state, now: now)
             }
             return nil
         }
@@ -197,6 +197,7 @@ extension Owner {
         var waiter: Tenure.Waiter = waiter
         if waiter.group.gathers, waiter.group.mayRefund {
             waiter.group.gathers = tenures[range].mayGather(waiter.group, axis: axis)
+            waiter.lacksSpans = !waiter.group.gathers
         }
         var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
         var isAnyRefused = false
@@ -416,7 +417,7 @@ extension Owner {
         let intent: Tenure.Intent = waiter.group.isLook ? .look : .change
         let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
-            return turnAway(waiter, opening, in: range, format: state.format, now: now)
+            return turnAway(waiter, opening, in: range, state: state, now: now)
         }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
         tenures[range].update(bucket, axis: axis)

@@ -63,7 +63,14 @@ extension Tenure {
         _ count: Int64, of waiter: Waiter, upTo end: AxisTime, in bucket: OwnedBucket, now: ClockTime
     ) {
         // A receipt ends before the axis.
-        guard waiter.group.gathers, waiter.group.mayRefund, case let axis = axis(at: now), end > axis else { return }
+        guard waiter.group.mayRefund, case let axis = axis(at: now), end > axis else { return }
+        guard waiter.group.gathers else {
+            // A client names its admission if it returns tokens that have no span.
+            for k in 0..<Int(count) where waiter.lacksSpans {
+                notePlace(of: waiter.group.time, in: bucket, as: waiter.admission(k, axis: axis).value, axis: axis)
+            }
+            return
+        }
         let span = AxisSpan(start: end - count * waiter.group.time, end: end)
         undecided.add(
             span, each: waiter.group.time, of: bucket.id, waited: now - waiter.since, axis: axis, aheadOf: &reserved)

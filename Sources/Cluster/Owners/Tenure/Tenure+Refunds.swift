@@ -9,6 +9,11 @@ extension Tenure {
     /// Notes that the tokens that were just admitted are reserved.
     mutating func reserve(_ time: Int64, of bucket: inout OwnedBucket, as id: UInt64, axis: AxisTime) {
         bucket.record.mayFall = true
+        notePlace(of: time, in: bucket, as: id, axis: axis)
+    }
+
+    /// Notes when the tokens that were just admitted will have drained.
+    mutating func notePlace(of time: Int64, in bucket: OwnedBucket, as id: UInt64, axis: AxisTime) {
         let usage: Int64 =
             spentTime(of: bucket, axis: axis) + inheritedTime(of: bucket.id, axis: axis)
             + undecided.shortTime(of: bucket.id, axis: axis)

@@ -24,6 +24,8 @@ struct Tenure: ~Copyable {
         var since: ClockTime
         /// Whether a bound has been asked for them.
         var hasAsked = false
+        /// Whether they are permits that get no spans, because their range is about to move.
+        var lacksSpans: Bool = false
         /// They cannot pass before the log has taken this many of the tenure's bounds; 0 if that is not known.
         var neededBounds: UInt64 = 0
         /// For a reset or a return that was carried out: the used virtual time that its verdict shows, and the number

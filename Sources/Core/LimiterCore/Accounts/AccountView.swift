@@ -44,6 +44,21 @@ package final class AccountView: @unchecked Sendable {
         return least
     }
 
+    /// How far ``remaining(after:)`` falls if the key takes tokens under another plan. That plan decides how many of
+    /// them credits pay for.
+    package func loss(to cost: Int64, under other: AccountView, after spent: (own: Int64, other: Int64)) -> Int64 {
+        let paid: Int64 = other.credits(after: spent.other) - other.credits(after: spent.other + cost)
+        let paidIn: Int64? = other.answer.particulars?.firstIndex { $0.credits > 0 }.map {
+            other.answer.windows[$0].length
+        }
+        let left: [Int64] = answer.windows.indices.map { i in
+            let standing: LimitStanding = standing(of: i, after: spent.own, now: heardAt)
+            let counted: Int64 = answer.windows[i].length == paidIn ? cost - paid : cost
+            return max(0, standing.remaining - standing.credits - counted) + max(0, standing.credits - paid)
+        }
+        return left.min().map { remaining(after: spent.own) - $0 } ?? cost
+    }
+
     /// Whether the tokens of a refused request count too.
     package var countsRefused: Bool {
         if let known = answer.particulars { return known.contains(where: \.countsRefused) }
