@@ -238,8 +238,11 @@ extension Model {
                 let tokens = quota == nil
                     ? window.lastQuota : quota!.period.counter == turn.paidIn ? quota!.tokens : nil
             {
-                reservations[number]!.credits = window.credits(
-                    undoing: turn, after: found, tokens, hasCredits: key.credits > 0 || quota == nil)
+                // Later calls have paid for its room by the quota that they met.
+                let quotas: [Int] = [tokens, turn.credits == 0 ? window.lastQuota ?? tokens : tokens]
+                reservations[number]!.credits = quotas.map {
+                    window.credits(undoing: turn, after: found, $0, hasCredits: key.credits > 0 || quota == nil)
+                }.max()!
             }
             // Under another plan, later calls may have paid for the room that it took in another period.
             if let quota = limits(of: permit.name, plan: key.bucket.plan)?.longestQuota,

@@ -153,9 +153,13 @@ extension AccountTable {
             if let terms, closing.isClosed(isLatest ? counter.end : billed.end, of: terms.period, at: clock) {
                 return .final
             }
+            let used: Int64 = isLatest ? counter.used : counter.previousUsed
+            // Later calls have paid for its room by the limit that they met.
+            let ofOthers: Int64 =
+                returned.paid == 0 && billed.limit >= 0 ? returned.credits(freedIn: billed, used: used, terms) : 0
             // The key may have changed plans since.
             if isLatest, terms?.takesCredits == true, let limit = terms?.limit(of: counter) { billed.limit = limit }
-            freed = returned.credits(freedIn: billed, used: isLatest ? counter.used : counter.previousUsed, terms)
+            freed = max(ofOthers, returned.credits(freedIn: billed, used: used, terms))
         case (.of, nil): break
         }
         if isLatest {

@@ -72,6 +72,19 @@ struct TwoPlanTests {
         #expect(answer.retryAfter > hour && run.disagreement == nil)
     }
 
+    /// Without the turn, the charge would have found room for five more tokens.
+    @Test func aTurnFreesWhatAnotherPlanHasPaidForItsRoom() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(10))
+        (rule.plans["pro"], rule.delay) = (Model.Plan(quotas: monthly(20)), 3_600)
+        let run = ModelRun(rule)
+        run.take(5)
+        run.call(.acquire([Model.Permit("r", "k", cost: 5)]), at: 1)
+        run.change(.credit(30))
+        run.call(.charge(Model.Permit("r", "k", cost: 25, plan: "pro")))
+        run.perform(.hangUp(node: 1))
+        #expect(run.look()?.credits == 20 && run.disagreement == nil)
+    }
+
     @Test(arguments: [0, ScriptStep.client], [false, true])
     func anUnlimitedPlanCountsNothing(node: Int, hasRate: Bool) {
         var staff = Model.Plan()
