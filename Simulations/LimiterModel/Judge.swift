@@ -38,6 +38,8 @@ package struct Judge {
     var doubts: [Model.Name: Doubt] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
+    /// What the log may have covered ahead for the keys that the last call has given another rate.
+    private var outdatedCovers: [Model.Name: Double] = [:]
     private var crashedAt: Double = -.infinity
     /// When each key's bucket was last not full.
     private var usedUntil: [Model.Name: Double] = [:]
@@ -116,6 +118,9 @@ package struct Judge {
     /// Notes that nodes will be killed as soon as this call has been answered.
     mutating func willCrash(after call: Model.Call) {
         for name in names(of: call) { doubts[name]?.hasUnlistedTurns = true }
+        // The log has a new rule before it has the new bounds of its keys.
+        guard case .put = call else { return }
+        for (name, tokens) in outdatedCovers { doubts[name]?.more += tokens }
     }
 
     /// Notes that nodes were stopped or killed, and serve again at `time`.
@@ -398,6 +403,7 @@ package struct Judge {
     }
 
     mutating func addDoubts(after call: Model.Call, before: Model) {
+        outdatedCovers = [:]
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             // Two permits for one key reach its owner as two requests.
@@ -406,6 +412,7 @@ package struct Judge {
             let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
             if old.hasTurns { doubts[name]!.hasUnlistedTurns = true }
+            outdatedCovers[name] = Judge.loggedCost(of: Doubt(seconds: Judge.crashCost), to: old)
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond)
             doubts[name]!.fewer += tokens + doubts[name]!.unlogged

@@ -1,10 +1,10 @@
 extension Duration {
-    /// The duration in whole nanoseconds, clamped on overflow.
+    /// Over seventy years. A few such times can be added to a clock's reading without an overflow.
+    private static let longest: Duration = .nanoseconds(Int64(1) << 61)
+
+    /// The duration in whole nanoseconds, clamped to ``longest`` in either direction.
     package var nanoseconds: Int64 {
-        let (seconds, attoseconds) = components
-        let (high, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)
-        guard !overflow else { return seconds < 0 ? .min : .max }
-        let (sum, tooLarge) = high.addingReportingOverflow(attoseconds / 1_000_000_000)
-        return tooLarge ? .max : sum
+        let (seconds, attoseconds) = max(.zero - .longest, min(self, .longest)).components
+        return seconds * 1_000_000_000 + attoseconds / 1_000_000_000
     }
 }
