@@ -18,7 +18,7 @@ extension Model {
         /// Whether these would refuse it even if all calls that wait gave up.
         var isOverQuota: Bool = false
         var isOverRate: Bool = false
-        /// Whether an earlier permit for its key has another rate.
+        /// Whether an earlier permit for its key has another rate. Then its call only looks, unless it passes.
         var changesRate: Bool = false
 
         var longest: Double { max(block, quota, rate) }
@@ -57,10 +57,11 @@ extension Model {
         }
         for (i, waits) in all.enumerated() {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
-            let reachesRate: Bool = waits.reachesRate && enforced.allSatisfy(\.reachesRate)
+            let reachesRate: Bool =
+                waits.reachesRate && enforced.allSatisfy(\.reachesRate) && !all.contains(where: \.changesRate)
             let blamesTurns: Bool = self[name].bucket.hasTurns || waits.quota > 0 && !waits.isOverQuota
             let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !blamesTurns
-            if reachesRate, !all.contains(where: \.changesRate) { self[name].bucket.follow(waits.limits) }
+            if reachesRate { self[name].bucket.follow(waits.limits) }
             if reachesRate, waits.rate > 0 { self[name].bucket.refuse(cost) }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits

@@ -38,6 +38,15 @@ struct TwoPlanTests {
         #expect(run.call(.acquire([Model.Permit("r", "k", plan: "a")]), at: node).status == .ok)
     }
 
+    @Test func plansWithOneRateBlockAsOnePlanDoes() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), plans: ["b": Model.Plan()])
+        (rule.blockFor, rule.delay) = (30, 3_600)
+        let run = ModelRun(rule)
+        for _ in 0..<2 { run.take(5) }
+        let answer = run.call(.acquire([Model.Permit("r", "k"), Model.Permit("r", "k", plan: "b")]))
+        #expect(answer.blocked.contains(true) && run.disagreement == nil)
+    }
+
     @Test func copiesOfARefusedCallDoNotWaitForEachOther() {
         let run = ModelRun(Model.Rule("r", rate: daily(40), plans: ["a": .init(rate: daily(100))]))
         run.take(35)

@@ -87,7 +87,7 @@ extension CallSteps {
             guard permits[i].need == .required, let bucket = permits[i].bucket else { return false }
             return isKnownShort(bucket, permits[i].request.cost)
                 || permits[i].totalCost > permits[i].request.cost
-                    && sharingKey(with: i).contains { permits[$0].bucket?.id ?? bucket.id != bucket.id }
+                    && sharingKey(with: i).contains { permits[$0].bucket?.terms ?? bucket.terms != bucket.terms }
         }
     }
 
