@@ -277,6 +277,7 @@ package struct Judge {
         guard let first = other ?? fitting.first,
             (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
             isOnTime(answer, to: call, by: readings),
+            !isAlone || lent > 0 || answer.hasRemaining(within: readings.map(\.answer)),
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
         else { return readings[0].answer }
@@ -454,6 +455,15 @@ package struct Judge {
 extension Model.Answer {
     /// After a success, no call with its id is refused.
     fileprivate func rank(hasID: Bool) -> Int { status != .ok ? (hasID ? -1 : 2) : isReplayed ? 1 : 0 }
+
+    /// Whether what it says is left lies between what the readings say. One that refuses has nothing left.
+    fileprivate func hasRemaining(within readings: [Model.Answer]) -> Bool {
+        remaining.indices.allSatisfy { i in
+            let all: [Int] = readings.compactMap { $0.remaining.dropFirst(i).first ?? nil }
+            guard let most = all.max() else { return true }
+            return ((all.count < readings.count ? 0 : all.min()!)...most).contains(remaining[i]!)
+        }
+    }
 
     /// Whether all is equal that does not depend on a rate's fractions.
     fileprivate func agrees(with expected: Model.Answer, within seconds: Double, blockLateBy late: Double, lent: Int)

@@ -123,6 +123,7 @@ extension Model.Answer: CustomStringConvertible {
         if status == .refused, self != .bareRefusal { parts.append("retry in \((retryAfter * 100).rounded() / 100) s") }
         parts += blocked.indices.filter { blocked[$0] }.map { "permit \($0 + 1) is blocked" }
         if let dueIn, dueIn > 0 { parts.append("due in \((dueIn * 100).rounded() / 100) s") }
+        parts += remaining.map { $0.map { "\($0) left" } ?? "no limit" }
         if isReplayed { parts.append("replayed") }
         parts += lines.map { "\($0[0]) used, \($0[1]) from credits" }.sorted()
         if let credits = state?.credits, credits > 0 { parts.append("\(credits) credits") }

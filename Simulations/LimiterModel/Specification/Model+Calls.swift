@@ -29,7 +29,6 @@ extension Model {
     package enum Call: Hashable, Sendable {
         case put(Rule)
         case delete(rule: String)
-        /// Permits of one key name the same plan, and no shadow rule.
         case acquire([Permit], isCritical: Bool = false)
         case reserve(id: Int, Permit, life: Double = 3_600)
         case commit(id: Int, actual: Int)
@@ -59,6 +58,8 @@ extension Model {
         /// How long a call that passes waits for its turn, or a charge leaves its key in debt. Nil for other calls, for
         /// repeats, and if the protocol does not say.
         package var dueIn: Double?
+        /// For a call that takes tokens, what each permit's plan has left after it. Empty if the protocol does not say.
+        package var remaining: [Int?] = []
         package var state: State?
         package var isReplayed: Bool = false
         /// For an export, `used` and `fromCredits` of each line that has any usage.

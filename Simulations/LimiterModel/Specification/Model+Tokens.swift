@@ -96,9 +96,28 @@ extension Model {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
             }
         }
-        if answer.status == .ok { answer.dueIn = enforced.first?.turn ?? 0 }
+        if answer.status == .ok {
+            answer.dueIn = enforced.first?.turn ?? 0
+            answer.remaining = permits.map { remaining(for: $0, after: all, isCritical: isCritical) }
+        }
         if answer.status == .refused { answer.blocked = permits.map { self[$0.name].blockedUntil > now } }
         return answer
+    }
+
+    /// The tokens that the nearest limit of a permit's plan has left. Nil if none can refuse.
+    private func remaining(for permit: Permit, after all: [Waits], isCritical: Bool) -> Int? {
+        let (name, rule, limits) = (permit.name, rules[permit.rule]!, limits(of: permit.name, plan: permit.plan)!)
+        guard !rule.isShadow else { return nil }
+        guard self[name].blockedUntil <= now else { return 0 }
+        let inForce: Rate? = all.last { $0.permit.name == name && $0.limits.rate != nil }?.limits.rate
+        let ofRate: Int? = limits.rate.map {
+            max(0, rule.burst(of: $0, isCritical: isCritical) - Int(usage(of: name, inForce ?? $0).rounded(.up)))
+        }
+        let ofQuotas: [Int?] = limits.quotas.map { quota in
+            window(of: name, quota.period, tokens: quota.tokens).room(quota.tokens)
+                + (quota.period == limits.longest ? self[name].credits : 0)
+        }
+        return (ofQuotas + [ofRate]).compactMap(\.self).min()
     }
 
     /// Returns the windows that have counted the permit.

@@ -171,6 +171,7 @@ extension Model.Answer {
         case (.allowed, _):
             self.init(.ok)
             dueIn = Double(decision.dueIn) / 1e9
+            remaining = (joint?.decisions ?? [decision]).map { Int($0.remaining) }
         case (.limited, _) where isOfCharge: self.init(.refused)
         case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
         case (.limited, _):

@@ -123,7 +123,7 @@ extension MillraceClient {
         if cost == 0 {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }
-        let life: Int64 = min(max(1, time.nanoseconds), JointCall.maximumClientLife)
+        let life: Int64 = max(1, time.nanoseconds)
         let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
         let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life).idempotent(by: once))
         try validate(repeat: answer.decision, about: permit, of: rule, plan: plan)

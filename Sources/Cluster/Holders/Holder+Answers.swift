@@ -232,10 +232,11 @@ extension Holder {
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
         }
-        // A single gathered span may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
-        let tat =
-            verdict.epoch == 0 || verdict.count > 1 ? verdict.tat(of: number, time: time) : verdict.refusalTat
-        var decision = bucket.decision(allowed: true, cost: request.cost, tat: tat, at: verdict.axis)
+        // A single span or turn may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
+        let tat: AxisTime = verdict.tat(of: number, time: time)
+        let shown: AxisTime =
+            verdict.count > 1 ? tat : verdict.epoch != 0 ? verdict.refusalTat : max(tat, verdict.refusalTat)
+        var decision = bucket.decision(allowed: true, cost: request.cost, tat: shown, at: verdict.axis)
         // A read-only request never waits, even if the bucket starts in debt under a new owner.
         if request.cost > 0, !request.gathers {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)

@@ -45,8 +45,8 @@ struct PassedCallTests {
             pass(0)
         }
 
-        func reserve(_ rule: String = "api", life: Int64 = second) {
-            submit(Call(reserving: [permit(rule)], id: 7, life: life))
+        func reserve(_ rule: String = "api") {
+            submit(Call(reserving: [permit(rule)], id: 7, life: second))
         }
 
         func reply(_ reply: CallReply) throws {

@@ -31,6 +31,18 @@ struct FreeTurnTests {
         #expect([turn(), turn()] == [2, 4] && run.disagreement == nil)
     }
 
+    /// Only one more token would fit ahead of the long turn, so its answer must not promise two.
+    @Test(arguments: [0, ScriptStep.client]) func aCallThatGoesAheadCountsTheTurnsAsUsed(node: Int) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 10))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        for (cost, node) in [(10, 0), (2, 1), (3, 2)] { run.take(cost, at: node) }
+        run.perform(.hangUp(node: 1))
+        run.perform(.wait(seconds: 200))
+        let answer = run.take(1, at: node)
+        #expect(answer.remaining == [0] && answer.dueIn == 0 && run.disagreement == nil)
+    }
+
     @Test func aCallThatCannotWaitForTheEndOfTheQueueGetsIt() {
         put(delay: 250)
         #expect([turn(), turn()] == [2, nil] && run.disagreement == nil)

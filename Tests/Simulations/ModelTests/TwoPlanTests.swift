@@ -38,6 +38,21 @@ struct TwoPlanTests {
         #expect(run.call(.acquire([Model.Permit("r", "k", plan: "a")]), at: node).status == .ok)
     }
 
+    @Test(arguments: [0, ScriptStep.client], [false, true])
+    func theAnswerSaysWhatIsLeftAfterAllPermits(node: Int, hasRate: Bool) {
+        let run = ModelRun(
+            hasRate
+                ? Model.Rule("r", rate: daily(10), plans: ["d": .init(rate: daily(100))])
+                : Model.Rule("r", quotas: monthly(10), plans: ["d": .init(quotas: quota(100, in: day))]))
+        func remaining(_ first: Int, _ second: Int) -> [Int?] {
+            let permits = [Model.Permit("r", "k", cost: first), Model.Permit("r", "k", cost: second, plan: "d")]
+            return run.call(.acquire(permits), at: node).remaining
+        }
+        #expect(remaining(2, 3) == [5, 95])
+        #expect(remaining(0, 1) == [4, 94])
+        #expect(remaining(3, 5) == [0, 86] && run.disagreement == nil)
+    }
+
     @Test func plansWithOneRateBlockAsOnePlanDoes() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), plans: ["b": Model.Plan()])
         (rule.blockFor, rule.delay) = (30, 3_600)

@@ -1,6 +1,8 @@
+import LimiterCore
+
 extension Duration {
     /// Over seventy years. A few such times can be added to a clock's reading without an overflow.
-    private static let longest: Duration = .nanoseconds(Int64(1) << 61)
+    private static let longest: Duration = .nanoseconds(JointCall.maximumClientLife)
 
     /// The duration in whole nanoseconds, clamped to ``longest`` in either direction.
     package var nanoseconds: Int64 {

@@ -122,10 +122,10 @@ extension CallSteps {
             for earlier in sharingKey(with: i).lazy.filter({ $0 < i }).map({ [permits] in permits[$0] }) {
                 guard let view = earlier.account?.view else { continue }
                 if earlier.bucket == nil { permits[i].withoutRate += earlier.request.cost }
-                if !view.hasQuotas { permits[i].withoutQuota += earlier.request.cost }
+                if !view.hasQuotas { permits[i].addedToQuota -= earlier.request.cost }
                 permits[i].shareCredits(with: earlier)
             }
-            guard permits[i].withoutQuota != 0 || permits[i].overdraft > 0, var account = permits[i].account,
+            guard permits[i].addedToQuota != 0 || permits[i].sparedCredits > 0, var account = permits[i].account,
                 account.view.answer.refusal == .quota
             else { continue }
             account.isRefused = false

@@ -176,6 +176,16 @@ struct CallSteps {
         permits.span.inPlace(at: i, body)
     }
 
+    /// The permits of a call that has passed, each with what its key has left after all of them.
+    var afterAll: [PermitProgress] {
+        var shown: [PermitProgress] = permits
+        guard permits.contains(where: { $0.totalCost > $0.request.cost || $0.request.cost == 0 }) else { return shown }
+        for i in permits.indices {
+            for other in sharingKey(with: i) where other != i { shown[i].include(permits[other], isLater: other > i) }
+        }
+        return shown
+    }
+
     /// Empties a call that has ended, and returns the memory of its list.
     mutating func takeList() -> [PermitProgress] {
         permits.removeAll(keepingCapacity: true)

@@ -33,10 +33,11 @@ extension Holder {
             guard isAdmitted, let (admission, bucket) = call.steps.permit(0, { $0.admitted }) else { return }
             return noteAdmission(admission, of: call.waiting, from: bucket, in: call, now: now)
         }
+        let shown: [PermitProgress] = isAdmitted ? call.steps.afterAll : permits
         let decisions: [Decision] = permits.indices.map { i in
             // Reserved tokens are reported when they are used, and a refusal if it has made the difference.
             let tells: Bool = isAdmitted ? call.reservation == nil : refusing == [i]
-            return note(failure ?? permits[i].decision(now: now), about: permits[i].request, tells: tells, arrived: now)
+            return note(failure ?? shown[i].decision(now: now), about: permits[i].request, tells: tells, arrived: now)
         }
         let joint = JointAnswer(decisions, refusing: Array(refusing))
         var decision: Decision = decisions[joint.deciding]

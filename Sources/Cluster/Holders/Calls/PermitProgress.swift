@@ -17,11 +17,12 @@ struct PermitProgress {
     let blockFor: Int64?
     /// Its cost, with those of the call's earlier permits for the same key. They must fit together.
     var totalCost: Int64
-    /// The parts of that whose plans have no rate, and no quota.
+    /// The part of that whose plans have no rate.
     var withoutRate: Int64 = 0
-    var withoutQuota: Int64 = 0
+    /// What other plans add to that for its quotas: less if they have none, and more if they also take its credits.
+    var addedToQuota: Int64 = 0
     /// The part that other plans have room for, and that leaves its credits alone although its own plan has none.
-    var overdraft: Int64 = 0
+    var sparedCredits: Int64 = 0
     /// What its account has said last; nil if it has none.
     var account: AccountResult?
     var isCounted: Bool = false
@@ -37,7 +38,7 @@ struct PermitProgress {
     var isBlocking: Bool = false
 
     var rateCost: Int64 { max(request.cost, totalCost - withoutRate) }
-    var quotaCost: Int64 { max(request.cost, totalCost - withoutQuota) }
+    var quotaCost: Int64 { max(request.cost, totalCost + addedToQuota) }
     var hasAccount: Bool { request.bucket.isAccount || request.mayBeBlocked }
     /// The verdict that has brought the tokens of its rate, and their bucket.
     var admitted: (AdmissionID, BucketID)? { admission.map { ($0, taken?.bucket ?? request.bucket.id) } }
@@ -67,7 +68,8 @@ struct PermitProgress {
 
     /// Whether its quotas would refuse it even if allowances and the tokens of waiting calls came back.
     var lacksMoreThanMayReturn: Bool {
-        account.map { quotaCost - overdraft - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed } ?? false
+        account.map { quotaCost - sparedCredits - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed }
+            ?? false
     }
 
     /// Whether it may wait, and its quotas lack only what waiting calls have.
@@ -150,7 +152,8 @@ struct PermitProgress {
     mutating func read(_ result: AccountResult) {
         account = result
         guard takes,
-            result.view.answer.blockedUntil > 0 || result.view.remaining(after: result.spent) < quotaCost - overdraft
+            result.view.answer.blockedUntil > 0
+                || result.view.remaining(after: result.spent) < quotaCost - sparedCredits
         else { return }
         account!.isRefused = true
     }
@@ -161,8 +164,23 @@ struct PermitProgress {
             own.view.answer.plan != other.view.answer.plan, own.view.credits(after: own.spent) > 0
         else { return }
         let (cost, before): (Int64, Int64) = (earlier.request.cost, earlier.quotaCost - earlier.request.cost)
-        let lost: Int64 = own.view.loss(to: cost, under: other.view, after: (own.spent + before, other.spent + before))
-        if lost < cost { overdraft += cost - lost } else { withoutQuota -= lost - cost }
+        let later: AccountView = own.view.taking(
+            cost, under: other.view, after: (own.spent + before, other.spent + before))
+        let lost: Int64 = own.view.remaining(after: own.spent + before) - later.remaining(after: 0)
+        if lost < cost { sparedCredits += cost - lost } else { addedToQuota += lost - cost }
+    }
+
+    /// Adds to its figures what another permit for its key has taken, if its own answers were too early to have that.
+    mutating func include(_ other: PermitProgress, isLater: Bool) {
+        if let own = account, let taken = other.account, taken.tokens > 0, isLater || !isCounted {
+            account!.view = own.view.taking(
+                taken.tokens, under: taken.view, after: (own.spent + own.tokens, taken.spent))
+            // The new view has its own tokens already.
+            account!.spent = -own.tokens
+        }
+        guard isLater, other.takes, let own = rate, let last = other.rate else { return }
+        rate!.remaining = max(0, min(own.remaining, own.limit - (last.limit - last.remaining)))
+        rate!.resetAfter = last.resetAfter
     }
 
     /// What its rate would decide, by a look at it.

@@ -273,7 +273,8 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     /// The bucket's `tat` after the last admitted request.
     public var tat: AxisTime
     /// The `tat` used to refuse the others. It is ahead of ``tat`` for a holder that has had more than its share, and
-    /// behind it by the debt that a charge may leave, and by borrowed tokens. Looks and charges have those here.
+    /// behind it by the debt that a charge may leave, and by borrowed tokens. Looks and charges have those here. If a
+    /// single request has got a place within the bucket, ``tat`` is its end, and this is the bucket's.
     public var refusalTat: AxisTime
     /// The epoch of the spans, for requests that gather; 0 otherwise.
     public var epoch: UInt64 = 0

@@ -166,7 +166,8 @@ extension Lender {
             nextNumber += 1
             asked[number] = Asked(
                 conversation: conversation, ticket: group.firstTicket + k, id: bucket.id, time: group.time,
-                tolerance: item.terms.room(for: group.priority), range: bucket.range, terms: item.terms)
+                tolerance: item.terms.room(for: group.priority), range: bucket.range, terms: item.terms,
+                mayWait: group.mayWaitForTurn)
             var request = PendingRequest(
                 bucket: bucket, key: item.name?.key ?? [], cost: cost, purpose: group.purpose,
                 maximumWait: group.maximumWait,

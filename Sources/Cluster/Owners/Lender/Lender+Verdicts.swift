@@ -32,6 +32,8 @@ extension Lender {
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = AxisTime(ns: decision.resetAfter)
             verdict.refusalTat = verdict.tat - decision.borrowed
+            // Its turn may be ahead of others.
+            if request.mayWait { verdict.tat = min(verdict.tat, AxisTime(ns: request.tolerance) + decision.dueIn) }
             if let span = decided.span, let bracket = holder.bracket(of: request.range), bracket.tag == span.tag {
                 verdict.axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
                 verdict.tat = span.end

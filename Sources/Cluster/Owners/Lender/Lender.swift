@@ -20,6 +20,7 @@ public struct Lender: ~Copyable {
         var range: RangeID
         /// The limit as the client knows it.
         var terms: BucketTerms
+        var mayWait: Bool
     }
 
     /// An admission of a client's request from the node's own allowances; for the decision log of tests.

@@ -219,7 +219,8 @@ extension Owner {
             }
             guard case .admitted(let end) = gap else { break }
             noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
-            give(rest.takeFirst(endingAt: end, axis: axis), to: rest.conversation)
+            let shown: AxisTime = tenures[range].shownTat(of: bucket, axis: axis)
+            give(rest.takeFirst(endingAt: end, shown: max(end, shown), axis: axis), to: rest.conversation)
         }
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
@@ -301,8 +302,7 @@ extension Owner {
             tenures[range].notePermits(1, of: waiter, upTo: end, in: bucket, now: now)
             addClaim(of: waiter.group, to: bucket.id, state: state)
             // The spans may not be adjacent, so each gets its own verdict.
-            var verdict: Verdict = waiter.takeFirst(endingAt: end, axis: axis)
-            verdict.refusalTat = shown
+            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, axis: axis)
             verdict.epoch = tenures[range].epoch
             give(verdict, to: waiter.conversation)
         }

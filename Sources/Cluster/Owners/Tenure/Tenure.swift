@@ -45,11 +45,13 @@ struct Tenure: ~Copyable {
             AdmissionID(conversation: conversation, ticket: group.firstTicket &+ UInt64(k), axis: axis)
         }
 
-        /// Takes out its first request, and returns the verdict that admits it.
-        mutating func takeFirst(endingAt end: AxisTime, axis: AxisTime) -> Verdict {
+        /// Takes out its first request, and returns the verdict that admits it to a place within the bucket.
+        mutating func takeFirst(endingAt end: AxisTime, shown: AxisTime, axis: AxisTime) -> Verdict {
             defer { (group.firstTicket, group.count) = (group.firstTicket + 1, group.count - 1) }
-            return Verdict(
+            var verdict = Verdict(
                 firstTicket: group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
+            verdict.refusalTat = shown
+            return verdict
         }
     }
 

@@ -44,19 +44,24 @@ package final class AccountView: @unchecked Sendable {
         return least
     }
 
-    /// How far ``remaining(after:)`` falls if the key takes tokens under another plan. That plan decides how many of
-    /// them credits pay for.
-    package func loss(to cost: Int64, under other: AccountView, after spent: (own: Int64, other: Int64)) -> Int64 {
+    /// The view after `spent.own` tokens, and then `cost` more under `other`'s plan. That plan decides how many of them
+    /// credits pay for.
+    package func taking(_ cost: Int64, under other: AccountView, after spent: (own: Int64, other: Int64))
+        -> AccountView
+    {
         let paid: Int64 = other.credits(after: spent.other) - other.credits(after: spent.other + cost)
         let paidIn: Int64? = other.answer.particulars?.firstIndex { $0.credits > 0 }.map {
             other.answer.windows[$0].length
         }
-        let left: [Int64] = answer.windows.indices.map { i in
+        var later: AccountAnswer = answer
+        for i in answer.windows.indices {
             let standing: LimitStanding = standing(of: i, after: spent.own, now: heardAt)
-            let counted: Int64 = answer.windows[i].length == paidIn ? cost - paid : cost
-            return max(0, standing.remaining - standing.credits - counted) + max(0, standing.credits - paid)
+            later.windows[i].used = (Amount(standing.used) + cost).value
+            later.particulars?[i].fromCredits =
+                (Amount(standing.fromCredits) + (standing.window == paidIn ? paid : 0)).value
+            later.particulars?[i].credits = max(0, standing.credits - paid)
         }
-        return left.min().map { remaining(after: spent.own) - $0 } ?? cost
+        return AccountView(of: account, rate: rate, tier: tier, answer: later, heardAt: heardAt)
     }
 
     /// Whether the tokens of a refused request count too.
