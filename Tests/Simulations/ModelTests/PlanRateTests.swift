@@ -255,6 +255,18 @@ struct PlanRateTests {
         #expect(run.answers(to: look, at: (owner + 1) % 3)[0].state?.rateRemaining == 37)
     }
 
+    @Test(arguments: [false, true]) func aStoredPlanThatTheRuleHasLostPutsNoRateInForce(isDeleted: Bool) {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(20), plans: ["lost": Model.Plan()]))
+        run.change(.plan("lost"))
+        run.call(.put(Model.Rule("r", quotas: monthly(20), plans: ["b": .init(rate: daily(500))])))
+        run.take(20, plan: "b")
+        run.call(isDeleted ? .delete(rule: "r") : .put(Model.Rule("r", quotas: monthly(20), plans: ["b": .init()])))
+        run.perform(.restart([0]))
+        run.call(.put(Model.Rule("r", rate: .init(1, per: 1, burst: 100), plans: ["b": .init(rate: daily(500))])))
+        run.perform(.wait(seconds: 5))
+        #expect(run.look()?.rateRemaining == 80 && run.disagreement == nil)
+    }
+
     @Test func aPlanThatWasRemovedDoesNotKeepALaterRateAway() {
         var rule = Model.Rule("r", quotas: monthly(100))
         rule.plans = ["slow": Model.Plan(rate: Model.Rate(20, per: 86_400))]

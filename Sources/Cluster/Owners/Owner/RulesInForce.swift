@@ -79,6 +79,11 @@ struct RulesInForce: Sendable {
     /// Notes that all ranges were searched for the keys of plans with a new rate.
     mutating func forgetNewRates() { for at in rules.values.indices { rules.values[at].hasNewRate = false } }
 
+    /// Whether a tag's rule has this plan, or had it when it was deleted. Any other stored plan has no effect.
+    func has(_ plan: PlanID, under tag: LimitTag) -> Bool {
+        plan == .none || (rules[tag.limit] ?? deleted[tag.limit])?.plans[plan.number] != nil
+    }
+
     func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }
 
     /// The rate in force for a key: that of `plan` if the rule has it, or else that of the key's last request. Nil if

@@ -163,7 +163,7 @@ extension Tenure {
         guard let (tag, terms) = rules.rate(of: id, writtenIn: old, plan: plan) else {
             // Its usage drains as before, but no longer follows the changes of its old plan.
             var tag: LimitTag = old
-            if let plan, old.plan != 0 { tag.plan = plan.number }
+            if let plan, old.plan != 0, rules.has(plan, under: old) { tag.plan = plan.number }
             if tag != old { rename(id, &record, to: tag, axis: axis) }
             return
         }
