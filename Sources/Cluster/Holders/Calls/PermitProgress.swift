@@ -178,9 +178,11 @@ struct PermitProgress {
             // The new view has its own tokens already.
             account!.spent = -own.tokens
         }
-        guard isLater, other.takes, let own = rate, let last = other.rate else { return }
-        rate!.remaining = max(0, min(own.remaining, own.limit - (last.limit - last.remaining)))
-        rate!.resetAfter = last.resetAfter
+        // An owner may decide requests for one rate in any order.
+        guard let own = rate, let seen = other.rate, case let left = own.limit - (seen.limit - seen.remaining),
+            left < own.remaining
+        else { return }
+        (rate!.remaining, rate!.resetAfter) = (max(0, left), seen.resetAfter)
     }
 
     /// What its rate would decide, by a look at it.
