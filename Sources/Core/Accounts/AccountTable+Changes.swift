@@ -46,7 +46,10 @@ extension AccountTable {
             var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
             switch item.action {
             case .show: continue
-            case .reset: forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
+            case .reset:
+                // A rule without rates resets none, so that of an earlier version still needs its rest.
+                if policy.hasRates { reservations.update(of: account) { $0.forgetRate(of: account) } }
+                forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
             case .plan(let name):
                 store(name.map { StoredPlan(plan: PlanID(name: $0), rule: knowsCalls ? rule : 0) }, as: account)
             case .block(let time):
@@ -122,7 +125,6 @@ extension AccountTable {
     private mutating func reset(_ customer: Customer, by limits: AccountLimits) -> [Quota] {
         let account: BucketID = customer.account
         store(nil as Block?, as: account)
-        reservations.update(of: account) { $0.forgetRate(of: account) }
         let own: ShortList<CounterTerms> = allCounters(of: account, by: limits)
         for end in CallerWindow.endsInRules {
             let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id

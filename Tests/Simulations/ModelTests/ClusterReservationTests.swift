@@ -161,6 +161,16 @@ struct ClusterReservationTests {
         #expect(run.look()?.quotas.map { [$0.used, $0.previousUsed] } == [[70, 5]])
     }
 
+    @Test func aResetWhileItsRuleHasNoRateLeavesItsRestToTheRate() {
+        let run = ModelRun(Model.Rule("r", rate: daily(40)))
+        run.reserve(30, as: 1)
+        run.call(.put(Model.Rule("r", quotas: monthly(100))))
+        run.change(.reset)
+        run.call(.put(Model.Rule("r", rate: daily(40))))
+        run.call(.commit(id: 1, actual: 10))
+        #expect(run.look()?.rateRemaining == 30 && run.disagreement == nil)
+    }
+
     @Test func aResetLeavesItsRestToTheWindowBefore() {
         let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.minute))]))
         run.reserve(80, as: 1)
