@@ -44,6 +44,15 @@ struct CrashedQueueTests {
         #expect(try #require(turn(10, at: staying)) >= 19 && run.disagreement == nil)
     }
 
+    @Test func aRestComesBackIfAllTurnsWereGivenUpJustBefore() {
+        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
+        for cost in [5, 2] { turn(cost, at: leaving) }
+        run.perform(.hangUp(node: leaving))
+        run.perform(.crash([owner]))
+        cancel()
+        #expect(turn(9, at: staying) == 0 && run.disagreement == nil)
+    }
+
     /// The log has had no time to list the turn.
     @Test(arguments: [0, 1]) func aRestComesBackBelowAnOpenQueue(furtherCrashes: Int) throws {
         run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))

@@ -115,7 +115,9 @@ extension Tenure {
     /// Notes that a turn was given up. Its place is not handed out again while the log may list it, or it could come
     /// back twice.
     mutating func leaveQueue(of bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime) {
-        queues.entries[bucket.id]?.changedAt = axis
+        // An empty queue is closed at once. After a crash, an open one would keep the rests of reservations.
+        let isEmpty: Bool = !hasWaitingTurns(bucket.id, axis: axis)
+        defer { queues.entries[bucket.id]?.changedAt = isEmpty ? axis - OpenQueues.quietTime : axis }
         guard log.queues[bucket.id] != nil, openEnd(of: bucket.id, log: log) == nil else { return }
         lowerBound(of: bucket.id, &bucket.record)
         if queues.entries[bucket.id] == nil { openQueue(of: bucket, log: log, axis: axis) { $0 } }
