@@ -66,6 +66,15 @@ extension Model {
             (spent, ends) = (spent - back, ends.mapValues { $0 > end ? $0 - back : $0 })
         }
 
+        /// For how long nothing drains before so many tokens have.
+        func idleTime(untilDrained tokens: Double, extra: Double) -> Double {
+            var (drained, idle): (Double, Double) = (max(0, spent + extra), 0)
+            for turn in turns where drained < tokens {
+                (idle, drained) = (max(idle, turn.dueIn - drained / perSecond), drained + turn.tokens)
+            }
+            return idle
+        }
+
         /// The waits after which `cost` more tokens fit, so that all turns keep their times and stay within the rate.
         /// The last one is behind them all. `extra` more tokens count as spent, and turns may lack `leeway` seconds.
         func freeTurns(for cost: Int, extra: Double = 0, leeway: Double = 0) -> [Double] {

@@ -80,8 +80,8 @@ extension Model {
             if answer.status == .ok, let (id, life) = held {
                 let finalAt: [Period.Counter: Double] = self[name].windows.reduce(into: [:]) { all, counted in
                     guard windows[counted.key] != nil, !counted.key.slides else { return }
-                    let waits: [Double] = [3_660, counted.key.length / 2]
-                    all[counted.key] = counted.value.end + (reserving == nil ? waits.min()! : waits.max()!)
+                    let longest: Double = reserving == nil ? 3_660 : .infinity
+                    all[counted.key] = counted.value.end + min(longest, counted.key.length / 2)
                 }
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
@@ -172,6 +172,7 @@ extension Model {
             var bucket: Bucket = self[permit.name].bucket
             bucket.follow(limits)
             var times: [Double] = [wait(of: permit.name, for: cost, rate, burst: burst)]
+            if delay == 0 { times[0] += bucket.idleTime(untilDrained: times[0] * rate.perSecond, extra: extra) }
             // Only a call that may wait goes ahead of those that do.
             if times[0] > 0, delay > 0, waits.longest == 0 {
                 times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)

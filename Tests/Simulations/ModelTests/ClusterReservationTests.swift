@@ -161,6 +161,15 @@ struct ClusterReservationTests {
         #expect(run.look()?.quotas.map { [$0.used, $0.previousUsed] } == [[70, 5]])
     }
 
+    /// Its bill must be final while it can still be exported.
+    @Test(arguments: [(65, 10), (85, 40)]) func aShortWindowWaitsHalfAPeriodForItsRest(seconds: Double, billed: Int) {
+        let run = ModelRun(Model.Rule("r", quotas: [Model.Quota(100, per: .calendar(.minute))]))
+        run.reserve(40, as: 1)
+        run.perform(.wait(seconds: seconds))
+        run.call(.commit(id: 1, actual: 10))
+        #expect(run.look()?.quotas.map(\.previousUsed) == [billed] && run.disagreement == nil)
+    }
+
     @Test func aResetWhileItsRuleHasNoRateLeavesItsRestToTheRate() {
         let run = ModelRun(Model.Rule("r", rate: daily(40)))
         run.reserve(30, as: 1)

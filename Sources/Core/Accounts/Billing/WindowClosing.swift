@@ -21,20 +21,12 @@ struct WindowClosing: Sendable {
 
     /// Whether it takes back only the rest of reservations.
     func isClosed(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
-        hasWaited(since: end, at: clock) || isDue(end, of: period, at: clock)
-    }
-
-    /// Whether it takes back nothing. Only the reservations of embedded clients can last so long.
-    func isClosedToReservations(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
-        hasWaited(since: end, at: clock) && isDue(end, of: period, at: clock)
-    }
-
-    private func hasWaited(since end: Int64, at clock: ClusterClock) -> Bool {
         (clock.steady < heldUntil ? min(haltedAt, clock.time) : clock.time) - end >= WindowClosing.delay
+            || isClosedToReservations(end, of: period, at: clock)
     }
 
-    /// A window must close in time for its export, which ends with the next window.
-    private func isDue(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
+    /// Whether it takes back nothing. It must close in time for its export, which ends with the next window.
+    func isClosedToReservations(_ end: Int64, of period: Period?, at clock: ClusterClock) -> Bool {
         clock.time - end >= (period?.length ?? 0) / 2
     }
 }
