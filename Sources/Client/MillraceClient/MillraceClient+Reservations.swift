@@ -91,7 +91,7 @@ extension MillraceClient {
     /// ```
     ///
     /// Tokens that are committed too late, or never, count as used. At most `maximumReservations` reservations may be
-    /// open.
+    /// open. Without any `time` left, it takes nothing and throws `reservationExpired`.
     public func reserve(
         _ rule: String, key: String, cost: Int, priority: Priority = .normal, for time: Duration
     ) async throws -> ReserveResult {
@@ -123,7 +123,11 @@ extension MillraceClient {
         if cost == 0 {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }
-        let life: Int64 = max(1, time.nanoseconds)
+        let life: Int64 = time.nanoseconds
+        if life <= 0 {
+            throw MillraceClientError(
+                .reservationExpired, "nothing was reserved: the time must be above 0, not \(time)")
+        }
         let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
         let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life).idempotent(by: once))
         try validate(repeat: answer.decision, about: permit, of: rule, plan: plan)

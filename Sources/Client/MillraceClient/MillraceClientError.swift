@@ -39,7 +39,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let tooManyPermits = Code(kind: .tooManyPermits)
         /// The reservation has already been committed or cancelled.
         public static let alreadySettled = Code(kind: .alreadySettled)
-        /// The reservation's time limit has passed, so its tokens count as used.
+        /// The reservation's time limit has passed, so its tokens count as used. Or it had no time, and took none.
         public static let reservationExpired = Code(kind: .reservationExpired)
         /// More tokens were used than reserved. All reserved ones count as used.
         public static let actualAboveReserved = Code(kind: .actualAboveReserved)

@@ -474,6 +474,10 @@ struct SystemTests {
                     #expect(code { try one.commit(10) } == .alreadySettled)
                     #expect(code { try one.cancel() } == .alreadySettled)
                 }
+                for time in [Duration.zero, .seconds(-1)] {
+                    let error = await #expect(throws: MillraceClientError.self) { try await reserve(50, for: time) }
+                    #expect(error?.code == .reservationExpired)
+                }
                 // 90 tokens are left: 40 in the bucket, and 50 in this client's allowance.
                 do {
                     let two = try #require(try await reserve(50))
