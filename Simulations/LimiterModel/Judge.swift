@@ -270,7 +270,10 @@ package struct Judge {
         }
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
-        let shortest: Double = isAlone ? waits.min()! - max(2 * precision, callDuration) : -1
+        // A wait that comes from a look counts turns as draining before they have come.
+        let idle: Double =
+            names(of: call).map { model[$0].bucket.idleTime(untilDrained: .infinity, extra: 0) }.max() ?? 0
+        let shortest: Double = isAlone ? waits.min()! - idle - max(2 * precision, callDuration) : -1
         let other = fitting.first { reading in
             takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
         }

@@ -32,8 +32,8 @@ extension MillraceClient {
             case overloaded
         }
 
-        /// The rule that decided. For several permits: the one that refused, or else the one with the fewest tokens
-        /// left.
+        /// The rule that decided. For several permits: the one that refused, or else the one with the smallest part
+        /// of its limit left.
         public let rule: String
         let core: LimiterCore.Decision
         private let admission: AccountAdmission?

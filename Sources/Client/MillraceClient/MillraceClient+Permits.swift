@@ -29,7 +29,7 @@ extension MillraceClient {
     /// Asks for several permits and gets all of them or none, even if different nodes own their keys.
     ///
     /// If one is refused, the others take nothing. The decision is that of the rule that refused, or else of the one
-    /// with the fewest tokens left.
+    /// with the smallest part of its limit left.
     ///
     /// ```swift
     /// let decision = try await client.acquireAll([

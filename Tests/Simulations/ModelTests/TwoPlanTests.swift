@@ -1,6 +1,9 @@
+import LimiterCore
 import LimiterModel
-import ModelRuns
 import Testing
+
+@testable import ModelRuns
+@testable import Simulator
 
 /// One call's permits for a key under two plans pass if they would pass one after the other.
 struct TwoPlanTests {
@@ -51,6 +54,14 @@ struct TwoPlanTests {
         #expect(remaining(2, 3) == [5, 95])
         #expect(remaining(0, 1) == [4, 94])
         #expect(remaining(3, 5) == [0, 86] && run.disagreement == nil)
+    }
+
+    @Test func theTimeUntilFullIsThatOfThePlanThatDecides() throws {
+        let run = ModelRun(Model.Rule("r", rate: daily(24), plans: ["d": .init(rate: daily(240))]))
+        let permits = [Model.Permit("r", "k", cost: 1), Model.Permit("r", "k", cost: 9, plan: "d")]
+        let call = try run.request(for: .acquire(permits), in: run.cluster.nodes[0].process!.directory!)
+        let decision = try #require(run.cluster.answers(to: [call], at: 0).first).decision
+        #expect(decision.remaining == 14 && decision.resetAfter == 36_000 * ModelRun.second)
     }
 
     @Test func plansWithOneRateBlockAsOnePlanDoes() {

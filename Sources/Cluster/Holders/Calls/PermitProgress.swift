@@ -179,10 +179,12 @@ struct PermitProgress {
             account!.spent = -own.tokens
         }
         // An owner may decide requests for one rate in any order.
-        guard let own = rate, let seen = other.rate, case let left = own.limit - (seen.limit - seen.remaining),
-            left < own.remaining
+        guard let own = rate, let seen = other.rate, let terms = bucket?.terms,
+            case let used = seen.limit - seen.remaining, own.limit - used < own.remaining
         else { return }
-        (rate!.remaining, rate!.resetAfter) = (max(0, left), seen.resetAfter)
+        rate!.remaining = max(0, own.limit - used)
+        rate!.resetAfter =
+            other.bucket?.terms == terms ? seen.resetAfter : (Amount(used / terms.unit) * terms.emissionInterval).value
     }
 
     /// What its rate would decide, by a look at it.

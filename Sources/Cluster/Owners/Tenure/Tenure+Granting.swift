@@ -97,7 +97,9 @@ extension Tenure {
         let tat: AxisTime = max(.never, tat + closed - (group.purpose == .charge ? bucket.terms.maximumDebt : 0))
         let wait: Int64 = (Amount(tat - axis) + group.time - bucket.terms.room(for: group.priority)).value
         let held: Int64 = heldTime(of: bucket.id, for: group, axis: axis)
-        return tat - (wait - Loans.wait(wait, borrowed: closed + held + borrowedTime(of: bucket.id, axis: axis)))
+        let soonest: Int64 = Loans.wait(wait, borrowed: closed + held + borrowedTime(of: bucket.id, axis: axis))
+        let staysBehind: Bool = group.purpose == .take && !group.mayWaitForTurn
+        return tat - (wait - soonest) + (staysBehind ? idleTime(of: bucket, untilDrained: soonest, axis: axis) : 0)
     }
 
     // MARK: Allowances

@@ -90,6 +90,19 @@ extension Tenure {
 
     func hasWaitingTurns(_ id: BucketID, axis: AxisTime) -> Bool { turns[id].last { $0.due > axis } != nil }
 
+    /// For how long nothing drains before so much `time` of a bucket's usage has. A turn drains only once it has come.
+    func idleTime(of bucket: OwnedBucket, untilDrained time: Int64, axis: AxisTime) -> Int64 {
+        guard !turns.isEmpty, !returned.isEmpty else { return 0 }
+        let waiting: [Handover.Turn] = turns[bucket.id].filter { $0.lag == 0 && $0.due > axis }
+        let usage: Int64 = shownTat(of: bucket, axis: axis) - axis
+        var (drained, idle): (Int64, Int64) = (max(0, waiting.reduce(usage) { $0 - ($1.end - $1.start) }), 0)
+        for turn in waiting.sorted(by: { $0.due < $1.due }) where drained < time {
+            idle = max(idle, turn.due - axis - drained)
+            drained += turn.end - turn.start
+        }
+        return idle
+    }
+
     /// Notes refused requests. Returns whether they, and those before them, would fit in place of the key's turns. Then
     /// they may be the retries of callers that have left.
     mutating func noteRefusals(_ count: Int64, of group: WaitingGroup, by bucket: OwnedBucket, axis: AxisTime) -> Bool {
