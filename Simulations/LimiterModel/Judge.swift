@@ -270,10 +270,7 @@ package struct Judge {
         }
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
-        // A wait that comes from a look counts turns as draining before they have come.
-        let idle: Double =
-            names(of: call).map { model[$0].bucket.idleTime(untilDrained: .infinity, extra: 0) }.max() ?? 0
-        let shortest: Double = isAlone ? waits.min()! - idle - max(2 * precision, callDuration) : -1
+        let shortest: Double = isAlone ? waits.min()! - max(2 * precision, callDuration) : -1
         let other = fitting.first { reading in
             takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
         }
@@ -326,6 +323,7 @@ package struct Judge {
     func readings(of names: [Model.Name], through changed: Model) -> [Model] {
         var exact: Model = model
         (exact.extraUsage, exact.leeways, exact.sparedKeys, exact.callTime) = ({ _, _ in 0 }, [:], [], 0)
+        exact.drainsTurnsEarly = false
         return names.reduce([exact]) { readings, name in
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
@@ -351,6 +349,7 @@ package struct Judge {
                     // After a restart, turns may come early, so nobody may go ahead of them.
                     new.leeways[name] = choice.isSpared && choice.seconds > 0 ? -.infinity : -4 * choice.seconds
                     new.callTime = max(reading.callTime, -choice.seconds)
+                    if choice.seconds < 0 { new.drainsTurnsEarly = true }
                     if choice.isSpared { new.sparedKeys.insert(name) }
                     return new
                 }

@@ -41,15 +41,14 @@ struct DecisionAnswer {
         else { return nil }
         guard let account = decision.account else {
             return .neverPasses(
-                "this call's cost for the key is above the burst of \(decision.limit) tokens", raise: "the rule's burst"
-            )
+                "the cost for this key is above the burst of \(decision.limit) tokens", raise: "the rule's burst")
         }
         let who: String = account.plan.map { "the plan '\($0)'" } ?? "a key without a plan"
         // Credits extend only the longest quota, and another limit may be the one that is too small.
         let named: [LimitStanding] = account.limits.filter { $0.limit == decision.limit }
         let credits: Int64 = named.map(\.credits).min() ?? 0
         return .neverPasses(
-            "this call's cost for the key is above the \(decision.limit) tokens that \(who) gets at a time"
+            "the cost for this key is above the \(decision.limit) tokens that \(who) gets at a time"
                 + (credits > 0 ? " plus \(credits) credits" : ""), raise: "the key's limits")
     }
 
