@@ -323,7 +323,6 @@ package struct Judge {
     func readings(of names: [Model.Name], through changed: Model) -> [Model] {
         var exact: Model = model
         (exact.extraUsage, exact.leeways, exact.sparedKeys, exact.callTime) = ({ _, _ in 0 }, [:], [], 0)
-        exact.drainsTurnsEarly = false
         return names.reduce([exact]) { readings, name in
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
@@ -349,7 +348,6 @@ package struct Judge {
                     // After a restart, turns may come early, so nobody may go ahead of them.
                     new.leeways[name] = choice.isSpared && choice.seconds > 0 ? -.infinity : -4 * choice.seconds
                     new.callTime = max(reading.callTime, -choice.seconds)
-                    if choice.seconds < 0 { new.drainsTurnsEarly = true }
                     if choice.isSpared { new.sparedKeys.insert(name) }
                     return new
                 }

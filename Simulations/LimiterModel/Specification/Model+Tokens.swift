@@ -172,9 +172,7 @@ extension Model {
             var bucket: Bucket = self[permit.name].bucket
             bucket.follow(limits)
             var times: [Double] = [wait(of: permit.name, for: cost, rate, burst: burst)]
-            if delay == 0, !drainsTurnsEarly {
-                times[0] += bucket.idleTime(untilDrained: times[0] * rate.perSecond, extra: extra)
-            }
+            if delay == 0 { times[0] += bucket.idleTime(untilDrained: times[0] * rate.perSecond, extra: extra) }
             // Only a call that may wait goes ahead of those that do.
             if times[0] > 0, delay > 0, waits.longest == 0 {
                 times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)

@@ -53,8 +53,6 @@ package struct Model {
     var leeways: [Name: Double] = [:]
     /// How long the call may take. Turns that come meanwhile no longer wait.
     var callTime: Double = 0
-    /// A retry time that comes from a look lets turns drain before they have come.
-    var drainsTurnsEarly: Bool = false
     var sparedKeys: Set<Name> = []
     /// The turn that the present call's caller was told.
     var toldTurn: Double?

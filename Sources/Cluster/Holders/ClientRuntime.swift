@@ -38,7 +38,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var keyRequests = PendingKeyRequests()
     private var passed: PassedCalls
     /// Whether the node of this connection takes whole calls.
-    private var passesCalls: Bool = false
+    private var passesCalls: Bool { holder.passesCalls }
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
 
@@ -70,7 +70,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// this process, since a copy of the process must get a different number. Nodes before client protocol 4 take no
     /// calls.
     public mutating func connected(entropy: UInt64, takesCalls: Bool = true) {
-        passesCalls = takesCalls
+        holder.passesCalls = takesCalls
         isConnected = true
         reachableSince = nil
         self.entropy = entropy
@@ -81,7 +81,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Records that the connection is gone. Allowances stay valid, and requests wait for the next one.
     public mutating func disconnected() {
         passed.disconnected(now: lastPassedAt)
-        (isConnected, passesCalls) = (false, false)
+        (isConnected, holder.passesCalls) = (false, false)
         node = nil
         (goesAt, returnsUntil) = (nil, nil)
     }

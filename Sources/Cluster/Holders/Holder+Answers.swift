@@ -228,6 +228,7 @@ extension Holder {
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
             decision.retryAfter = verdict.wait(of: request)
+            verdict.addIdleTime(to: &decision)
             if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
@@ -235,7 +236,8 @@ extension Holder {
         // A single span or turn may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
         let tat: AxisTime = verdict.tat(of: number, time: time)
         let shown: AxisTime =
-            verdict.count > 1 ? tat : verdict.epoch != 0 ? verdict.refusalTat : max(tat, verdict.refusalTat)
+            verdict.count > 1 || request.cost == 0
+            ? tat : verdict.epoch != 0 ? verdict.refusalTat : max(tat, verdict.refusalTat)
         var decision = bucket.decision(allowed: true, cost: request.cost, tat: shown, at: verdict.axis)
         // A read-only request never waits, even if the bucket starts in debt under a new owner.
         if request.cost > 0, !request.gathers {
@@ -245,7 +247,11 @@ extension Holder {
         if request.purpose == .charge, verdict.admitted == verdict.count, verdict.refusalTat < verdict.tat {
             decision.dueIn = Loans.wait(decision.dueIn, borrowed: verdict.tat - verdict.refusalTat)
         }
-        if request.cost == 0 { decision.borrowed = min(max(0, verdict.tat - verdict.refusalTat), decision.resetAfter) }
+        if request.cost == 0 {
+            let least: Int64 = request.refusedTime > 0 ? -Rule.maximumDelay : 0
+            decision.borrowed = min(max(least, verdict.tat - verdict.refusalTat), decision.usage)
+        }
+        verdict.addIdleTime(to: &decision)
         let admitted = request.purpose == .giveBack ? 0 : request.cost
         keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }
         return decision
@@ -253,6 +259,12 @@ extension Holder {
 }
 
 extension Verdict {
+    fileprivate func addIdleTime(to decision: inout Decision) {
+        guard fullIn > decision.resetAfter else { return }
+        decision.idle = min(fullIn - decision.resetAfter, Rule.maximumDelay)
+        decision.resetAfter += decision.idle
+    }
+
     /// How long a request that it refuses must wait.
     func wait(of request: PendingRequest) -> Int64 {
         max(0, (Amount(refusalTat - axis) + (request.time ?? 0) - request.bucket.room).value)

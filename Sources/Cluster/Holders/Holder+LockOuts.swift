@@ -5,7 +5,13 @@ package import LimiterCore
 
 extension Holder {
     /// How long a crash may keep a quiet key short, in nanoseconds.
-    private static let crashCost: Int64 = 6_000_000_000
+    private static let quietCost: Int64 = 6_000_000_000
+
+    /// The virtual time that a crash may cost a key of a rule that blocks. Such a rule lends nothing, so a busy key
+    /// loses only what its bound had covered ahead.
+    package static func crashCost(to terms: BucketTerms) -> Int64 {
+        quietCost + (terms.isExact ? 0 : terms.longestLookAhead)
+    }
 
     /// Whether a crash may have caused a refusal by a rate.
     func doubts(_ refusal: Decision, by bucket: RequestedBucket, of step: OpenCalls.Step) -> Bool {
@@ -23,9 +29,9 @@ extension Holder {
         guard case let floor = floors[range.index], floor != .never else { return false }
         let asked: AxisTime? = bracket(of: range).map { AxisTime(ns: $0.base + drift.longest(time.ns)) }
         let age: Int64 = (asked ?? max(axis, floor)) - floor
-        // A rule that blocks lends nothing, so a busy key has lost only what its bound had covered ahead.
-        let cost: Int64 = Holder.crashCost + (terms.isExact ? 0 : terms.longestLookAhead)
-        // It stays until the bucket is full. A flood prevents that, so it counts for as long as that would take.
-        return age <= Holder.crashCost || age <= max(terms.tolerance, refusal.resetAfter) && refusal.retryAfter <= cost
+        // The cost stays until the bucket is full. A flood prevents that, so it counts for as long as that would take.
+        // Afterwards, the owner says whether it can explain all refusals.
+        return age <= Holder.quietCost
+            || age <= max(terms.tolerance, refusal.resetAfter) && refusal.retryAfter <= Holder.crashCost(to: terms)
     }
 }

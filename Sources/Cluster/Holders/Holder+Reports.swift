@@ -91,7 +91,11 @@ extension Holder {
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
-            items[place].add(WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls && !role.isClient))
+            var group = WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls)
+            if waiting.request.refusedTime > 0, knowsCalls || passesCalls {
+                group.refusedTime = waiting.request.refusedTime
+            }
+            items[place].add(group)
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = epochs[waiting.request.bucket.range.index]
             items[place].refunds.append(refund)
@@ -223,7 +227,6 @@ extension WaitingGroup {
         mayRefund = gathers || waiting.request.maximumWait > 0
         (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)
         if waiting.step!.kind == .take { quotaLeft = waiting.step!.call?.steps.quotaLeft }
-        if waiting.step!.kind == .look { refusedTime = waiting.step!.call?.steps.refusedTime(of: waiting.step!.permit) }
     }
 }
 

@@ -121,6 +121,8 @@ public struct Holder: ~Copyable {
     package var namesKeys = false
     /// Whether the log counts a call at once and keeps reservations, and owners know plans and refunds.
     package var knowsCalls: Bool = false
+    /// Whether it is a client's, and connected to a node that takes calls.
+    var passesCalls: Bool = false
     var loans: Loans
     /// Whether it asks for allowances. It stops before it leaves.
     var borrows = true

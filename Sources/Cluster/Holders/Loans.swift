@@ -29,7 +29,7 @@ package struct Loans {
 
     /// How long to wait for a bucket of which so much is borrowed. That is too short if those tokens get spent.
     package static func wait(_ wait: Int64, borrowed: Int64) -> Int64 {
-        wait <= returningTime ? wait : max(wait - borrowed, returningTime)
+        max(wait - borrowed, min(wait, returningTime))
     }
 
     var isEmpty: Bool { loans.isEmpty }

@@ -94,16 +94,16 @@ public struct Recorder: Sendable {
 
     /// The virtual time that the bucket had before the request.
     private static func timeLeft(in terms: BucketTerms, before request: borrowing WatchedRequest) -> Int64 {
-        var decision: Decision = request.decision
-        if request.bucket.isAccount || decision.account != nil {
-            // The decision itself describes the nearest limit.
-            decision.resetAfter = decision.account?.limits.first { $0.kind == .rate }?.resetAfter ?? 0
-        }
+        let decision: Decision = request.decision
+        // An account's decision describes its nearest limit.
+        let usage: Int64 =
+            request.bucket.isAccount || decision.account != nil
+            ? decision.account?.limits.first { $0.kind == .rate }?.resetAfter ?? 0 : decision.usage
         // It is unknown if no owner was asked.
         guard decision.outcome != .unavailable, !decision.isIsolated else { return terms.tolerance }
         let isSpent = decision.isAllowed && !decision.isShadowed
         let spent = isSpent ? terms.time(ofCharge: request.cost) ?? 0 : 0
-        let left = (Amount(terms.tolerance - min(decision.resetAfter, terms.tolerance + terms.maximumDebt)) + spent)
+        let left = (Amount(terms.tolerance - min(usage, terms.tolerance + terms.maximumDebt)) + spent)
         return min(terms.tolerance, left.value)
     }
 

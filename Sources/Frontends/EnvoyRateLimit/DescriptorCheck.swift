@@ -60,7 +60,7 @@ package struct DescriptorCheck {
         guard decision.outcome == .limited, !decision.hasNoRoom, case .bucket(let bucket, _) = target else {
             return false
         }
-        let room: Int64 = bucket.terms.tolerance + bucket.terms.maximumDebt - decision.resetAfter
+        let room: Int64 = bucket.terms.tolerance + bucket.terms.maximumDebt - decision.usage
         // An account's terms say nothing of the rate that has refused.
         let fitting: Int64 = bucket.isAccount ? asked / 2 : bucket.terms.tokens(in: room)
         // Other calls may use the room first. Halving ends that race.

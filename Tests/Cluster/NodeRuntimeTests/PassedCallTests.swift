@@ -160,6 +160,17 @@ struct PassedCallTests {
         #expect(told.inFormat11 == nil && (try? told.validateFromClient()) == nil)
     }
 
+    @Test func anEarlierClientHearsNothingOfIdleTime() {
+        func messages(fullIn: Int64) -> [ClientMessage] {
+            var verdict = Verdict(firstTicket: 1, count: 1, outcome: .decided)
+            verdict.fullIn = fullIn
+            let batch = VerdictBatch(first: 1, verdicts: [verdict])
+            let answer = Answer(conversation: 2, number: 3, readings: [], items: [], verdicts: batch)
+            return [.verdicts(conversation: 2, batch), .answer(answer)]
+        }
+        #expect(messages(fullIn: 7).map(\.inFormat11) == messages(fullIn: 0))
+    }
+
     @Test func changedMessagesAreRefusedOrKeepTheirBytes() throws {
         let client = try Client()
         client.reserve()

@@ -162,6 +162,27 @@ struct BlockTests {
         #expect(answer.status == .refused && answer.blocked == [false])
     }
 
+    /// The bucket takes 20 seconds to fill, but its caller never lets it.
+    @Test(arguments: [0, ScriptStep.client], [false, true])
+    func aCrashLongAgoBlocksNobodyUntilTheRefusalsAddUpToMore(node: Int, hasOtherPermit: Bool) throws {
+        let run = ModelRun(
+            Model.Rule("r", rate: .init(1, per: 1, burst: 20), blockFor: hour), Model.Rule("s", rate: daily(1_000)))
+        func take(_ cost: Int) -> Model.Answer {
+            let other = hasOtherPermit ? [Model.Permit("s", "k")] : []
+            return run.answers(to: .acquire([Model.Permit("r", "k", cost: cost)] + other), at: node)[0]
+        }
+        _ = take(15)
+        run.perform(.crash([try run.owner()]))
+        for _ in 0..<20 {
+            run.cluster.run(for: 3_000_000_000)
+            let left = try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining)
+            #expect(take(left).status == .ok)
+        }
+        let answers = (0..<6).map { _ in take(3) }
+        #expect(answers.allSatisfy { $0.status == .refused })
+        #expect(answers.first?.blocked.first == false && answers.last?.blocked.first == true)
+    }
+
     @Test func theNextOwnerKnowsThatACrashHasCostAKeyNothing() throws {
         let run = ModelRun(Model.Rule("r", rate: daily(100), blockFor: hour))
         run.perform(.crash([0, 1, 2]))

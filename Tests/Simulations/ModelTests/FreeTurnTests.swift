@@ -43,20 +43,6 @@ struct FreeTurnTests {
         #expect(answer.remaining == [0] && answer.dueIn == 0 && run.disagreement == nil)
     }
 
-    /// The turns come after 200, 400 and 600 seconds, and the first of them must have drained.
-    @Test(arguments: [0, ScriptStep.client]) func aCallThatCannotWaitPassesWhenItWasToldToRetry(node: Int) {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5))
-        rule.delay = 3_600
-        let run = ModelRun(rule)
-        run.reserve(5, as: 1)
-        for _ in 0..<3 { run.take(2, at: 1) }
-        run.call(.commit(id: 1, actual: 0))
-        let waits = (2...4).map { run.call(.reserve(id: $0, Model.Permit("r", "k")), at: node).retryAfter }
-        #expect(waits.allSatisfy { (385...400).contains($0) })
-        run.perform(.wait(seconds: waits[2]))
-        #expect(run.reserve(1, as: 5) == .ok && run.disagreement == nil)
-    }
-
     @Test func aCallThatCannotWaitForTheEndOfTheQueueGetsIt() {
         put(delay: 250)
         #expect([turn(), turn()] == [2, nil] && run.disagreement == nil)

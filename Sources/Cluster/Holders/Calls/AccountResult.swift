@@ -15,6 +15,15 @@ struct AccountResult {
     /// What puts its tokens back.
     var undoing: AccountReturn? { view.returning(tokens, after: spent) }
 
+    /// The same request's result, with figures that also have the tokens of another.
+    func including(_ other: AccountResult) -> AccountResult {
+        var result: AccountResult = self
+        result.view = view.taking(other.tokens, under: other.view, after: (spent + tokens, other.spent))
+        // The new view has its own tokens already.
+        result.spent = -tokens
+        return result
+    }
+
     /// The decision about a request for `cost` tokens, together with its rate's.
     func decision(about cost: Int64, rate: Decision?, isBrief: Bool, now: ClockTime) -> Decision {
         guard !isRefused else { return view.refusal(of: cost, after: spent, counted: tokens, rate: rate, now: now) }

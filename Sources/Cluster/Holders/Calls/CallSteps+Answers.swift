@@ -69,7 +69,7 @@ extension CallSteps {
         }
         if phase == .check, let refusal = permits[i].rate {
             // Only tokens that have come back clear or shorten a refusal. The refill of the pause does not.
-            let hasFallen: Bool = look.resetAfter - look.borrowed < refusal.resetAfter - 2 * (time - askedAt)
+            let hasFallen: Bool = look.usage - max(0, look.borrowed) < refusal.usage - 2 * (time - askedAt)
             // The refusal did not count what calls were holding, and they may have spent it.
             guard hasFallen || judged.retryAfter > refusal.retryAfter else { return }
         }

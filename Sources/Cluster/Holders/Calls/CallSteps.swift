@@ -162,9 +162,9 @@ struct CallSteps {
     /// See ``WaitingGroup/quotaLeft``.
     var quotaLeft: Int64? { permits.count == 1 && yieldsToRivals ? permit(0) { $0.quotaLeft } : nil }
 
-    /// See ``WaitingGroup/refusedTime``.
-    func refusedTime(of i: Int) -> Int64? {
-        phase == .check ? permit(i) { $0.isOverRate ? $0.bucket?.time(of: $0.rateCost) : nil } : nil
+    /// See ``PendingRequest/refusedTime``.
+    func refusedTime(of i: Int) -> Int64 {
+        phase == .replay ? 0 : permit(i) { $0.takes ? $0.bucket?.time(of: $0.rateCost) ?? 0 : 0 }
     }
 
     /// How long it must still wait for its turn, in nanoseconds.

@@ -117,9 +117,9 @@ extension Holder {
         }
         guard account.isRefused, let rate = permit.rate else { return }
         let id: BucketID = account.view.account.id
-        store.withTable(for: id) {
-            $0.accounts.byAccount[id]?.rateFullAt = now + min(rate.resetAfter - rate.borrowed, Limit.maximumTolerance)
-        }
+        // Only the owner knows how much idle time each cost must wait for.
+        let full: ClockTime? = rate.idle > 0 ? nil : now + min(rate.usage - rate.borrowed, Limit.maximumTolerance)
+        store.withTable(for: id) { $0.accounts.byAccount[id]?.rateFullAt = full }
     }
 
     /// Counts a decision of the log, for the size of allowances and for the list of busy keys.

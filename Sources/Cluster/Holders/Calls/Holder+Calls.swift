@@ -176,6 +176,7 @@ extension Holder {
         (onward.request.bucket, onward.request.closed) = (bucket, 0)
         if kind == .look {
             (onward.request.cost, onward.request.purpose, onward.request.gathers) = (0, .take, false)
+            onward.request.refusedTime = call.steps.refusedTime(of: i)
         } else if onward.request.purpose == .charge {
             onward.request.maximumWait = onward.request.bucket.terms.maximumDebt
         } else if takes, knowsCalls, let id = call.reservation?.id {

@@ -68,8 +68,12 @@ struct PermitProgress {
 
     /// Whether its quotas would refuse it even if allowances and the tokens of waiting calls came back.
     var lacksMoreThanMayReturn: Bool {
-        account.map { quotaCost - sparedCredits - $0.view.remaining(after: $0.spent) > $0.view.answer.borrowed }
-            ?? false
+        account.map { lack(by: $0) > $0.view.answer.borrowed } ?? false
+    }
+
+    /// How many tokens its quotas lack for it; 0 or less if it fits.
+    private func lack(by result: AccountResult) -> Int64 {
+        quotaCost - sparedCredits - result.view.remaining(after: result.spent)
     }
 
     /// Whether it may wait, and its quotas lack only what waiting calls have.
@@ -139,7 +143,7 @@ struct PermitProgress {
     }
 
     private func debt(by look: Decision) -> Int64 {
-        bucket.map { Loans.wait(max(0, look.resetAfter - $0.room), borrowed: look.borrowed) } ?? 0
+        bucket.map { Loans.wait(max(0, look.usage - $0.room), borrowed: look.borrowed) } ?? 0
     }
 
     /// How long it must still wait for its turn, in nanoseconds.
@@ -151,11 +155,7 @@ struct PermitProgress {
     /// Takes its account as it is, and sees whether the request would fit.
     mutating func read(_ result: AccountResult) {
         account = result
-        guard takes,
-            result.view.answer.blockedUntil > 0
-                || result.view.remaining(after: result.spent) < quotaCost - sparedCredits
-        else { return }
-        account!.isRefused = true
+        if takes, result.view.answer.blockedUntil > 0 || lack(by: result) > 0 { account!.isRefused = true }
     }
 
     /// Notes what an earlier permit for its key leaves of its credits, if that has another plan.
@@ -173,10 +173,7 @@ struct PermitProgress {
     /// Adds to its figures what another permit for its key has taken, if its own answers were too early to have that.
     mutating func include(_ other: PermitProgress, isLater: Bool) {
         if let own = account, let taken = other.account, taken.tokens > 0, isLater || !isCounted {
-            account!.view = own.view.taking(
-                taken.tokens, under: taken.view, after: (own.spent + own.tokens, taken.spent))
-            // The new view has its own tokens already.
-            account!.spent = -own.tokens
+            account = own.including(taken)
         }
         // An owner may decide requests for one rate in any order.
         guard let own = rate, let seen = other.rate, let terms = bucket?.terms,
@@ -189,7 +186,7 @@ struct PermitProgress {
 
     /// What its rate would decide, by a look at it.
     func judged(by look: Decision) -> Decision {
-        guard takes, let bucket, let wait = bucket.wait(for: rateCost, resetAfter: look.resetAfter),
+        guard takes, let bucket, let wait = bucket.wait(for: rateCost, usage: look.usage),
             wait > (bucket.mayWait ? request.maximumWait : 0)
         else { return look }
         var refusal: Decision = look

@@ -30,7 +30,7 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// The virtual time of what their quotas had left, if that is less than the bucket could admit at once.
     /// From nodes only, and from log format 12 on.
     package var quotaLeft: Int64?
-    /// For looks that check a refusal, the virtual time that was refused. From nodes only, and from log format 12 on.
+    /// For the looks of a refused call, the virtual time that it asks for. From log format 12 and client protocol 4 on.
     package var refusedTime: Int64?
 
     public init(
@@ -273,13 +273,17 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     /// The bucket's `tat` after the last admitted request.
     public var tat: AxisTime
     /// The `tat` used to refuse the others. It is ahead of ``tat`` for a holder that has had more than its share, and
-    /// behind it by the debt that a charge may leave, and by borrowed tokens. Looks and charges have those here. If a
-    /// single request has got a place within the bucket, ``tat`` is its end, and this is the bucket's.
+    /// behind it by the debt that a charge may leave, and by borrowed tokens. Looks and charges have those here. It is
+    /// also ahead by the ``Decision/idle`` time of the wait. If a single request has got a place within the bucket,
+    /// ``tat`` is its end, and this is the bucket's.
     public var refusalTat: AxisTime
     /// The epoch of the spans, for requests that gather; 0 otherwise.
     public var epoch: UInt64 = 0
     /// For nodes only, and from log format 12 on.
     package var doubt: Doubt = .refill
+    /// How long the bucket takes to fill, if that includes ``Decision/idle`` time; 0 otherwise. From log format 12 and
+    /// client protocol 4 on.
+    package var fullIn: Int64 = 0
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,
@@ -354,6 +358,13 @@ public struct VerdictBatch: Hashable, Sendable {
 
     /// The number of the last one; ``first`` - 1 if there is none.
     public var last: UInt64 { first + UInt64(verdicts.count) - 1 }
+
+    /// As a client before protocol 4 can read it.
+    var inFormat11: VerdictBatch {
+        var batch: VerdictBatch = self
+        for i in verdicts.indices where verdicts[i].fullIn != 0 { batch.verdicts[i].fullIn = 0 }
+        return batch
+    }
 }
 
 /// The owner's answer to one report.

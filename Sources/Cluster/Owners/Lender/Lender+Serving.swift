@@ -177,6 +177,7 @@ extension Lender {
             // A client that only makes reservations asks for no allowance.
             request.isDemand = !group.gathers || item.want > 0
             request.closed = group.closed
+            if group.time == 0, !mayBeBlocked { request.refusedTime = group.refusedTime ?? 0 }
             holder.submit(request, sink: Holder.clientSink, now: now)
         }
     }

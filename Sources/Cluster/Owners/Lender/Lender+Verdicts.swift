@@ -14,7 +14,8 @@ extension Lender {
         if decision.account != nil {
             // A client works out what is left from the time until its own idea of the bucket is full.
             let left = Amount(decision.remaining / request.terms.unit) * request.terms.emissionInterval
-            decision.resetAfter = (Amount(max(0, request.tolerance - left.value)) + decision.dueIn).value
+            let usage: Amount = Amount(max(0, request.tolerance - left.value)) + decision.dueIn
+            (decision.resetAfter, decision.idle) = (usage.value, 0)
         }
         shares.charge(
             request.id, to: request.conversation,
@@ -30,14 +31,14 @@ extension Lender {
             }
             // Only the difference of the two times matters, unless the client gathers tokens.
             verdict.axis = AxisTime(ns: 0)
-            verdict.tat = AxisTime(ns: decision.resetAfter)
+            verdict.tat = AxisTime(ns: decision.usage)
             verdict.refusalTat = verdict.tat - decision.borrowed
             // Its turn may be ahead of others.
             if request.mayWait { verdict.tat = min(verdict.tat, AxisTime(ns: request.tolerance) + decision.dueIn) }
             if let span = decided.span, let bracket = holder.bracket(of: request.range), bracket.tag == span.tag {
                 verdict.axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
                 verdict.tat = span.end
-                verdict.refusalTat = verdict.axis + decision.resetAfter
+                verdict.refusalTat = verdict.axis + decision.usage
                 verdict.epoch = bracket.epoch
                 remember(
                     AxisSpan(start: span.start, end: span.end), of: request.id, lentTo: request.conversation,
@@ -45,7 +46,7 @@ extension Lender {
             }
         case .limited:
             verdict.axis = AxisTime(ns: 0)
-            verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.resetAfter)
+            verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.usage)
             verdict.refusalTat = AxisTime(ns: max(0, decision.retryAfter) - request.time + request.tolerance)
         case .unavailable:
             switch decision.cause {
@@ -54,6 +55,7 @@ extension Lender {
             case .isolated, .starting, .notUpgraded, .none: verdict.outcome = .cutOff
             }
         }
+        if decision.idle > 0 { verdict.fullIn = decision.resetAfter }
         if decision.isIsolated { verdict.outcome = .isolated }
         if decision.account?.blockedUntil != nil {
             verdict.add(.blocked)

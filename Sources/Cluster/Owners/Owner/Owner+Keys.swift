@@ -179,12 +179,3 @@ extension Owner {
         }
     }
 }
-
-extension Verdict {
-    /// The answer to requests that take nothing.
-    init(looking group: WaitingGroup, at axis: AxisTime, tat: AxisTime) {
-        self.init(
-            firstTicket: group.firstTicket, count: group.count, outcome: .decided, admitted: group.count, axis: axis,
-            tat: tat)
-    }
-}

@@ -133,7 +133,9 @@ extension Owner {
         // A key may be reset or get a faster limit at any time. Holders must not refuse it for long after that.
         let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
         // Nor must they refuse it for tokens that calls may return.
-        let tat: AxisTime = allowance == nil ? tenures[range].withoutHeld(shown, of: bucket.id, axis: axis) : shown
+        var tat: AxisTime = allowance == nil ? tenures[range].withoutHeld(shown, of: bucket.id, axis: axis) : shown
+        let (token, whole): (Int64, Int64) = (item.terms.emissionInterval, item.terms.tolerance)
+        tat = tat + tenures[range].idleTime(of: bucket, showing: tat, for: token, in: whole, axis: axis)
         return AnswerItem(
             range: range, id: item.id, tat: tat + turn.share.shownClosed, mayFall: mayFall, allowance: allowance)
     }
@@ -172,11 +174,8 @@ extension Owner {
             {
                 return false
             }
-            var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
-            // What later calls hold must not uphold a refusal either.
-            if waiter.group.awaitsCalls { look.tat = tenures[range].withoutHeld(look.tat, of: bucket.id, axis: axis) }
-            look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
-            look.doubt = tenures[range].doubt(ofLook: waiter.group, at: bucket, in: state.format, axis: axis)
+            let look: Verdict = tenures[range].look(
+                waiter.group, at: bucket, by: rules, in: state.format, log: state[range], axis: axis)
             give(look, to: waiter.conversation)
             endClaim(waiter.group.claim, to: bucket.id, state: state)
             return false
@@ -220,7 +219,8 @@ extension Owner {
             guard case .admitted(let end) = gap else { break }
             noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
             let shown: AxisTime = tenures[range].shownTat(of: bucket, axis: axis)
-            give(rest.takeFirst(endingAt: end, shown: max(end, shown), axis: axis), to: rest.conversation)
+            let fullIn: Int64 = tenures[range].fullIn(bucket, in: state.format, axis: axis)
+            give(rest.takeFirst(endingAt: end, shown: shown, fullIn: fullIn, axis: axis), to: rest.conversation)
         }
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
@@ -251,13 +251,16 @@ extension Owner {
                 firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
                 admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
             verdict.refusalTat = standing
+            verdict.fullIn = tenures[range].fullIn(bucket, in: state.format, axis: axis)
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
                 let mayBeRetries: Bool = tenures[range].noteRefusals(ruling.refused, of: group, by: bucket, axis: axis)
+                let mayBeCost: Bool = tenures[range].blameCrash(
+                    for: ruling.refused, like: group, of: bucket, by: rules, log: state[range], axis: axis)
                 verdict.doubt = tenures[range].doubt(
-                    of: bucket.id, isEstimate: bucket.record.isEstimate, blamesTurns: mayBeRetries, in: state.format,
-                    axis: axis)
+                    of: bucket.id, isExcused: mayBeRetries || mayBeCost, isEstimate: bucket.record.isEstimate,
+                    in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }
@@ -301,8 +304,9 @@ extension Owner {
             nameAdmissions(1, of: waiter, axis: axis)
             tenures[range].notePermits(1, of: waiter, upTo: end, in: bucket, now: now)
             addClaim(of: waiter.group, to: bucket.id, state: state)
+            let fullIn: Int64 = tenures[range].fullIn(bucket, in: state.format, axis: axis)
             // The spans may not be adjacent, so each gets its own verdict.
-            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, axis: axis)
+            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, fullIn: fullIn, axis: axis)
             verdict.epoch = tenures[range].epoch
             give(verdict, to: waiter.conversation)
         }

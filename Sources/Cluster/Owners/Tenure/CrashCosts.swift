@@ -12,6 +12,8 @@ struct CrashCosts {
     /// The keys for which another rate may have made tokens of the rest, or that keep a turn which was given up, and
     /// when those have drained.
     private var tokenEnds: [BucketID: AxisTime] = [:]
+    /// The virtual time that was refused to keys which still lack a crash's cost, and for how long that counts.
+    private var refused: [BucketID: (time: Amount, until: AxisTime)] = [:]
 
     func time(of id: BucketID, at axis: AxisTime) -> Int64 {
         axis < lastSlackEnd ? max(0, (slackEnds[id] ?? axis) - axis) : 0
@@ -28,6 +30,14 @@ struct CrashCosts {
         if tokenEnds.count < Handover.maximumPieces || tokenEnds[id] != nil { tokenEnds[id] = end }
     }
 
+    /// Returns the key's sum; nil if there is no room for it.
+    mutating func noteRefused(_ time: Amount, of id: BucketID, until end: AxisTime, at axis: AxisTime) -> Amount? {
+        guard refused.count < Handover.maximumPieces || refused[id] != nil else { return nil }
+        let all: Amount = time + (refused[id].map { $0.until > axis ? $0.time.value : 0 } ?? 0)
+        refused[id] = (all, end)
+        return all
+    }
+
     /// Moves a key's costs to where its usage now lies. Its slack ends by its start.
     mutating func move(of id: BucketID, to usage: AxisSpan) {
         if let old = slackEnds[id] { slackEnds[id] = min(old, usage.start) }
@@ -42,35 +52,40 @@ struct CrashCosts {
     mutating func expire(at axis: AxisTime) {
         if axis >= lastSlackEnd { slackEnds = [:] }
         if !tokenEnds.isEmpty { tokenEnds = tokenEnds.filter { $0.value > axis } }
+        if !refused.isEmpty { refused = refused.filter { $0.value.until > axis } }
     }
 }
 
 extension Tenure {
-    /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value. `blamesTurns`
-    /// says that callers who have left their turns may have caused a refusal.
-    func doubt(of id: BucketID, isEstimate: Bool, blamesTurns: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt
-    {
+    /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value. `isExcused` says that
+    /// a crash, or callers who have left their turns, may have caused a refusal.
+    func doubt(of id: BucketID, isExcused: Bool, isEstimate: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt {
         guard format >= .calls else { return .refill }
-        if blamesTurns || crashCosts.hasTokens(of: id, at: axis) { return .all }
+        if isExcused || crashCosts.hasTokens(of: id, at: axis) { return .all }
         return isEstimate ? .refill : .nothing
-    }
-
-    /// The same for a look.
-    func doubt(ofLook group: WaitingGroup, at bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Verdict.Doubt {
-        let blamesTurns: Bool =
-            hasWaitingTurns(bucket.id, axis: axis)
-            && group.refusedTime.map { time in
-                fitsInPlaceOfTurns(max(time, turns.refused[bucket.id] ?? 0), for: group, in: bucket, axis: axis)
-            } != false
-        return doubt(
-            of: bucket.id, isEstimate: bucket.record.isEstimate, blamesTurns: blamesTurns, in: format, axis: axis)
     }
 
     /// The same for a look at a key that has another rate, or no record.
     func doubt(ofLookAt id: BucketID, in format: Format, axis: AxisTime) -> Verdict.Doubt {
         let isEstimate: Bool = buckets.find(id).map { buckets[$0].isEstimate } ?? true
-        return doubt(
-            of: id, isEstimate: isEstimate, blamesTurns: hasWaitingTurns(id, axis: axis), in: format, axis: axis)
+        return doubt(of: id, isExcused: hasWaitingTurns(id, axis: axis), isEstimate: isEstimate, in: format, axis: axis)
+    }
+
+    /// Notes refused requests of a rule that blocks. Returns whether they, and those before them, might have passed
+    /// with the tokens that a crash has cost their key.
+    mutating func blameCrash(
+        for count: Int64, like group: WaitingGroup, of bucket: OwnedBucket, by rules: RulesInForce,
+        log: borrowing RangeState, axis: AxisTime
+    ) -> Bool {
+        guard bucket.record.isEstimate, log.floor > .never, !isLegacy, group.purpose == .take,
+            rules.blocking.contains(tags[bucket.record.tag].limit)
+        else { return false }
+        let allowed: AxisTime = allowedEnd(
+            of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: 0, axis: axis)
+        let (time, room): (Amount, Int64) = (Amount(group.time) * count, allowed - shownTat(of: bucket, axis: axis))
+        guard time.value > room, let all = crashCosts.noteRefused(time, of: bucket.id, until: bucket.tat, at: axis)
+        else { return false }
+        return (all - room).value <= Holder.crashCost(to: bucket.terms)
     }
 
     /// The keys of rules that block, if no crash has cost them anything. The next owner could not tell by their bounds.

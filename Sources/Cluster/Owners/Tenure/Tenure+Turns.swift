@@ -92,15 +92,29 @@ extension Tenure {
 
     /// For how long nothing drains before so much `time` of a bucket's usage has. A turn drains only once it has come.
     func idleTime(of bucket: OwnedBucket, untilDrained time: Int64, axis: AxisTime) -> Int64 {
-        guard !turns.isEmpty, !returned.isEmpty else { return 0 }
-        let waiting: [Handover.Turn] = turns[bucket.id].filter { $0.lag == 0 && $0.due > axis }
-        let usage: Int64 = shownTat(of: bucket, axis: axis) - axis
+        guard time > 0, !turns.isEmpty, case let usage = shownTat(of: bucket, axis: axis) - axis,
+            usage < bucket.tat - axis
+        else { return 0 }
+        let waiting: [Handover.Turn] = turns[bucket.id].filter { $0.isKnownToWait(at: axis) }
         var (drained, idle): (Int64, Int64) = (max(0, waiting.reduce(usage) { $0 - ($1.end - $1.start) }), 0)
         for turn in waiting.sorted(by: { $0.due < $1.due }) where drained < time {
             idle = max(idle, turn.due - axis - drained)
             drained += turn.end - turn.start
         }
         return idle
+    }
+
+    /// The same until a request for `time` fits into `room`, in a bucket that shows `tat`.
+    func idleTime(of bucket: OwnedBucket, showing tat: AxisTime, for time: Int64, in room: Int64, axis: AxisTime)
+        -> Int64
+    {
+        idleTime(of: bucket, untilDrained: (Amount(tat - axis) + time - room).value, axis: axis)
+    }
+
+    /// See ``Verdict/fullIn``.
+    func fullIn(_ bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Int64 {
+        let idle: Int64 = format >= .calls ? idleTime(of: bucket, untilDrained: .max, axis: axis) : 0
+        return idle > 0 ? shownTat(of: bucket, axis: axis) - axis + idle : 0
     }
 
     /// Notes refused requests. Returns whether they, and those before them, would fit in place of the key's turns. Then
@@ -201,6 +215,8 @@ extension Tenure {
 extension Handover.Turn {
     /// Whether it can be given up.
     var hasName: Bool { id != 0 && id != Turns.unlisted }
+    /// Whether it has yet to come. An inherited one may have.
+    func isKnownToWait(at axis: AxisTime) -> Bool { lag == 0 && due > axis }
     /// Whether nobody knows how early it may come, as after a crash.
     var mayComeAnyTime: Bool { lag >= AxisLag.longest }
 }

@@ -105,7 +105,7 @@ package final class AccountView: @unchecked Sendable {
             guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
             isNearestKnown = true
             (decision.limit, decision.remaining) = (standing.limit, standing.remaining)
-            decision.resetAfter = standing.resetAfter
+            (decision.resetAfter, decision.idle) = (standing.resetAfter, 0)
         }
         if answer.blockedUntil > 0 { decision.remaining = 0 }
         if listsLimits { decision.account = details(after: spent, tokens: tokens, rate: rate, now: now) }

@@ -80,7 +80,7 @@ extension AllowanceStore {
             guard let rate = view.rate(for: account) else { break }
             // The rate may need a longer wait.
             guard let full = withTable(for: account.id, { $0.accounts.byAccount[account.id]?.rateFullAt }),
-                let wait = rate.wait(for: cost, resetAfter: max(0, full - now))
+                let wait = rate.wait(for: cost, usage: max(0, full - now))
             else { return nil }
             // Whether the rate would refuse depends on how long the request may wait, which only its holder knows.
             if decision.retryAfter >= 0, wait > decision.retryAfter, wait <= rate.maximumWait { return nil }

@@ -52,8 +52,11 @@ public struct Decision: Equatable, Sendable {
     /// fields then describe the limit that is nearest.
     public var account: AccountDetails?
 
-    /// For a look at a rate: the part of ``resetAfter`` that holders have borrowed, and may still return.
+    /// For a look at a rate: the part of its ``usage`` that holders have borrowed, and may still return. It is less
+    /// by the ``idle`` time that its caller's request would have to wait, and so may be below 0.
     package var borrowed: Int64 = 0
+    /// The part of a rate's ``resetAfter`` in which nothing drains, because turns have yet to come.
+    package var idle: Int64 = 0
     /// When a wait ends that is longer than ``shortWait``, by the clock of this process. A stop may give it up.
     package var turn: ClockTime = .distantPast
     /// Names that turn at its node; 0 if the node cannot take it back.
@@ -75,6 +78,9 @@ public struct Decision: Equatable, Sendable {
     }
 
     public var isAllowed: Bool { outcome == .allowed }
+
+    /// The virtual time of the tokens that a rate's bucket lacks.
+    package var usage: Int64 { resetAfter - idle }
 
     /// After a charge, how long the key is in debt, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {

@@ -83,9 +83,9 @@ public struct RequestedBucket: Sendable {
     /// So if there is a reserve, only critical requests may wait.
     public var mayWait: Bool { !isPartlyClosed }
 
-    /// How long a request for `cost` tokens must wait in a bucket that is full after `resetAfter`; nil for ever.
-    package func wait(for cost: Int64, resetAfter: Int64) -> Int64? {
-        time(of: cost).map { max(0, resetAfter - (room - $0)) }
+    /// How long a request for `cost` tokens must wait in a bucket with this ``Decision/usage``; nil for ever.
+    package func wait(for cost: Int64, usage: Int64) -> Int64? {
+        time(of: cost).map { max(0, usage - (room - $0)) }
     }
 
     /// What the caller is told after a decision. `tat` is the bucket's theoretical arrival time after an admission, or

@@ -30,6 +30,8 @@ public struct PendingRequest: Sendable {
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
     /// has had more than its share.
     public var closed: Int64 = 0
+    /// See `WaitingGroup.refusedTime`; 0 for none.
+    package var refusedTime: Int64 = 0
     /// Whether the key may be blocked, although its rule has no accounts. Then its account decides first all the same.
     package var mayBeBlocked: Bool = false
     package internal(set) var idempotencyKey: IdempotencyKey?

@@ -167,10 +167,11 @@ extension SplitMix64 {
     mutating func verdict() -> Verdict {
         let tat = axis()
         var verdict = Verdict(
-            firstTicket: number(), count: number(), outcome: Verdict.Outcome(rawValue: UInt8(below(8)))!,
-            admitted: number(), axis: axis(), tat: tat)
+            firstTicket: number(), count: number(UInt32.self) >> 1,
+            outcome: Verdict.Outcome(rawValue: UInt8(below(8)))!, admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
         verdict.epoch = chance(oneIn: 2) ? 0 : number()
+        verdict.fullIn = chance(oneIn: 2) ? 0 : number()
         verdict.doubt = [.refill, .all, .nothing][Int(below(3))]
         return verdict
     }
