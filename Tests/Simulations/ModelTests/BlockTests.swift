@@ -178,6 +178,9 @@ struct BlockTests {
             let left = try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining)
             #expect(take(left).status == .ok)
         }
+        // No crash can explain this one, so it uses up no excuse.
+        #expect(take(20).blocked.first == true)
+        _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: nil)), at: 0)
         let answers = (0..<6).map { _ in take(3) }
         #expect(answers.allSatisfy { $0.status == .refused })
         #expect(answers.first?.blocked.first == false && answers.last?.blocked.first == true)

@@ -227,6 +227,13 @@ struct BorrowedTokenTests {
         return run.cluster.answers(to: [Call(charging: cost, to: bucket, key: key)], at: node)[0].decision
     }
 
+    @Test func aClientsCheckOfItsDebtForgivesNothing() {
+        let run = ModelRun(Model.Rule("r", rate: .init(1, per: 100, burst: 3), quotas: monthly(100)))
+        run.take(1)
+        let debt = run.call(.charge(Model.Permit("r", "k", cost: 3)), at: ScriptStep.client).dueIn ?? 0
+        #expect((90...100).contains(debt) && run.disagreement == nil)
+    }
+
     @Test func aChargeCountsNoOwnLoanAsDebt() {
         let run = runWithLoan()
         let decision = charge(85, in: run, at: 0)

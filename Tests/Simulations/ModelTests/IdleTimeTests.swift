@@ -11,12 +11,12 @@ struct IdleTimeTests {
     private let run: ModelRun
     private let permit = Model.Permit("r", "k")
 
-    init() {
+    init() throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5))
         rule.delay = 3_600
         run = ModelRun(rule, Model.Rule("s", quotas: quota(1, in: 30)))
         run.reserve(5, as: 1)
-        for _ in 0..<3 { run.take(2, at: 1) }
+        for _ in 0..<3 { run.take(2, at: (try run.owner() + 1) % 3) }
         run.call(.commit(id: 1, actual: 0))
     }
 
@@ -25,6 +25,11 @@ struct IdleTimeTests {
         #expect(waits.allSatisfy { (385...400).contains($0) })
         run.perform(.wait(seconds: waits[2]))
         #expect(run.reserve(1, as: 5) == .ok && run.disagreement == nil)
+    }
+
+    @Test func theNextOwnerTellsTheSameWait() throws {
+        run.perform(.restart([try run.owner()]))
+        #expect((370...400).contains(run.call(.reserve(id: 2, permit)).retryAfter) && run.disagreement == nil)
     }
 
     /// The other rule refuses first, so the call only looks at the rate.

@@ -12,8 +12,8 @@ struct CrashCosts {
     /// The keys for which another rate may have made tokens of the rest, or that keep a turn which was given up, and
     /// when those have drained.
     private var tokenEnds: [BucketID: AxisTime] = [:]
-    /// The virtual time that was refused to keys which still lack a crash's cost, and for how long that counts.
-    private var refused: [BucketID: (time: Amount, until: AxisTime)] = [:]
+    /// The virtual time of the refusals that a crash's cost has excused, and for how long they count.
+    private var refused: [BucketID: (time: Int64, until: AxisTime)] = [:]
 
     func time(of id: BucketID, at axis: AxisTime) -> Int64 {
         axis < lastSlackEnd ? max(0, (slackEnds[id] ?? axis) - axis) : 0
@@ -30,12 +30,13 @@ struct CrashCosts {
         if tokenEnds.count < Handover.maximumPieces || tokenEnds[id] != nil { tokenEnds[id] = end }
     }
 
-    /// Returns the key's sum; nil if there is no room for it.
-    mutating func noteRefused(_ time: Amount, of id: BucketID, until end: AxisTime, at axis: AxisTime) -> Amount? {
-        guard refused.count < Handover.maximumPieces || refused[id] != nil else { return nil }
-        let all: Amount = time + (refused[id].map { $0.until > axis ? $0.time.value : 0 } ?? 0)
-        refused[id] = (all, end)
-        return all
+    /// Adds to a key's refused time, unless the sum would be above `limit`, or there is no room for it.
+    mutating func excuse(_ time: Int64, upTo limit: Int64, of bucket: OwnedBucket, at axis: AxisTime) -> Bool {
+        guard refused.count < Handover.maximumPieces || refused[bucket.id] != nil else { return false }
+        let before: Int64 = refused[bucket.id].map { $0.until > axis ? $0.time : 0 } ?? 0
+        guard time <= limit - before else { return false }
+        refused[bucket.id] = (before + time, bucket.tat)
+        return true
     }
 
     /// Moves a key's costs to where its usage now lies. Its slack ends by its start.
@@ -82,10 +83,9 @@ extension Tenure {
         else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: 0, axis: axis)
-        let (time, room): (Amount, Int64) = (Amount(group.time) * count, allowed - shownTat(of: bucket, axis: axis))
-        guard time.value > room, let all = crashCosts.noteRefused(time, of: bucket.id, until: bucket.tat, at: axis)
-        else { return false }
-        return (all - room).value <= Holder.crashCost(to: bucket.terms)
+        let room: Int64 = allowed - shownTat(of: bucket, axis: axis)
+        guard case let time = (Amount(group.time) * count).value, time > room else { return false }
+        return crashCosts.excuse(time, upTo: room + Holder.crashCost(to: bucket.terms), of: bucket, at: axis)
     }
 
     /// The keys of rules that block, if no crash has cost them anything. The next owner could not tell by their bounds.

@@ -87,7 +87,7 @@ extension Tenure {
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
         // Turns count as spent from now on, whatever is known of the usage before them.
-        let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.isKnownToWait(at: axis) ? $1.end - $1.start : 0) }
+        let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag == 0 && $1.due > axis ? $1.end - $1.start : 0) }
         let earlier: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0) }
         let spent: AxisTime =
             start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting + earlier, to: tag)

@@ -95,7 +95,7 @@ extension Tenure {
         guard time > 0, !turns.isEmpty, case let usage = shownTat(of: bucket, axis: axis) - axis,
             usage < bucket.tat - axis
         else { return 0 }
-        let waiting: [Handover.Turn] = turns[bucket.id].filter { $0.isKnownToWait(at: axis) }
+        let waiting: [Handover.Turn] = turns[bucket.id].filter { $0.due > axis && $0.id != Turns.unlisted }
         var (drained, idle): (Int64, Int64) = (max(0, waiting.reduce(usage) { $0 - ($1.end - $1.start) }), 0)
         for turn in waiting.sorted(by: { $0.due < $1.due }) where drained < time {
             idle = max(idle, turn.due - axis - drained)
@@ -215,8 +215,6 @@ extension Tenure {
 extension Handover.Turn {
     /// Whether it can be given up.
     var hasName: Bool { id != 0 && id != Turns.unlisted }
-    /// Whether it has yet to come. An inherited one may have.
-    func isKnownToWait(at axis: AxisTime) -> Bool { lag == 0 && due > axis }
     /// Whether nobody knows how early it may come, as after a crash.
     var mayComeAnyTime: Bool { lag >= AxisLag.longest }
 }
