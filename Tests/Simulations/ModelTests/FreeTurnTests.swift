@@ -43,6 +43,17 @@ struct FreeTurnTests {
         #expect(answer.remaining == [0] && answer.dueIn == 0 && run.disagreement == nil)
     }
 
+    /// Nobody can tell how early the client's turn will come. With it, the key has used seven tokens of its ten.
+    @Test func afterAllNodesWereDownACallWaitsOnlyUntilItFitsBesideAClientsTurn() {
+        var rule = Model.Rule("r", rate: Model.Rate(10, per: 900))
+        rule.delay = 3_600
+        let run = ModelRun(rule)
+        for (cost, node) in [(5, 1), (8, 1), (10, 1), (2, ScriptStep.client)] { run.take(cost, at: node) }
+        run.perform(.restart([0, 1, 2]))
+        let turns = [1, 3, 2].map { run.take($0).dueIn.map { Int(($0 / 90).rounded()) } }
+        #expect(turns == [0, 1, 3] && run.disagreement == nil)
+    }
+
     @Test func aCallThatCannotWaitForTheEndOfTheQueueGetsIt() {
         put(delay: 250)
         #expect([turn(), turn()] == [2, nil] && run.disagreement == nil)

@@ -218,6 +218,7 @@ extension Owner {
             }
             guard case .admitted(let end) = gap else { break }
             noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
+            tenures[range].closeGaps(of: &bucket, axis: axis)
             let shown: AxisTime = tenures[range].shownTat(of: bucket, axis: axis)
             let fullIn: Int64 = tenures[range].fullIn(bucket, in: state.format, axis: axis)
             give(rest.takeFirst(endingAt: end, shown: shown, fullIn: fullIn, axis: axis), to: rest.conversation)

@@ -25,16 +25,17 @@ extension Tenure {
         sinkSpent(of: &bucket, axis: axis)
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        guard let (span, next) = firstFreePlace(for: group.time, of: bucket, axis: axis), span.end <= allowed else {
-            return .nothing
-        }
+        guard
+            let (span, next) = placeBelowUntimedTurn(for: group.time, of: bucket, axis: axis)
+                ?? firstFreePlace(for: group.time, of: bucket, axis: axis), span.end <= allowed
+        else { return .nothing }
         let moved: [Handover.Turn] = movedUp(turns[id][next...], above: span.end).prefix(while: \.hasMoved).map(\.turn)
         let top: AxisTime = moved.last?.end ?? span.end
         guard top <= coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) else {
             return .uncovered(end: top)
         }
         for gap in gaps(of: id, axis: axis) where gap.end > span.start && gap.start < top {
-            returned.take(AxisSpan(start: gap.start, end: min(gap.end, top)), of: id, at: axis)
+            returned.take(AxisSpan(start: max(gap.start, span.start), end: min(gap.end, top)), of: id, at: axis)
         }
         turns.update(id) { $0.replaceSubrange(next..<next + moved.count, with: moved) }
         disinherit(AxisSpan(start: span.start, end: top), of: id)
@@ -45,6 +46,23 @@ extension Tenure {
         noteSpent(group.time, of: id, bucket.record, axis: axis)
         lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
         return .admitted(end: span.end)
+    }
+
+    /// A place in a gap below a turn that may come at any time, and the first turn above it. It is due only once all
+    /// spans of the key fit into the bucket together.
+    private func placeBelowUntimedTurn(for time: Int64, of bucket: OwnedBucket, axis: AxisTime)
+        -> (span: AxisSpan, next: Int)?
+    {
+        let all: [Handover.Turn] = turns[bucket.id]
+        guard let untimed = all.last(where: { $0.mayComeAnyTime && $0.due > axis }) else { return nil }
+        let gaps: [AxisSpan] = gaps(of: bucket.id, axis: axis)
+        var due: AxisTime = shownTat(of: bucket, axis: axis) + (time - bucket.terms.tolerance)
+        for gap in gaps where gap.start < due { due = due + gap.length }
+        for gap in gaps where gap.end <= untimed.start {
+            guard case let end = max(due + bucket.terms.tolerance, gap.start + time), end <= gap.end else { continue }
+            return (AxisSpan(start: end - time, end: end), all.firstIndex { $0.start >= end }!)
+        }
+        return nil
     }
 
     /// The first place ahead of a turn that leaves room for those behind it to come early, and the first of them.

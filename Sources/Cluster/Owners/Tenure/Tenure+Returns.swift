@@ -175,7 +175,8 @@ extension Tenure {
         let end = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
         let free = returned.time(of: bucket.id, upTo: end, at: axis)
         guard free > 0 || hasWaitingTurns(bucket.id, axis: axis) else { return 0 }
-        return min(group.count, UInt32(clamping: (free + (end - max(bucket.tat, axis))) / group.time))
+        let top: AxisTime = self.end(of: bucket, withoutGapsAbove: end, axis: axis)
+        return min(group.count, UInt32(clamping: (free + (end - top)) / group.time))
     }
 
     /// The result of trying to serve a request from returned time.
