@@ -188,7 +188,7 @@ public final class MillraceClient: Service {
             .map { Decision(rule: rule, core: $0.decision, admission: $0.admission) }
     }
 
-    /// Asks for `cost` tokens and answers without waiting for a turn.
+    /// Asks for `cost` tokens. It waits for a turn only if the rule has a delay.
     ///
     /// This process decides while it has an allowance for the key; otherwise the cluster decides in one round trip.
     /// Right after the start of the client the call waits for the rules.

@@ -17,7 +17,7 @@ import LimiterCore
 /// }
 /// ```
 public protocol RateLimiting: Sendable {
-    /// Answers without waiting for a turn; see ``MillraceClient/tryAcquire(_:key:cost:priority:)``.
+    /// Waits only if the rule has a delay; see ``MillraceClient/tryAcquire(_:key:cost:priority:)``.
     func tryAcquire(
         _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority
     ) async throws -> MillraceClient.Decision
@@ -27,13 +27,13 @@ public protocol RateLimiting: Sendable {
         _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority, within time: Duration
     ) async throws -> MillraceClient.Decision
 
-    /// Answers without waiting for a turn, with normal priority. A stand-in need not implement it.
+    /// Asks for tokens with normal priority. A stand-in need not implement it.
     func tryAcquire(_ rule: String, key: String, cost: Int) async throws -> MillraceClient.Decision
 
     /// Waits for its turn, with normal priority. A stand-in need not implement it.
     func acquire(_ rule: String, key: String, cost: Int, within time: Duration) async throws -> MillraceClient.Decision
 
-    /// Answers without waiting for a turn, by the limits of a plan. A stand-in need not implement it.
+    /// Asks for tokens by the limits of a plan. A stand-in need not implement it.
     func tryAcquire(
         _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority
     ) async throws -> MillraceClient.Decision
