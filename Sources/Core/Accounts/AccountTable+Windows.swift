@@ -190,7 +190,7 @@ extension AccountReturn {
     /// The tokens make up for what charges have overdrawn since, then for credits, and then for the quota.
     fileprivate func credits(freedIn window: Bill.Window, used: Int64, _ terms: CounterTerms?) -> Int64 {
         // In other periods than its longest, only calls under another plan or rule have paid.
-        let isOther: Bool = terms?.takesCredits == false
+        let isOther: Bool = terms?.takesCredits != true
         var credits: Int64 = isOther ? 0 : tokens
         if window.limit >= 0 {
             let excess: Int64 = (Amount(used) - window.fromCredits - window.limit).value

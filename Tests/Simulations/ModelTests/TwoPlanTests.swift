@@ -107,6 +107,29 @@ struct TwoPlanTests {
         #expect(answer.retryAfter > hour && run.disagreement == nil)
     }
 
+    /// The second permit needs all five credits, and the first one needs none.
+    @Test func aBlockedCallThatWouldFitWaitsOnlyForItsBlock() {
+        let plans = ["d": Model.Plan(quotas: quota(10, in: day))]
+        let run = ModelRun(Model.Rule("r", quotas: monthly(0), plans: plans))
+        for change in [.credit(5), Model.Change.block(seconds: 60)] { run.change(change) }
+        let answer = run.call(.acquire([Model.Permit("r", "k", plan: "d"), Model.Permit("r", "k", cost: 5)]))
+        #expect((50...60).contains(answer.retryAfter) && run.disagreement == nil)
+    }
+
+    /// The day's credits were spent before the turn was counted.
+    @Test func aTurnFreesNoCreditsInAPeriodThatItsRuleHasLost() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(2))
+        (rule.plans["d"], rule.delay) = (Model.Plan(quotas: quota(1, in: day)), 3_600)
+        let run = ModelRun(rule)
+        run.change(.credit(30))
+        run.take(5, plan: "d")
+        run.take(1)
+        rule.plans = [:]
+        run.call(.put(rule))
+        run.perform(.hangUp(node: 0))
+        #expect(run.look()?.credits == 26 && run.disagreement == nil)
+    }
+
     /// Without the turn, the charge would have found room for five more tokens.
     @Test func aTurnFreesWhatAnotherPlanHasPaidForItsRoom() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(10))

@@ -216,10 +216,10 @@ struct PermitProgress {
             shown!.dueIn = waitForTurn(now: now)
             shown!.resetAfter -= wait - shown!.dueIn
         }
+        let isShort: Bool = account?.isRefused == true && !isCounted && lack(by: account!) > 0
         var decision: Decision =
             account?.decision(
-                about: account!.isRefused && !isCounted ? quotaCost : request.cost, rate: shown,
-                isBrief: request.isBrief, now: now)
+                about: isShort ? quotaCost : request.cost, rate: shown, isBrief: request.isBrief, now: now)
             ?? shown
             ?? Decision(outcome: .allowed, limit: request.bucket.burst)
         if let rate, rate.outcome == .limited { decision.wait(atLeast: rate.retryAfter) }
