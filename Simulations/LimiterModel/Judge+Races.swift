@@ -207,6 +207,7 @@ extension Judge {
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
             model.reservations.mapValues(\.credits) == other.model.reservations.mapValues(\.credits),
+            model.reservations.mapValues(\.windows) == other.model.reservations.mapValues(\.windows),
             lateReturns == other.lateReturns, pendingBlocks == other.pendingBlocks,
             pendingCharges == other.pendingCharges, unexplainedDebts == other.unexplainedDebts,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })

@@ -210,8 +210,8 @@ package struct Judge {
                 && (0...Judge.shortLife).contains(answer.retryAfter)
             let isAlone: Bool = isAlone && answers.count == 1 && !isLent
             model.laterRefusals =
-                answer.blocked.contains(true) ? ordered[(number + 1)...].count { $0.status == .refused } : 0
-            defer { model.laterRefusals = 0 }
+                answer.blocked.contains(true) ? ordered[(number + 1)...].count { $0.status == .refused } : nil
+            defer { model.laterRefusals = nil }
             guard let expected = follow(call, answer, isAlone: isAlone, takesOtherCount: number >= otherCountFrom)
             else {
                 if keepsRates, answer.status == .refused {

@@ -13,6 +13,8 @@ extension Model {
         private var turns: [Turn] = []
         /// The tokens that were refused while calls waited, less those that calls have given up since.
         private var refused: Double = 0
+        /// The tokens that the rate may have refused too, before their block was in the log.
+        var mayHaveRefused: Double = 0
         /// The rate in force, and the plan that it belongs to.
         private(set) var perSecond: Double = 0
         private(set) var burst: Int = 0
@@ -41,7 +43,7 @@ extension Model {
 
         mutating func take(_ tokens: Int, reserving id: Int?, dueIn: Double = 0) {
             let turn = Turn(id: id, tokens: Double(tokens), dueIn: dueIn)
-            if !hasTurns { refused = 0 }
+            if !hasTurns { (refused, mayHaveRefused) = (0, 0) }
             if dueIn > 0 { turns.insert(turn, at: turns.count { $0.dueIn <= dueIn }) } else { spend(turn) }
         }
 

@@ -94,6 +94,7 @@ extension Model {
             if answer.status == .refused, isOver, waits.block == 0, !waits.rule.isShadow, let time = waits.rule.blockFor
             {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
+                if reachesRate { self[name].bucket.mayHaveRefused += Double(cost * (laterRefusals ?? 0)) }
             }
         }
         if answer.status == .ok {
@@ -181,7 +182,8 @@ extension Model {
             waits.turn = min(times[0], delay)
             // Refused calls may be the retries of callers that have left. So they are over the limit only if they
             // would not fit in place of all turns.
-            let asked: Double = extra + Double(cost * (1 + laterRefusals) - burst)
+            let others: Double = laterRefusals.map { Double(cost * $0) + bucket.mayHaveRefused } ?? 0
+            let asked: Double = extra + others + Double(cost - burst)
             waits.isOverRate = waits.rate > 0 && (bucket.usedByRefused ?? .infinity) + asked > delay * rate.perSecond
         }
         return waits

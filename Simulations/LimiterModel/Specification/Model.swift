@@ -56,8 +56,9 @@ package struct Model {
     var sparedKeys: Set<Name> = []
     /// The turn that the present call's caller was told.
     var toldTurn: Double?
-    /// How many equal calls are refused together with the present one, after it.
-    var laterRefusals: Int = 0
+    /// How many equal calls are refused together with the present one, after it; nil if it was told of no block. They
+    /// may have reached the rate before the block.
+    var laterRefusals: Int?
     /// The periods that have counted the present call already.
     var countedIn: Set<Period.Counter> = []
 
