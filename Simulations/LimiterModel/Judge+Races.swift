@@ -40,13 +40,15 @@ extension Judge {
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else {
             return unnamed + beforeDebtIsRead(of: call, behind: raced, at: time)
         }
+        // A fault may keep a refusal's count or block from the log.
+        let unlogged: [Judge] = call.metFault && answer.status != .ok ? afterUnanswered(call.call) : []
         guard answer.status == .refused else {
             // A shadow rule does not say whether it has lost a race. Nor does a call that now can never pass.
             let mayHaveLost: Bool =
                 hasNewRival(call.call) || call.call.permits.contains { model.rules[$0.rule]?.isShadow == true }
                 || call.wasPossible
             return [judge] + unnamed + (mayHaveLost ? [judge.afterLostRace(call.call)] : [])
-                + judge.beforeCount(of: call.call, since: self)
+                + judge.beforeCount(of: call.call, since: self) + unlogged
         }
         // A refusal does not wait until the log has its block. So others may pass or put plans in force after it.
         var (early, pending): (Judge, Judge) = (judge, judge)
@@ -58,8 +60,7 @@ extension Judge {
             pending.pendingBlocks[name] = judge.model[name].blockedUntil
             pending.model[name].blockedUntil = model[name].blockedUntil
         }
-        return [judge, early, pending, judge.afterLostRace(call.call)]
-            + (call.metFault ? afterUnanswered(call.call) : [])
+        return [judge, early, pending, judge.afterLostRace(call.call)] + unlogged
     }
 
     /// The judge for a charge that has reached its rate, but not yet its quotas; none for other calls.
@@ -150,7 +151,9 @@ extension Judge {
                     (empty.used, empty.fromCredits) = (0, 0)
                     let before: Model.Window? = counter.slides || old?.opened == window.opened ? old : empty
                     returned.model[name].windows[counter] = before
-                    guard case let tokens = window.used - (before?.used ?? 0), tokens > 0 else { continue }
+                    // A sliding quota may have lost older tokens meanwhile.
+                    let new: Int? = window.taken.map { ($0[model.now] ?? 0) - (old?.taken?[model.now] ?? 0) }
+                    guard case let tokens = new ?? window.used - (before?.used ?? 0), tokens > 0 else { continue }
                     done.lateReturns.insert(
                         LateReturn(
                             name: name, counter: counter, opened: window.opened, tokens: tokens,
@@ -205,9 +208,7 @@ extension Judge {
 
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
-        guard model.reservations.mapValues(\.callers) == other.model.reservations.mapValues(\.callers),
-            model.reservations.mapValues(\.credits) == other.model.reservations.mapValues(\.credits),
-            model.reservations.mapValues(\.windows) == other.model.reservations.mapValues(\.windows),
+        guard model.reservations == other.model.reservations,
             lateReturns == other.lateReturns, pendingBlocks == other.pendingBlocks,
             pendingCharges == other.pendingCharges, unexplainedDebts == other.unexplainedDebts,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })

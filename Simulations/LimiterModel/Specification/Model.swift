@@ -23,7 +23,7 @@ package struct Model {
         var windows: [Period.Counter: Window] = [:]
     }
 
-    struct Reservation {
+    struct Reservation: Equatable {
         var permit: Permit
         var takenAt: Double
         var deadline: Double
