@@ -18,7 +18,7 @@ extension Judge {
 
     /// The judges for one more call of a race; none if its answer is wrong here.
     func after(_ call: Histories.Concurrent, behind earlier: [Model.Call], at time: Double) -> [Judge] {
-        ([self] + (pendingCharges.isEmpty ? [] : [afterPendingCharges()])).flatMap {
+        ([self] + (pendingCounts.isEmpty ? [] : afterPendingCounts())).flatMap {
             $0.next(call, behind: earlier.flatMap(names), at: time)
         }.map { $0.withoutExplainedDebts(at: time) }
     }
@@ -48,7 +48,7 @@ extension Judge {
                 hasNewRival(call.call) || call.call.permits.contains { model.rules[$0.rule]?.isShadow == true }
                 || call.wasPossible
             return [judge] + unnamed + (mayHaveLost ? [judge.afterLostRace(call.call)] : [])
-                + judge.beforeCount(of: call.call, since: self) + unlogged
+                + judge.beforeCount(of: call.call, answer, since: self) + unlogged
         }
         // A refusal does not wait until the log has its block. So others may pass or put plans in force after it.
         var (early, pending): (Judge, Judge) = (judge, judge)
@@ -63,14 +63,23 @@ extension Judge {
         return [judge, early, pending, judge.afterLostRace(call.call)] + unlogged
     }
 
-    /// The judge for a charge that has reached its rate, but not yet its quotas; none for other calls.
-    private func beforeCount(of call: Model.Call, since earlier: Judge) -> [Judge] {
-        guard case .charge(let permit) = call.plain, case let old = earlier.model[permit.name],
-            model[permit.name].windows != old.windows
+    /// The judge for a call that has passed its rates, but has not reached its quotas. That matters for a charge, and
+    /// for who pays with credits.
+    private func beforeCount(of call: Model.Call, _ answer: Model.Answer, since earlier: Judge) -> [Judge] {
+        guard answer.status == .ok, names(of: call).contains(where: { model[$0].windows != earlier.model[$0].windows })
         else { return [] }
         var judge: Judge = self
-        (judge.model[permit.name].windows, judge.model[permit.name].credits) = (old.windows, old.credits)
-        judge.pendingCharges.append(permit)
+        if case .charge(let permit) = call.plain {
+            let old: Model.Key = earlier.model[permit.name]
+            (judge.model[permit.name].windows, judge.model[permit.name].credits) = (old.windows, old.credits)
+        } else {
+            guard answer.dueIn ?? 0 == 0, call.permits.contains(where: { earlier.model[$0.name].credits > 0 }) else {
+                return []
+            }
+            judge.model = earlier.model
+            for name in names(of: call) { judge.model[name].bucket = model[name].bucket }
+        }
+        judge.pendingCounts.append(call)
         return [judge]
     }
 
@@ -98,13 +107,23 @@ extension Judge {
         return judge
     }
 
-    private func afterPendingCharges() -> Judge {
+    /// None if a call that has passed no longer would, because of its quotas or its id.
+    private func afterPendingCounts() -> [Judge] {
         var judge: Judge = self
-        for permit in pendingCharges {
-            judge.model.count(permit.cost, for: permit.name, model.limits(of: permit.name, plan: permit.plan)!)
+        judge.pendingCounts = []
+        for call in pendingCounts {
+            if case .charge(let permit) = call.plain {
+                judge.model.count(permit.cost, for: permit.name, model.limits(of: permit.name, plan: permit.plan)!)
+                continue
+            }
+            var trial: Model = judge.model
+            for name in names(of: call) { trial[name].bucket.reset() }
+            let answer: Model.Answer = trial.apply(call, at: model.now)
+            guard answer.status == .ok, !answer.isReplayed else { return [] }
+            for name in names(of: call) { trial[name].bucket = judge.model[name].bucket }
+            judge.model = trial
         }
-        judge.pendingCharges = []
-        return judge
+        return [judge]
     }
 
     /// Whether a different call of this race has passed with the call's id.
@@ -180,7 +199,7 @@ extension Judge {
 
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
-        var kept: Judge = afterPendingCharges()
+        guard var kept = afterPendingCounts().first else { return [] }
         (kept.lateReturns, kept.pendingBlocks) = ([], [:])
         for (name, end) in pendingBlocks { kept.model[name].blockedUntil = end }
         var returned: Judge = kept
@@ -210,7 +229,7 @@ extension Judge {
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations == other.model.reservations,
             lateReturns == other.lateReturns, pendingBlocks == other.pendingBlocks,
-            pendingCharges == other.pendingCharges, unexplainedDebts == other.unexplainedDebts,
+            pendingCounts == other.pendingCounts, unexplainedDebts == other.unexplainedDebts,
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts) {

@@ -25,8 +25,8 @@ package struct Judge {
     var lateReturns: Set<LateReturn> = []
     /// The ends of the blocks that reach the log after the other calls of their race.
     var pendingBlocks: [Model.Name: Double] = [:]
-    /// The charges of a race that their quotas have yet to count.
-    var pendingCharges: [Model.Permit] = []
+    /// The calls of a race that have passed their rates, and that their quotas have yet to count.
+    var pendingCounts: [Model.Call] = []
     /// The debts that a later call of their race has yet to explain.
     var unexplainedDebts: [Debt] = []
     /// From which of the next call's answers on it takes the second count that explains them.
