@@ -18,7 +18,7 @@ extension Judge {
 
     /// The judges for one more call of a race; none if its answer is wrong here.
     func after(_ call: Histories.Concurrent, behind earlier: [Model.Call], at time: Double) -> [Judge] {
-        ([self] + (pendingCounts.isEmpty ? [] : afterPendingCounts())).flatMap {
+        [self, pendingCounts.isEmpty ? nil : afterPendingCounts()].compactMap(\.self).flatMap {
             $0.next(call, behind: earlier.flatMap(names), at: time)
         }.map { $0.withoutExplainedDebts(at: time) }
     }
@@ -107,8 +107,8 @@ extension Judge {
         return judge
     }
 
-    /// None if a call that has passed no longer would, because of its quotas or its id.
-    private func afterPendingCounts() -> [Judge] {
+    /// Nil if a call that has passed no longer would, because of its quotas or its id.
+    private func afterPendingCounts() -> Judge? {
         var judge: Judge = self
         judge.pendingCounts = []
         for call in pendingCounts {
@@ -119,11 +119,11 @@ extension Judge {
             var trial: Model = judge.model
             for name in names(of: call) { trial[name].bucket.reset() }
             let answer: Model.Answer = trial.apply(call, at: model.now)
-            guard answer.status == .ok, !answer.isReplayed else { return [] }
+            guard answer.status == .ok, !answer.isReplayed else { return nil }
             for name in names(of: call) { trial[name].bucket = judge.model[name].bucket }
             judge.model = trial
         }
-        return [judge]
+        return judge
     }
 
     /// Whether a different call of this race has passed with the call's id.
@@ -199,7 +199,7 @@ extension Judge {
 
     /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
     func afterLateReturns() -> [Judge] {
-        guard var kept = afterPendingCounts().first else { return [] }
+        guard var kept = afterPendingCounts() else { return [] }
         (kept.lateReturns, kept.pendingBlocks) = ([], [:])
         for (name, end) in pendingBlocks { kept.model[name].blockedUntil = end }
         var returned: Judge = kept

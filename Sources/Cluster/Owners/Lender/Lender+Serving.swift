@@ -167,7 +167,7 @@ extension Lender {
             asked[number] = Asked(
                 conversation: conversation, ticket: group.firstTicket + k, id: bucket.id, time: group.time,
                 tolerance: item.terms.room(for: group.priority), range: bucket.range, terms: item.terms,
-                mayWait: group.mayWaitForTurn && group.time > 0)
+                mayWait: group.mayWaitForTurn)
             var request = PendingRequest(
                 bucket: bucket, key: item.name?.key ?? [], cost: cost, purpose: group.purpose,
                 maximumWait: group.maximumWait,

@@ -57,6 +57,7 @@ extension Tenure {
         guard let untimed = all.last(where: { $0.mayComeAnyTime && $0.due > axis }) else { return nil }
         let gaps: [AxisSpan] = gaps(of: bucket.id, axis: axis)
         var due: AxisTime = shownTat(of: bucket, axis: axis) + (time - bucket.terms.tolerance)
+        // Unlike ``idleTime(of:untilDrained:axis:)``, this must never be too short, so every gap counts.
         for gap in gaps where gap.start < due { due = due + gap.length }
         for gap in gaps where gap.end <= untimed.start {
             guard case let end = max(due + bucket.terms.tolerance, gap.start + time), end <= gap.end else { continue }

@@ -218,7 +218,7 @@ extension WaitingGroup {
     /// Whether each request needs spans of its own, and cannot just spend returned time. A gathering request may give
     /// them back. For a request that waits, returned time may have expired when it is due.
     var needsOwnSpans: Bool { gathers || mayWaitForTurn }
-    var mayWaitForTurn: Bool { !gathers && purpose == .take && maximumWait > 0 }
+    var mayWaitForTurn: Bool { !gathers && purpose == .take && time > 0 && maximumWait > 0 }
 }
 
 extension OwnedBucket {
