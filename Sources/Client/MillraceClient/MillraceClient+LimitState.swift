@@ -36,6 +36,8 @@ extension MillraceClient {
         public var previousUsed: Int { Int(core.previousUsed) }
         /// How long until the bucket is full or the window ends; zero if no window is open.
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
+        /// See ``MillraceClient/Decision/refillTime``.
+        package var refillTime: Duration { .nanoseconds(core.usage) }
         /// The usual length of a window, or the time in which an empty bucket fills. A month counts as 30 days.
         public var window: Duration { .nanoseconds(core.window) }
         /// The unit of a quota that follows the calendar, as in a rules file: "minute" to "year". Otherwise nil.

@@ -21,7 +21,7 @@ enum LimitedResponse {
         guard let limits: [MillraceClient.LimitState] = decision.limits else {
             let wait: Duration =
                 decision.isAllowed
-                ? timeUntilMore(limit: decision.limit, remaining: decision.remaining, fullAfter: decision.resetAfter)
+                ? timeUntilMore(limit: decision.limit, remaining: decision.remaining, refill: decision.refillTime)
                 : decision.retryAfter ?? .seconds(1)
             add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
             return add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
@@ -34,7 +34,7 @@ enum LimitedResponse {
             let wait: Duration =
                 state.kind == .quota
                 ? state.resetAfter
-                : timeUntilMore(limit: state.limit, remaining: state.remaining, fullAfter: state.resetAfter)
+                : timeUntilMore(limit: state.limit, remaining: state.remaining, refill: state.refillTime)
             add("\"\(name)\";q=\(min(state.limit, largestNumber));w=\(max(1, seconds(state.window)))", to: policy)
             add("\"\(name)\";r=\(remaining);t=\(retryAfter ?? seconds(wait))", to: limit)
         }
@@ -65,9 +65,9 @@ enum LimitedResponse {
 
     /// A time after which a bucket has one token more. The missing tokens come back evenly and the first is already
     /// on its way, so this is never too short, and at most the time of one token.
-    private static func timeUntilMore(limit: Int, remaining: Int, fullAfter: Duration) -> Duration {
+    private static func timeUntilMore(limit: Int, remaining: Int, refill: Duration) -> Duration {
         let (missing, isOverflow) = limit.subtractingReportingOverflow(remaining)
-        return fullAfter / (isOverflow ? 1 : max(1, missing))
+        return refill / (isOverflow ? 1 : max(1, missing))
     }
 
     static func tooManyRequests(_ decision: MillraceClient.Decision) -> Response {

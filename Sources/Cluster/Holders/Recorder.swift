@@ -98,7 +98,7 @@ public struct Recorder: Sendable {
         // An account's decision describes its nearest limit.
         let usage: Int64 =
             request.bucket.isAccount || decision.account != nil
-            ? decision.account?.limits.first { $0.kind == .rate }?.resetAfter ?? 0 : decision.usage
+            ? decision.account?.limits.first { $0.kind == .rate }?.usage ?? 0 : decision.usage
         // It is unknown if no owner was asked.
         guard decision.outcome != .unavailable, !decision.isIsolated else { return terms.tolerance }
         let isSpent = decision.isAllowed && !decision.isShadowed

@@ -1,12 +1,13 @@
 import HTTPTypes
 import Hummingbird
+import LimiterCore
 import Logging
-import MillraceClient
 import NIOCore
 import NIOEmbedded
 import Synchronization
 import Testing
 
+@testable import MillraceClient
 @testable import MillraceHummingbird
 
 /// A limited route with a stand-in for the cluster.
@@ -89,6 +90,18 @@ struct RateLimitMiddlewareTests {
         let policy: String? = field == nil ? nil : #""api";q=10;w=20, "api/86400s";q=100;w=86400"#
         #expect(answer.headers[.init("RateLimit-Policy")!] == policy)
         if let problem { #expect(try await text(of: answer).hasSuffix(problem)) }
+    }
+
+    /// Four tokens of 100 seconds are missing, and three of them belong to a turn that is far away.
+    @Test(arguments: [false, true]) func theNextTokenDoesNotWaitForALaterTurn(listsLimits: Bool) {
+        let second: Int64 = 1_000_000_000
+        var core = Decision(outcome: .allowed, limit: 5, remaining: 1, resetAfter: 600 * second)
+        var rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 600 * second, window: 500 * second)
+        (core.idle, rate.idle) = (200 * second, 200 * second)
+        if listsLimits { core.account = AccountDetails(limits: [rate]) }
+        var headers = HTTPFields()
+        LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers)
+        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=100"#)
     }
 
     private static let user = HTTPField.Name("x-user")!

@@ -8,12 +8,20 @@ import Testing
 /// What a tenure makes of the usage from earlier ones.
 struct InheritanceTests {
     /// Six returned tokens lie below a request for five that waits for a second.
-    private func benchWithGap() -> OwnerBench {
-        let bench = OwnerBench(seconds: 1, burst: 10)
+    private func benchWithGap(in format: Format = .newest) -> OwnerBench {
+        let bench = OwnerBench(seconds: 1, burst: 10, format: format)
         bench.take(6) { $0.reservation = 1 }
         #expect(bench.take(5) { $0.maximumWait = 2_000_000_000 } == 1)
         bench.refund(6)
         return bench
+    }
+
+    /// Nodes of earlier releases could not read that.
+    @Test(arguments: [(Format.keys, 0), (.calls, 6_000_000_000)] as [(Format, Int64)])
+    func aVerdictTellsOfIdleTimeOnlyOnceTheLogHasSwitched(format: Format, fullIn: Int64) {
+        let look = WaitingGroup(firstTicket: 1, count: 1, time: 0, maximumWait: 0)
+        let told = benchWithGap(in: format).report { $0.waiting = [look] }.verdicts.verdicts.last!.fullIn
+        #expect((fullIn / 100 * 99...fullIn / 100 * 101).contains(told))
     }
 
     @Test func aGapSurvivesHandoversAndIsUsedOnce() {

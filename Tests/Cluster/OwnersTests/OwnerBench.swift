@@ -5,7 +5,7 @@ import LimiterCore
 @testable import Holders
 @testable import Owners
 
-/// An owner of one range in the newest format, whose proposals are committed at once.
+/// An owner of one range, whose proposals are committed at once.
 final class OwnerBench {
     var state = ReplicatedState()
     var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
@@ -22,10 +22,10 @@ final class OwnerBench {
         return BucketTerms(emissionInterval: time, tolerance: burst * time, unit: 1, isExact: false)
     }
 
-    init(seconds: Double, burst: Int64) {
+    init(seconds: Double, burst: Int64, format: Format = .newest) {
         terms = OwnerBench.terms(seconds: seconds, burst: burst)
         commit(.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())))
-        commit(.upgrade(to: .newest))
+        commit(.upgrade(to: format))
         assign()
         wait(seconds: 3)
     }

@@ -180,8 +180,9 @@ struct PermitProgress {
             case let used = seen.limit - seen.remaining, own.limit - used < own.remaining
         else { return }
         rate!.remaining = max(0, own.limit - used)
-        rate!.resetAfter =
-            other.bucket?.terms == terms ? seen.resetAfter : (Amount(used / terms.unit) * terms.emissionInterval).value
+        (rate!.resetAfter, rate!.idle) =
+            other.bucket?.terms == terms
+            ? (seen.resetAfter, seen.idle) : ((Amount(used / terms.unit) * terms.emissionInterval).value, 0)
     }
 
     /// What its rate would decide, by a look at it.
@@ -214,7 +215,7 @@ struct PermitProgress {
         if takes, taken != nil, let wait = shown?.dueIn, wait > 0 {
             // The log may have taken a part of the wait.
             shown!.dueIn = waitForTurn(now: now)
-            shown!.resetAfter -= wait - shown!.dueIn
+            shown!.age(by: wait - shown!.dueIn)
         }
         let isShort: Bool = account?.isRefused == true && !isCounted && lack(by: account!) > 0
         var decision: Decision =

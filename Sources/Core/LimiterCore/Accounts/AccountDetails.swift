@@ -47,7 +47,10 @@ public final class AccountDetails: Equatable, Sendable {
     /// The same, so many nanoseconds later.
     func after(_ time: Int64) -> AccountDetails {
         var later: [LimitStanding] = limits
-        for i in later.indices { later[i].resetAfter = max(time, later[i].resetAfter) - time }
+        for i in later.indices {
+            later[i].resetAfter = max(time, later[i].resetAfter) - time
+            later[i].idle = max(time, later[i].idle) - time
+        }
         return AccountDetails(
             plan: (plan, isPlanStored), limits: later, blockedUntil: blockedUntil, tokens: tokens, view: view,
             borrowed: borrowed)

@@ -133,10 +133,11 @@ package final class AccountView: @unchecked Sendable {
                 continue
             }
             (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
-            decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
+            (decision.retryAfter, decision.idle) = (cost > largestCost(in: i, after: spent) ? -1 : wait, 0)
         }
         if answer.refusal == .noRoom {
-            (decision.hasNoRoom, decision.retryAfter, decision.resetAfter) = (true, AccountView.roomPause, 0)
+            (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause)
+            (decision.resetAfter, decision.idle) = (0, 0)
         }
         if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
         if decision.hasNoRoom || answer.blockedUntil > 0 { decision.remaining = 0 }

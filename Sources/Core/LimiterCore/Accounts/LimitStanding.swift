@@ -27,6 +27,11 @@ public struct LimitStanding: Hashable, Sendable {
     public var credits: Int64 = 0
     /// Whether it is a sliding quota. Its window ends when its last token is back. Embedded clients are not told.
     public var isSliding: Bool = false
+    /// See ``Decision/idle``.
+    package var idle: Int64 = 0
+
+    /// For a rate, the virtual time of the tokens that its bucket lacks.
+    package var usage: Int64 { resetAfter - idle }
 
     public init(kind: Kind, limit: Int64, used: Int64, resetAfter: Int64, window: Int64) {
         (self.kind, self.limit, self.used, self.resetAfter, self.window) = (kind, limit, used, resetAfter, window)
@@ -37,6 +42,7 @@ public struct LimitStanding: Hashable, Sendable {
         self.init(
             kind: .rate, limit: decision.limit, used: decision.limit - decision.remaining,
             resetAfter: decision.resetAfter, window: bucket.room)
+        idle = decision.idle
     }
 
     /// A quota at a time of the cluster's clock, after `spent` more tokens than the log has said.

@@ -109,9 +109,14 @@ public struct Decision: Equatable, Sendable {
     package var atItsTurn: Decision {
         guard isAllowed, dueIn > 0 else { return self }
         var later: Decision = self
-        later.resetAfter = max(dueIn, resetAfter) - dueIn
+        later.age(by: dueIn)
         later.account = account?.after(dueIn)
         return later
+    }
+
+    /// Takes a part of a call's wait off ``resetAfter``. Idle time goes first, since most turns come behind it.
+    package mutating func age(by time: Int64) {
+        (resetAfter, idle) = (max(time, resetAfter) - time, max(time, idle) - time)
     }
 
     /// Lets a refusal wait at least so long, unless it can never pass.

@@ -258,6 +258,6 @@ extension Decision {
     /// What the limit that has decided has left. A block is like a window without tokens.
     fileprivate var level: QuotaLevel {
         let isWindow: Bool = nearestLimit?.kind == .quota || account?.blockedUntil != nil
-        return isWindow ? .window(remaining: remaining, endsAfter: resetAfter) : .bucket(fullAfter: resetAfter)
+        return isWindow ? .window(remaining: remaining, endsAfter: resetAfter) : .bucket(fullAfter: usage)
     }
 }
