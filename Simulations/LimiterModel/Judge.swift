@@ -472,7 +472,7 @@ extension Model.Answer {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
         if self == .bareRefusal, expected.status == .neverPasses { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
-            zip(blocked, expected.blocked).allSatisfy({ $0 == $1 })
+            zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }), settled == nil || settled == expected.settled
         else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
         return state.plan == other.plan && state.credits == other.credits

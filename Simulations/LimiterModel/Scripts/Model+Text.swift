@@ -124,6 +124,8 @@ extension Model.Answer: CustomStringConvertible {
         parts += blocked.indices.filter { blocked[$0] }.map { "permit \($0 + 1) is blocked" }
         if let dueIn, dueIn > 0 { parts.append("due in \((dueIn * 100).rounded() / 100) s") }
         parts += remaining.map { $0.map { "\($0) left" } ?? "no limit" }
+        if let settled { parts.append("\(settled.returned) returned") }
+        if settled?.isAfterFinalBill == true { parts.append("after a final bill") }
         if isReplayed { parts.append("replayed") }
         parts += lines.map { "\($0[0]) used, \($0[1]) from credits" }.sorted()
         if let credits = state?.credits, credits > 0 { parts.append("\(credits) credits") }

@@ -18,6 +18,28 @@ extension ScriptGenerator {
         return before + pause + [.call(take(50 - cost * (times + 1)), node: pick([0, 1, 2]))]
     }
 
+    /// A reservation that may outlive the bills of some of its windows, and the repeat of its commit.
+    mutating func lateCommit() -> [ScriptStep] {
+        var rule: Model.Rule = rules[pick(["r", "s"])]!
+        let other: Model.Period? = pick([nil, nil, .duration(90), .sliding(7_200), .calendar(.month)])
+        rule.quotas = [pick([.duration(30), .aligned(60)]), other].compactMap(\.self).map { Model.Quota(10, per: $0) }
+        guard rule.isValid else { return [] }
+        rules[rule.name] = rule
+        func change(_ change: Model.Change) -> ScriptStep { .call(.key(rule: rule.name, key: "late", change)) }
+        func permit(_ cost: Int) -> Model.Permit { Model.Permit(rule.name, "late", cost: cost) }
+        lastReservation += 1
+        let commit: Model.Call = .once(id: "late", .commit(id: lastReservation, actual: pick([0, 1, 3])))
+        let meanwhile: [ScriptStep] = [
+            .call(.acquire([permit(1)])), change(.reset), change(.used(2, per: rule.quotas[0].period)),
+            .crash([0, 1, 2]), .restart([pick([0, 1, 2])]), change(.look),
+        ]
+        var steps: [ScriptStep] = [.call(.put(rule)), change(.credit(pick([1, 20]))), .call(.acquire([permit(9)]))]
+        steps.removeLast(pick([0, 0, 1, 2]))
+        steps.append(.call(.reserve(id: lastReservation, permit(3), life: 3_600)))
+        for _ in 0..<pick([1, 2, 3]) { steps += [.wait(seconds: pick([7, 25, 50, 200])), pick(meanwhile)] }
+        return steps + (0..<2).map { _ in .call(commit, node: pick([0, 1, 2])) } + [change(.look)]
+    }
+
     /// A call whose answer must hold although its nodes crash at once. Most return tokens that the log has covered.
     mutating func lastWord() -> [ScriptStep] {
         var taken: Model.Permit = permit(pick(["r", "s"]))

@@ -46,7 +46,7 @@ package struct ScriptGenerator {
         }
         guard !isInRealTime else { return first + middle + looks }
         guard chance(50) else {
-            return first + middle + looks + (chance(40) ? returnBelowQueue() : chance(60) ? freeTurns() : [])
+            return first + middle + looks + (chance(40) ? returnBelowQueue() : chance(60) ? freeTurns() : lateCommit())
         }
         return first + middle + looks + (chance(75) ? lastWord() : lastTokens()) + looks
     }

@@ -5,6 +5,7 @@ extension Model {
         /// The call without what may differ in a repeat.
         var call: Call
         var status: Answer.Status
+        var settled: Settled?
         var since: Double
         var until: Double
         /// If its turn was given up, its repeat is decided anew. But it counts in no period whose window has kept it.
@@ -48,7 +49,7 @@ extension Model {
             for (number, turn) in reservations where turn.id == id && turn.takenAt == first.since {
                 if names == [turn.permit.name] { reservations[number]!.callers.append(now) }
             }
-            replay.isReplayed = true
+            (replay.isReplayed, replay.settled) = (true, first.settled)
             return replay
         }
         // A commit of too many tokens has ended its reservation all the same.
@@ -60,7 +61,8 @@ extension Model {
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
             self[name].ids[id] = Remembered(
-                call: essence, status: answer.status, since: now, until: now + max(least, life), keptIn: keptIn)
+                call: essence, status: answer.status, settled: answer.settled, since: now,
+                until: now + max(least, life), keptIn: keptIn)
         }
         return answer
     }
@@ -107,11 +109,19 @@ extension Model {
             guard let (period, tokens) = limits.periods.first(where: { $0.period.counter == per ?? only?.counter })
             else { return false }
             var window: Window = window(of: name, period, tokens: tokens)
+            unbillReservations(of: name, in: window, period)
             window.set(used: used, at: now)
             self[name].windows[period.counter] = window
         default: return false
         }
         return true
+    }
+
+    /// Once a window's usage is replaced, no bill has the reservations that it had counted.
+    mutating func unbillReservations(of name: Name, in window: Window, _ period: Period) {
+        for (id, held) in reservations where id > 0 && held.permit.name == name {
+            if held.windows[period.counter] == window.opened { reservations[id]!.finalAt[period.counter] = nil }
+        }
     }
 
     /// Sliding quotas have no windows to bill.

@@ -60,6 +60,8 @@ extension Model {
         package var dueIn: Double?
         /// For a call that takes tokens, what each permit's plan has left after it. Empty if the protocol does not say.
         package var remaining: [Int?] = []
+        /// For a commit that passes. Nil if the protocol does not say.
+        package var settled: Settled?
         package var state: State?
         package var isReplayed: Bool = false
         /// For an export, `used` and `fromCredits` of each line that has any usage.
@@ -70,6 +72,17 @@ extension Model {
 
         package init(_ status: Status, retryAfter: Double = 0, state: State? = nil) {
             (self.status, self.retryAfter, self.state) = (status, retryAfter, state)
+        }
+    }
+
+    /// What a commit says of the tokens that were not used.
+    package struct Settled: Equatable, Sendable {
+        package var returned: Int
+        /// Whether a bill was final already, and keeps them.
+        package var isAfterFinalBill: Bool
+
+        package init(returned: Int, isAfterFinalBill: Bool = false) {
+            (self.returned, self.isAfterFinalBill) = (returned, isAfterFinalBill)
         }
     }
 

@@ -235,7 +235,16 @@ extension Model {
             self[name].windows[counter]?.giveBack(
                 rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }
-        return Answer(actual > reservation.permit.cost ? .neverPasses : .ok)
+        guard actual <= reservation.permit.cost else { return Answer(.neverPasses) }
+        // Only the periods that its rule still has are billed.
+        let finalBills: Int = (limits(of: name, plan: nil)?.periods ?? []).count {
+            rest > 0 && now >= reservation.finalAt[$0.period.counter] ?? .infinity
+        }
+        var answer = Answer(.ok)
+        answer.settled = Settled(
+            returned: finalBills > 0 && finalBills == reservation.windows.count ? credits : rest,
+            isAfterFinalBill: finalBills > 0)
+        return answer
     }
 
     /// The reservations that stand for a key's requests that may wait, in the order of those.

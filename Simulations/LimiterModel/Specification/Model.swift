@@ -148,7 +148,9 @@ package struct Model {
                 self[name].windows[.calendar(.month)] = nil
             }
             for (period, tokens) in limits.periods {
-                self[name].windows[period.counter] = window(of: name, period, tokens: tokens).afterReset(at: now)
+                let window: Window = window(of: name, period, tokens: tokens)
+                unbillReservations(of: name, in: window, period)
+                self[name].windows[period.counter] = window.afterReset(at: now)
             }
         }
         return Answer(.ok, state: state(of: name, self.limits(of: name, plan: plan)!))

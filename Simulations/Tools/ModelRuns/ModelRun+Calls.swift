@@ -172,6 +172,9 @@ extension Model.Answer {
             self.init(.ok)
             dueIn = Double(decision.dueIn) / 1e9
             remaining = (joint?.decisions ?? [decision]).map { Int($0.remaining) }
+            if let joint, case .returned(let tokens)? = joint.end {
+                settled = Model.Settled(returned: Int(tokens), isAfterFinalBill: joint.isAfterFinalBill)
+            }
         case (.limited, _) where isOfCharge: self.init(.refused)
         case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
         case (.limited, _):

@@ -40,7 +40,8 @@ extension MillraceClient {
             try? end(actual: cost)
         }
 
-        /// Reports how many tokens were used, without waiting. The others go back a moment later.
+        /// Reports how many tokens were used, without waiting. The others go back a moment later, except to a
+        /// window whose bill is final: one that has ended half a period ago.
         ///
         /// Throws `alreadySettled` if the reservation has ended before. Throws `reservationExpired` after the time
         /// limit, and `actualAboveReserved` if more tokens were used than reserved; in both cases all of them count as

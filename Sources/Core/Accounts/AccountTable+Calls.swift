@@ -105,20 +105,31 @@ extension AccountTable {
     /// Ends a reservation, and puts its rest back into the windows that have counted it. Nil if it is not open.
     mutating func end(reservation id: UInt64, actual: Int64) -> EndedReservation? {
         guard let entry = reservations.take(id) else { return nil }
-        for part in entry.value.parts {
-            guard actual < part.cost else { continue }
-            var credits: Int64 = min(part.cost - actual, part.credits)
-            let terms: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
-            for (i, id) in part.counters.enumerated() {
-                guard let id else { continue }
-                let fate: Fate = putBack(
-                    part.cost - actual, countedAt: part.time, to: id, terms.first { $0.id == id },
-                    credits: .upTo(i == 0 ? credits : 0))
-                // Other tokens that came back to the window may have freed these credits already.
-                if i == 0, case .freed(let had) = fate { credits = had }
-            }
-            books.addCredits(credits, to: part.account)
+        var ended = EndedReservation(reserved: entry.value, actual: actual)
+        var returned: Int64 = 0
+        for part in entry.value.parts where actual < part.cost {
+            let (credits, finalBills) = putBack(part.cost - actual, of: part)
+            if finalBills > 0 { ended.result.isAfterFinalBill = true }
+            returned = max(returned, finalBills > 0 && finalBills == part.counters.count ? credits : part.cost - actual)
         }
-        return EndedReservation(reserved: entry.value, actual: actual)
+        if ended.result.isAfterFinalBill { ended.result.tokens = actual + returned }
+        return ended
+    }
+
+    /// Returns the credits that have come back, and the number of windows that keep the tokens for their bills.
+    private mutating func putBack(_ rest: Int64, of part: Reserved.Part) -> (credits: Int64, finalBills: Int) {
+        var (credits, finalBills): (Int64, Int) = (min(rest, part.credits), 0)
+        let present: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
+        for (i, id) in part.counters.enumerated() {
+            guard let id else { continue }
+            let terms: CounterTerms? = present.first { $0.id == id }
+            switch putBack(rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0)) {
+            // Other tokens that came back to the window may have freed these credits already.
+            case .freed(let had): if i == 0 { credits = had }
+            case .final, .gone: if terms?.period?.isSliding == false { finalBills += 1 }
+            }
+        }
+        books.addCredits(credits, to: part.account)
+        return (credits, finalBills)
     }
 }

@@ -1314,6 +1314,13 @@ public enum FileDescriptors {
               type: TYPE_UINT64
               json_name: "returned"
             }
+            field {
+              name: "after_final_bill"
+              number: 2
+              label: LABEL_OPTIONAL
+              type: TYPE_BOOL
+              json_name: "afterFinalBill"
+            }
           }
           service {
             name: "Reservations"

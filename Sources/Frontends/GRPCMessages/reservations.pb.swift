@@ -92,6 +92,10 @@ public nonisolated struct CommitResponse: Sendable {
   /// The tokens that go back to each limit that had given some.
   public var returned: UInt64 = 0
 
+  /// The bill of a quota's window was final already, and keeps all reserved tokens. Then `returned` counts only what
+  /// other windows or the key's credits get back.
+  public var afterFinalBill: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -227,7 +231,7 @@ nonisolated extension CommitRequest: SwiftProtobuf.Message, SwiftProtobuf._Messa
 
 nonisolated extension CommitResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CommitResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}returned\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}returned\0\u{3}after_final_bill\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -236,6 +240,7 @@ nonisolated extension CommitResponse: SwiftProtobuf.Message, SwiftProtobuf._Mess
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularUInt64Field(value: &self.returned) }()
+      case 2: try { try decoder.decodeSingularBoolField(value: &self.afterFinalBill) }()
       default: break
       }
     }
@@ -245,11 +250,15 @@ nonisolated extension CommitResponse: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if self.returned != 0 {
       try visitor.visitSingularUInt64Field(value: self.returned, fieldNumber: 1)
     }
+    if self.afterFinalBill != false {
+      try visitor.visitSingularBoolField(value: self.afterFinalBill, fieldNumber: 2)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: CommitResponse, rhs: CommitResponse) -> Bool {
     if lhs.returned != rhs.returned {return false}
+    if lhs.afterFinalBill != rhs.afterFinalBill {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -50,6 +50,25 @@ import Testing
         }
     }
 
+    @Test(arguments: [(["user=1"], 0), (["user=1", "day=1"], 2)] as [([String], UInt64)])
+    func aCommitSaysThatAFinalBillKeepsItsTokens(descriptors: [String], returned: UInt64) async throws {
+        try await TestServer.run { (server, client) async throws in
+            let domain = """
+                domain: web
+                counting: windows
+                descriptors:
+                  - {key: user, rate_limit: {unit: second, requests_per_unit: 3}}
+                  - {key: day, rate_limit: {unit: day, requests_per_unit: 3}}
+                """
+            try TestServer.apply(domain, to: server.handler)
+            let made = try await Self.reserve(1, Self.request(descriptors, 3, seconds: 60), at: client)
+            server.clock.advance(seconds: 2)
+            let answer = try await Self.commit(3, made, 1, at: client)
+            let committed = try CommitResponse(serializedBytes: answer.messages.first ?? [])
+            #expect(committed.afterFinalBill && committed.returned == returned)
+        }
+    }
+
     @Test func wrongCallsGetErrors() async throws {
         try await TestServer.run { (server, client) async throws in
             let small = try await Self.reserve(1, Self.request(["user=1"], 1), at: client)

@@ -120,6 +120,34 @@ import Testing
         }
     }
 
+    @Test func aCommitSaysThatAFinalBillKeepsItsTokens() async throws {
+        try await Bench.run { (bench: Bench) async throws in
+            let rule = try Rule(name: "api", limit: Limit(tokens: 100, per: 1_000_000_000, burst: 100))
+                .with(quotas: [Quota(tokens: 100, per: .aligned(10_000_000_000))])
+            _ = try await bench.control.apply([rule], by: "test")
+            let (_, id) = try await reserve(bench, 50, ttl: 60_000)
+            bench.clock.advance(seconds: 16.5)
+            let commit = try await bench.call("POST", "/v1/reserve/\(id)/commit", #"{"actual":10}"#)
+            #expect(commit.body == #"{"committed":10,"returned":0,"afterFinalBill":true}"#)
+        }
+    }
+
+    /// A turn of three tokens comes after 300 seconds, behind a reservation that was cancelled.
+    @Test(arguments: [false, true])
+    func theNextTokenDoesNotWaitForALaterTurn(hasQuota: Bool) async throws {
+        try await Bench.run { (bench: Bench) async throws in
+            let limit = try Limit(tokens: 1, per: 100_000_000_000, burst: 5)
+            let rule = try Rule(name: "api", limit: limit, onLimit: .delay(3_600_000_000_000))
+                .with(quotas: hasQuota ? [Quota(tokens: 100, per: .calendar(.month))] : [])
+            _ = try await bench.control.apply([rule], by: "test")
+            let (_, id) = try await reserve(bench, 5)
+            _ = try await bench.acquire(#"{"rule":"api","key":"k","cost":3}"#)
+            _ = try await bench.call("POST", "/v1/reserve/\(id)/cancel")
+            let answer = try await bench.acquire(#"{"rule":"api","key":"k"}"#)
+            #expect(answer.headers["ratelimit"]?.hasPrefix(#""api";r=1;t=100"#) == true, "\(answer)")
+        }
+    }
+
     @Test func aCommitThatFailsCanBeRepeated() async throws {
         try await Bench.run { (bench: Bench) async throws in
             let (_, id) = try await reserve(bench, 2)

@@ -55,8 +55,10 @@ final class GRPCInterface: ModelInterface {
         var request = CommitRequest()
         (request.reservationID, request.actualAmount) = (reservations.withLock { $0[id]! }, UInt64(actual))
         do {
-            let _: CommitResponse = try send(request, to: "millrace.v1.Reservations/Commit", at: node)
-            return Model.Answer(.ok)
+            let reply: CommitResponse = try send(request, to: "millrace.v1.Reservations/Commit", at: node)
+            var answer = Model.Answer(.ok)
+            answer.settled = Model.Settled(returned: Int(reply.returned), isAfterFinalBill: reply.afterFinalBill)
+            return answer
         } catch let failure as Failure where [invalidArgument, notFound].contains(failure.status) {
             return Model.Answer(failure.status == notFound ? .invalid : .neverPasses)
         }

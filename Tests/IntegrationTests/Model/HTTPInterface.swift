@@ -47,6 +47,11 @@ final class HTTPInterface: ModelInterface {
             let name: String? = json["id"] as? String
             reservations.withLock { $0[id] = name }
             return Model.Answer(.ok)
+        case (200, .commit):
+            var answer = Model.Answer(.ok)
+            answer.settled = Model.Settled(
+                returned: json["returned"] as? Int ?? -1, isAfterFinalBill: json["afterFinalBill"] as? Bool ?? false)
+            return answer
         case (200, _): return Model.Answer(.ok)
         case (429, .charge): return Model.Answer(.refused)
         case (422, .charge) where problem != "unknown-plan": return Model.Answer(.refused)

@@ -69,13 +69,13 @@ extension Holder {
         if let failure = call.steps.verdict { return answer(call, failure, JointAnswer()) }
         expireReservations(store: store, now: now)
         if call.end == nil, let local = calls.reservations.take(id)?.value {
-            call.end = JointAnswer.End(actual, of: local.permits.map(\.request.cost).max() ?? 0)
+            call.end = JointAnswer(actual, of: .init(tokens: local.permits.map(\.request.cost).max() ?? 0))
             settle(local, actual: actual, store: store, now: now)
         }
         guard call.end != nil || !knowsCalls else {
             return send(.end(reservation: id, actual: actual, id: call.id), for: call, now: now)
         }
-        answer(call, Decision(outcome: .allowed, limit: 0), JointAnswer(end: call.end ?? .notOpen))
+        answer(call, Decision(outcome: .allowed, limit: 0), call.end ?? JointAnswer(end: .notOpen))
     }
 
     /// Takes the log's word that a reservation has ended. Its rates get their rest even if its caller no longer waits.
@@ -85,7 +85,7 @@ extension Holder {
         guard let asked = accounts.takeAsked(number) else { return }
         accounts.heardAt = now
         let step: OpenCalls.Step? = asked.requests.dropFirst(asked.timedOut).first?.step
-        step?.call?.end = ended.map { JointAnswer.End($0.actual, of: $0.reserved.cost) } ?? .notOpen
+        step?.call?.end = ended.map { JointAnswer($0.actual, of: $0.result) } ?? JointAnswer(end: .notOpen)
         if let ended {
             for part in ended.reserved.parts {
                 let used: Int64 = min(ended.actual, part.cost)
@@ -149,8 +149,10 @@ extension Holder {
     }
 }
 
-extension JointAnswer.End {
-    init(_ actual: Int64, of reserved: Int64) {
-        self = actual > reserved ? .exceeded(reserved: reserved) : .returned(reserved - actual)
+extension JointAnswer {
+    /// The answer to the end of a reservation.
+    init(_ actual: Int64, of result: EndedReservation.Result) {
+        self.init(end: actual > result.tokens ? .exceeded(reserved: result.tokens) : .returned(result.tokens - actual))
+        isAfterFinalBill = result.isAfterFinalBill
     }
 }

@@ -14,7 +14,7 @@ struct OpenCalls {
         /// The ``AccountAnswer/firstResult`` under which the log has its idempotency key.
         @exclusivity(unchecked) var firstResult: UInt64 = 0
         /// How the reservation has ended, if that is what the call asks for.
-        var end: JointAnswer.End?
+        var end: JointAnswer?
 
         init(_ waiting: Holder.Waiting, _ steps: CallSteps) {
             (self.waiting, self.steps, id) = (waiting, steps, CallID(of: waiting.request))

@@ -22,8 +22,12 @@ public enum CallReply: Hashable, Sendable {
         switch joint.end {
         case nil: writer.write(UInt8(0))
         case .notOpen: writer.write(UInt8(1))
-        case .returned(let tokens), .exceeded(let tokens):
-            writer.write(UInt8(joint.end == .returned(tokens) ? 2 : 3))
+        case .returned(let tokens):
+            writer.write(UInt8(2))
+            writer.write(varying: tokens)
+            writer.write(joint.isAfterFinalBill)
+        case .exceeded(let tokens):
+            writer.write(UInt8(3))
             writer.write(varying: tokens)
         }
     }
@@ -40,7 +44,7 @@ public enum CallReply: Hashable, Sendable {
         switch try reader.read(UInt8.self) {
         case 0: break
         case 1: joint.end = .notOpen
-        case 2: joint.end = .returned(try reader.readVarying())
+        case 2: (joint.end, joint.isAfterFinalBill) = (.returned(try reader.readVarying()), try reader.readBool())
         case 3: joint.end = .exceeded(reserved: try reader.readVarying())
         case let kind: throw DecodingFailure("an unknown end \(kind) of a reservation")
         }
@@ -61,8 +65,10 @@ extension ByteWriter {
         let state: KeyState? = decision.account.map {
             KeyState(plan: $0.plan, isPlanStored: $0.isPlanStored, blockedUntil: $0.blockedUntil, limits: $0.limits)
         }
+        write(varying: decision.idle)
         write(KeyAnswer.done(state))
         guard let account = decision.account else { return }
+        for limit in account.limits where limit.kind == .rate { write(varying: limit.idle) }
         write(account.tokens)
         write(account.borrowed)
     }
@@ -80,8 +86,12 @@ extension ByteReader {
             try readBool(), try readBool(), try readBool()
         )
         (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
+        decision.idle = try readVarying(upTo: max(0, decision.resetAfter))
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
-        guard let state else { return decision }
+        guard var state else { return decision }
+        for i in state.limits.indices where state.limits[i].kind == .rate {
+            state.limits[i].idle = try readVarying(upTo: max(0, state.limits[i].resetAfter))
+        }
         decision.account = AccountDetails(
             plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
             tokens: try read(), view: nil, borrowed: try read())

@@ -56,7 +56,7 @@ extension AccountTable {
         let scopes: [BucketID] = part.map { [own, $0.account] } ?? [own]
         for scope in scopes { if let known = recall(call, in: scope, at: clock) { return .answer(known) } }
         guard let ended = end(reservation: id, actual: actual) else { return .ended(nil) }
-        for scope in scopes { remember(call, in: scope, rule: part?.rule, result: UInt64(ended.reserved.cost)) }
+        for scope in scopes { remember(call, in: scope, rule: part?.rule, result: ended.result.firstResult) }
         return .ended(ended)
     }
 

@@ -58,7 +58,7 @@ public final class JointCall: Sendable {
 public struct JointAnswer: Equatable, Sendable {
     /// How a reservation has ended.
     public enum End: Hashable, Sendable {
-        /// So many tokens were not used.
+        /// So many tokens were not used, and go back.
         case returned(Int64)
         /// More was used than these reserved tokens, which all count as used.
         case exceeded(reserved: Int64)
@@ -72,6 +72,9 @@ public struct JointAnswer: Equatable, Sendable {
     public var deciding: Int
     /// For the end of a reservation, unless the call's decision is unavailable.
     public var end: End?
+    /// Whether the reservation has ended after the bill of one of its windows became final. That keeps all its tokens,
+    /// and ``end`` counts only what other windows or the key's credits get back.
+    public var isAfterFinalBill: Bool = false
     /// For a replayed reservation, the id that it got at first. That replaces the id of this call.
     public var reservation: UInt64?
 

@@ -63,23 +63,18 @@ struct Reserver: Sendable {
     }
 
     private func end(_ id: String, actual: Int64, once key: IdempotencyKey?) async throws(Problem) -> (
-        JointAnswer.End, isReplayed: Bool
+        JointAnswer?, isReplayed: Bool
     ) {
-        guard let number = UInt64(id, radix: 16), number != 0 else { return (.notOpen, false) }
+        guard let number = UInt64(id, radix: 16), number != 0 else { return (JointAnswer(end: .notOpen), false) }
         let answer: Call.Answer = await acquirer.submit(Call(ending: number, actual: actual).idempotent(by: key))
         if answer.decision.isConflict { throw .reusedKey }
-        guard let end = answer.joint?.end else {
-            throw .unavailable(
-                "the cluster has not confirmed the end of the reservation",
-                remedy: "try again, at any node: a reservation ends only once")
-        }
-        return (end, answer.decision.isReplayed)
+        return (answer.joint, answer.decision.isReplayed)
     }
 
     private func settle(_ id: String, actual: Int64, for head: HTTPRequest) async throws(Problem) -> Response {
         let returned: Int64
-        let (end, isReplayed) = try await end(id, actual: actual, once: IdempotencyKey(of: head))
-        switch end {
+        let (answer, isReplayed) = try await end(id, actual: actual, once: IdempotencyKey(of: head))
+        switch answer?.end {
         case .returned(let tokens): returned = tokens
         case .exceeded(let cost):
             throw Problem(
@@ -94,11 +89,16 @@ struct Reserver: Sendable {
                 status: .notFound, name: "no-open-reservation", title: "There is no such open reservation",
                 detail: "'\(String(id.prefix(40)))' has been settled, has expired, or was never made",
                 remedy: "settle a reservation once, and in time; an expired one counts as used")
+        case nil:
+            throw .unavailable(
+                "the cluster has not confirmed the end of the reservation",
+                remedy: "try again, at any node: a reservation ends only once")
         }
         var json = JSONText()
         json.object { json in
             json.field("committed", actual)
             json.field("returned", returned)
+            if answer?.isAfterFinalBill == true { json.field("afterFinalBill", true) }
         }
         return AdminRoutes.ok(json).marked(replayed: isReplayed)
     }

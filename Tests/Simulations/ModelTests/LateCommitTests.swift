@@ -1,0 +1,43 @@
+import LimiterModel
+import ModelRuns
+import Testing
+
+/// Of 50 reserved tokens, 10 are committed. The window began ten seconds before, and is final after 80 more.
+struct LateCommitTests {
+    private static let minute = Model.Quota(100, per: .aligned(60))
+
+    /// The answer, which a repeat at another node must give too.
+    private func commit(
+        after seconds: Double, quotas: [Model.Quota] = [minute], credits: Int = 0, change: Model.Change = .look
+    ) -> Model.Settled? {
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(100, per: 1), quotas: quotas))
+        if credits > 0 { run.change(.credit(credits)) }
+        #expect(run.reserve(50, as: 1) == .ok)
+        run.change(change)
+        run.perform(.wait(seconds: seconds))
+        run.take(1)
+        let answers = [ScriptStep.client, 2].map { run.call(.once(id: "a", .commit(id: 1, actual: 10)), at: $0) }
+        #expect(answers[1].isReplayed && answers[1].settled == answers[0].settled && run.disagreement == nil)
+        return answers[0].settled
+    }
+
+    @Test func theWindowBeforeStillTakesThemBack() { #expect(commit(after: 60) == .init(returned: 40)) }
+
+    @Test(arguments: [90.0, 400])
+    func aFinalBillKeepsThem(seconds: Double) {
+        #expect(commit(after: seconds) == .init(returned: 0, isAfterFinalBill: true))
+    }
+
+    @Test(arguments: [Model.Period.calendar(.month), .sliding(hour)])
+    func aLongerWindowGetsThem(period: Model.Period) {
+        let settled = commit(after: 90, quotas: [Self.minute, Model.Quota(500, per: period)])
+        #expect(settled == .init(returned: 40, isAfterFinalBill: true))
+    }
+
+    @Test func creditsComeBackAllTheSame() {
+        let settled = commit(after: 90, quotas: [Model.Quota(35, per: .aligned(60))], credits: 20)
+        #expect(settled == .init(returned: 15, isAfterFinalBill: true))
+    }
+
+    @Test func aResetHasTakenThemOffTheBill() { #expect(commit(after: 90, change: .reset) == .init(returned: 40)) }
+}
