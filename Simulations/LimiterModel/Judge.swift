@@ -257,9 +257,9 @@ package struct Judge {
         let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call), through: changed).map {
             reading in
             var model: Model = reading
-            model.toldTurn = answer.status == .ok ? answer.dueIn : nil
+            (model.toldTurn, model.onlyLooks) = (answer.status == .ok ? answer.dueIn : nil, keepsRates)
             let answer: Model.Answer = model.apply(call, at: model.now)
-            model.toldTurn = nil
+            (model.toldTurn, model.onlyLooks) = (nil, false)
             return (model, answer)
         }
         let late: Double = names(of: call).map { model[$0].blockedUntil }.contains(where: isLateBlock) ? 1 : 0

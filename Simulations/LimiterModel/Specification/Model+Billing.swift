@@ -120,7 +120,8 @@ extension Model {
     /// Once a window's usage is replaced, no bill has the reservations that it had counted.
     mutating func unbillReservations(of name: Name, in window: Window, _ period: Period) {
         for (id, held) in reservations where id > 0 && held.permit.name == name {
-            if held.windows[period.counter] == window.opened { reservations[id]!.finalAt[period.counter] = nil }
+            guard period.slides || held.windows[period.counter] == window.opened else { continue }
+            (reservations[id]!.windows[period.counter], reservations[id]!.finalAt[period.counter]) = (nil, nil)
         }
     }
 

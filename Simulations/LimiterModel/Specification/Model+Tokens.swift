@@ -45,6 +45,8 @@ extension Model {
             all.append(waits(of: permit, after: earlier, rule, limits, isCritical: isCritical, delay: delay))
         }
         all.removeAll { $0.permit.cost == 0 }
+        let reachesRates: Bool = all.allSatisfy { ($0.reachesRate || $0.rule.isShadow) && !$0.changesRate }
+        if !reachesRates || onlyLooks { for i in all.indices { all[i].rate = waitAtRateInForce(of: all[i]) } }
         let enforced: [Waits] = all.filter { !$0.rule.isShadow }
         var answer = Answer(.ok, retryAfter: enforced.map(\.longest).max() ?? 0)
         if answer.retryAfter > 0 { answer.status = answer.retryAfter < .infinity ? .refused : .neverPasses }
@@ -57,8 +59,7 @@ extension Model {
         }
         for (i, waits) in all.enumerated() {
             let (name, cost) = (waits.permit.name, waits.permit.cost)
-            let reachesRate: Bool =
-                waits.reachesRate && enforced.allSatisfy(\.reachesRate) && !all.contains(where: \.changesRate)
+            let reachesRate: Bool = waits.reachesRate && reachesRates
             let blamesTurns: Bool = self[name].bucket.hasTurns || waits.quota > 0 && !waits.isOverQuota
             let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !blamesTurns
             if reachesRate { self[name].bucket.follow(waits.limits) }
@@ -189,6 +190,15 @@ extension Model {
         return waits
     }
 
+    /// A request that does not reach its rate leaves the key's usage to drain as before.
+    private func waitAtRateInForce(of waits: Waits) -> Double {
+        let (name, bucket): (Name, Bucket) = (waits.permit.name, self[waits.permit.name].bucket)
+        guard let rate = waits.limits.rate, rate.perSecond != bucket.perSecond, bucket.perSecond > 0, waits.rate > 0
+        else { return waits.rate }
+        let lacking: Double = waits.rate * rate.perSecond
+        return lacking / bucket.perSecond + bucket.idleTime(untilDrained: lacking, extra: extraUsage(name, rate))
+    }
+
     /// The soonest time to ask again for a quota's tokens that may come back.
     private static let shortWait: Double = 0.8
 
@@ -237,13 +247,13 @@ extension Model {
         }
         guard actual <= reservation.permit.cost else { return Answer(.neverPasses) }
         // Only the periods that its rule still has are billed.
-        let finalBills: Int = (limits(of: name, plan: nil)?.periods ?? []).count {
-            rest > 0 && now >= reservation.finalAt[$0.period.counter] ?? .infinity
-        }
+        let limits: Limits? = limits(of: name, plan: rules[name.rule]?.known(reservation.plan))
+        func isFinal(_ period: Period) -> Bool { rest > 0 && now >= reservation.finalAt[period.counter] ?? .infinity }
+        let isLate: Bool = limits?.periods.contains { isFinal($0.period) } == true
+        let isBack: Bool =
+            limits?.quotas.contains { reservation.windows[$0.period.counter] != nil && !isFinal($0.period) } == true
         var answer = Answer(.ok)
-        answer.settled = Settled(
-            returned: finalBills > 0 && finalBills == reservation.windows.count ? credits : rest,
-            isAfterFinalBill: finalBills > 0)
+        answer.settled = Settled(returned: isLate && !isBack ? credits : rest, isAfterFinalBill: isLate)
         return answer
     }
 

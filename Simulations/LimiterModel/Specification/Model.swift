@@ -59,6 +59,8 @@ package struct Model {
     /// How many equal calls are refused together with the present one, after it; nil if it was told of no block. They
     /// may have reached the rate before the block.
     var laterRefusals: Int?
+    /// Whether the present call asks no rate for tokens, because its node knows that one of them has too few.
+    var onlyLooks: Bool = false
     /// The periods that have counted the present call already.
     var countedIn: Set<Period.Counter> = []
 

@@ -74,8 +74,10 @@ extension MillraceClient {
         }
         /// How long until the bucket is full again, or until the window ends.
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
-        /// How long the tokens that a rate lacks take to refill, without the idle time before turns.
-        package var refillTime: Duration { .nanoseconds(core.usage) }
+        /// A time after which its bucket has one token more.
+        package var timeUntilMore: Duration {
+            core.idle.timeUntilMore(limit: core.limit, remaining: core.remaining, usage: core.usage)
+        }
         /// How long the request waited for its turn. Zero if it did not have to.
         public var waited: Duration { .nanoseconds(core.dueIn) }
         /// Whether the rule's `onIsolation` decided because the cluster was unreachable. The cluster's promise does not

@@ -36,11 +36,22 @@ extension MillraceClient {
         public var previousUsed: Int { Int(core.previousUsed) }
         /// How long until the bucket is full or the window ends; zero if no window is open.
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
-        /// See ``MillraceClient/Decision/refillTime``.
-        package var refillTime: Duration { .nanoseconds(core.usage) }
+        /// A time after which the window has ended, or the bucket has one token more.
+        package var timeUntilMore: Duration {
+            kind == .quota
+                ? resetAfter : core.idle.timeUntilMore(limit: core.limit, remaining: core.remaining, usage: core.usage)
+        }
         /// The usual length of a window, or the time in which an empty bucket fills. A month counts as 30 days.
         public var window: Duration { .nanoseconds(core.window) }
         /// The unit of a quota that follows the calendar, as in a rules file: "minute" to "year". Otherwise nil.
         public var calendarUnit: String? { core.unit?.name }
+    }
+}
+
+extension IdleTime {
+    /// The missing tokens come back evenly and the first is already on its way. So this is never too short, and at most
+    /// the time of one token too long.
+    func timeUntilMore(limit: Int64, remaining: Int64, usage: Int64) -> Duration {
+        .nanoseconds(usage) / max(1, (Amount(limit) - remaining).value) + .nanoseconds(beforeNextToken)
     }
 }

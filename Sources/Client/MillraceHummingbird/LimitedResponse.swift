@@ -19,10 +19,7 @@ enum LimitedResponse {
             headers[name] = headers[name].map { "\($0), \(item)" } ?? item
         }
         guard let limits: [MillraceClient.LimitState] = decision.limits else {
-            let wait: Duration =
-                decision.isAllowed
-                ? timeUntilMore(limit: decision.limit, remaining: decision.remaining, refill: decision.refillTime)
-                : decision.retryAfter ?? .seconds(1)
+            let wait: Duration = decision.isAllowed ? decision.timeUntilMore : decision.retryAfter ?? .seconds(1)
             add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
             return add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
         }
@@ -31,12 +28,8 @@ enum LimitedResponse {
             let name: String = name(of: state, among: limits, rule: decision.rule)
             let remaining: Int = decision.isBlocked ? 0 : min(state.remaining, largestNumber)
             let retryAfter: Int64? = decision.isBlocked || state == refusing ? retryAfter(of: decision) : nil
-            let wait: Duration =
-                state.kind == .quota
-                ? state.resetAfter
-                : timeUntilMore(limit: state.limit, remaining: state.remaining, refill: state.refillTime)
             add("\"\(name)\";q=\(min(state.limit, largestNumber));w=\(max(1, seconds(state.window)))", to: policy)
-            add("\"\(name)\";r=\(remaining);t=\(retryAfter ?? seconds(wait))", to: limit)
+            add("\"\(name)\";r=\(remaining);t=\(retryAfter ?? seconds(state.timeUntilMore))", to: limit)
         }
     }
 
@@ -61,13 +54,6 @@ enum LimitedResponse {
     /// At least a second: 0 seconds would invite callers to retry at once.
     private static func retryAfter(of decision: MillraceClient.Decision) -> Int64? {
         decision.retryAfter.map { max(1, seconds($0)) }
-    }
-
-    /// A time after which a bucket has one token more. The missing tokens come back evenly and the first is already
-    /// on its way, so this is never too short, and at most the time of one token.
-    private static func timeUntilMore(limit: Int, remaining: Int, refill: Duration) -> Duration {
-        let (missing, isOverflow) = limit.subtractingReportingOverflow(remaining)
-        return refill / (isOverflow ? 1 : max(1, missing))
     }
 
     static func tooManyRequests(_ decision: MillraceClient.Decision) -> Response {

@@ -228,7 +228,7 @@ extension Holder {
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
             decision.retryAfter = verdict.wait(of: request)
-            verdict.addIdleTime(to: &decision)
+            verdict.addIdleTime(to: &decision, about: request)
             if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
@@ -248,10 +248,10 @@ extension Holder {
             decision.dueIn = Loans.wait(decision.dueIn, borrowed: verdict.tat - verdict.refusalTat)
         }
         if request.cost == 0 {
-            let least: Int64 = request.refusedTime > 0 ? -Rule.maximumDelay : 0
+            let least: Int64 = request.refusedTime > 0 ? -Limit.maximumTolerance : 0
             decision.borrowed = min(max(least, verdict.tat - verdict.refusalTat), decision.usage)
         }
-        verdict.addIdleTime(to: &decision)
+        verdict.addIdleTime(to: &decision, about: request)
         let admitted = request.purpose == .giveBack ? 0 : request.cost
         keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }
         return decision
@@ -259,10 +259,10 @@ extension Holder {
 }
 
 extension Verdict {
-    fileprivate func addIdleTime(to decision: inout Decision) {
-        guard fullIn > decision.resetAfter else { return }
-        decision.idle = min(fullIn - decision.resetAfter, Rule.maximumDelay)
-        decision.resetAfter += decision.idle
+    fileprivate func addIdleTime(to decision: inout Decision, about request: borrowing PendingRequest) {
+        guard let refill, refill.fullIn > (request.refusedTime > 0 ? 0 : decision.resetAfter) else { return }
+        decision.idle = IdleTime(total: refill.fullIn - decision.resetAfter, beforeNextToken: refill.idleBeforeToken)
+        decision.resetAfter += decision.idle.total
     }
 
     /// How long a request that it refuses must wait.

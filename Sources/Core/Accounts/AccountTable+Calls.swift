@@ -108,17 +108,18 @@ extension AccountTable {
         var ended = EndedReservation(reserved: entry.value, actual: actual)
         var returned: Int64 = 0
         for part in entry.value.parts where actual < part.cost {
-            let (credits, finalBills) = putBack(part.cost - actual, of: part)
-            if finalBills > 0 { ended.result.isAfterFinalBill = true }
-            returned = max(returned, finalBills > 0 && finalBills == part.counters.count ? credits : part.cost - actual)
+            let (tokens, isLate) = putBack(part.cost - actual, of: part)
+            if isLate { ended.result.isAfterFinalBill = true }
+            returned = max(returned, tokens)
         }
         if ended.result.isAfterFinalBill { ended.result.tokens = actual + returned }
         return ended
     }
 
-    /// Returns the credits that have come back, and the number of windows that keep the tokens for their bills.
-    private mutating func putBack(_ rest: Int64, of part: Reserved.Part) -> (credits: Int64, finalBills: Int) {
-        var (credits, finalBills): (Int64, Int) = (min(rest, part.credits), 0)
+    /// It is late if a window keeps the tokens for its bill. Then only those count as returned that the key's credits
+    /// or a quota of its own plan get back.
+    private mutating func putBack(_ rest: Int64, of part: Reserved.Part) -> (returned: Int64, isLate: Bool) {
+        var (credits, isLate, isBack): (Int64, Bool, Bool) = (min(rest, part.credits), false, false)
         let present: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
         for (i, id) in part.counters.enumerated() {
             guard let id else { continue }
@@ -126,10 +127,14 @@ extension AccountTable {
             switch putBack(rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0)) {
             // Other tokens that came back to the window may have freed these credits already.
             case .freed(let had): if i == 0 { credits = had }
-            case .final, .gone: if terms?.period?.isSliding == false { finalBills += 1 }
+            case .final, .gone:
+                guard terms?.period?.isSliding == false else { break }
+                isLate = true
+                continue
             }
+            if terms?.tokens != nil { isBack = true }
         }
         books.addCredits(credits, to: part.account)
-        return (credits, finalBills)
+        return (isLate && !isBack ? credits : rest, isLate)
     }
 }

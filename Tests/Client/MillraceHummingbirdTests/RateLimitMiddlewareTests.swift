@@ -92,16 +92,18 @@ struct RateLimitMiddlewareTests {
         if let problem { #expect(try await text(of: answer).hasSuffix(problem)) }
     }
 
-    /// Four tokens of 100 seconds are missing, and three of them belong to a turn that is far away.
-    @Test(arguments: [false, true]) func theNextTokenDoesNotWaitForALaterTurn(listsLimits: Bool) {
+    /// Four tokens of 100 seconds are missing, and some or all of them belong to a turn that is far away.
+    @Test(arguments: [false, true], [0, 200] as [Int64])
+    func theNextTokenWaitsOnlyForItsOwnTurn(listsLimits: Bool, idleFirst: Int64) {
         let second: Int64 = 1_000_000_000
         var core = Decision(outcome: .allowed, limit: 5, remaining: 1, resetAfter: 600 * second)
         var rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 600 * second, window: 500 * second)
-        (core.idle, rate.idle) = (200 * second, 200 * second)
+        core.idle = IdleTime(total: 200 * second, beforeNextToken: idleFirst * second)
+        rate.idle = core.idle
         if listsLimits { core.account = AccountDetails(limits: [rate]) }
         var headers = HTTPFields()
         LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers)
-        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=100"#)
+        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=\#(100 + idleFirst)"#)
     }
 
     private static let user = HTTPField.Name("x-user")!

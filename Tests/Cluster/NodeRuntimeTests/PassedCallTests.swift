@@ -161,14 +161,14 @@ struct PassedCallTests {
     }
 
     @Test func anEarlierClientHearsNothingOfIdleTime() {
-        func messages(fullIn: Int64) -> [ClientMessage] {
+        func messages(refill: Verdict.Refill?) -> [ClientMessage] {
             var verdict = Verdict(firstTicket: 1, count: 1, outcome: .decided)
-            verdict.fullIn = fullIn
+            verdict.refill = refill
             let batch = VerdictBatch(first: 1, verdicts: [verdict])
             let answer = Answer(conversation: 2, number: 3, readings: [], items: [], verdicts: batch)
             return [.verdicts(conversation: 2, batch), .answer(answer)]
         }
-        #expect(messages(fullIn: 7).map(\.inFormat11) == messages(fullIn: 0))
+        #expect(messages(refill: .init(fullIn: 7, idleBeforeToken: 1)).map(\.inFormat11) == messages(refill: nil))
     }
 
     @Test func changedMessagesAreRefusedOrKeepTheirBytes() throws {

@@ -20,7 +20,7 @@ struct InheritanceTests {
     @Test(arguments: [(Format.keys, 0), (.calls, 6_000_000_000)] as [(Format, Int64)])
     func aVerdictTellsOfIdleTimeOnlyOnceTheLogHasSwitched(format: Format, fullIn: Int64) {
         let look = WaitingGroup(firstTicket: 1, count: 1, time: 0, maximumWait: 0)
-        let told = benchWithGap(in: format).report { $0.waiting = [look] }.verdicts.verdicts.last!.fullIn
+        let told = benchWithGap(in: format).report { $0.waiting = [look] }.verdicts.verdicts.last!.refill?.fullIn ?? 0
         #expect((fullIn / 100 * 99...fullIn / 100 * 101).contains(told))
     }
 

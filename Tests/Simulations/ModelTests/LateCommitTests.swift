@@ -8,9 +8,10 @@ struct LateCommitTests {
 
     /// The answer, which a repeat at another node must give too.
     private func commit(
-        after seconds: Double, quotas: [Model.Quota] = [minute], credits: Int = 0, change: Model.Change = .look
+        after seconds: Double, quotas: [Model.Quota] = [minute], plans: [String: Model.Plan] = [:], credits: Int = 0,
+        change: Model.Change = .look
     ) -> Model.Settled? {
-        let run = ModelRun(Model.Rule("r", rate: Model.Rate(100, per: 1), quotas: quotas))
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(100, per: 1), quotas: quotas, plans: plans))
         if credits > 0 { run.change(.credit(credits)) }
         #expect(run.reserve(50, as: 1) == .ok)
         run.change(change)
@@ -32,6 +33,11 @@ struct LateCommitTests {
     func aLongerWindowGetsThem(period: Model.Period) {
         let settled = commit(after: 90, quotas: [Self.minute, Model.Quota(500, per: period)])
         #expect(settled == .init(returned: 40, isAfterFinalBill: true))
+    }
+
+    @Test func theWindowOfAnotherPlanIsNoGainToTheKey() {
+        let settled = commit(after: 90, plans: ["big": Model.Plan(quotas: monthly(500))])
+        #expect(settled == .init(returned: 0, isAfterFinalBill: true))
     }
 
     @Test func creditsComeBackAllTheSame() {

@@ -37,7 +37,7 @@ struct TwoPlanTests {
             Model.Rule("r", rate: Model.Rate(3, per: 900, burst: 100), plans: ["a": .init(rate: daily(3))]))
         run.take(2)
         let answer = run.call(.acquire([Model.Permit("r", "k"), Model.Permit("r", "k", plan: "a")]), at: node)
-        #expect((7 * hour...8 * hour).contains(answer.retryAfter) && run.disagreement == nil)
+        #expect((290...300).contains(answer.retryAfter) && run.disagreement == nil)
         #expect(run.call(.acquire([Model.Permit("r", "k", plan: "a")]), at: node).status == .ok)
     }
 

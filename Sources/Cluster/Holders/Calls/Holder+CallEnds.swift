@@ -118,7 +118,7 @@ extension Holder {
         guard account.isRefused, let rate = permit.rate else { return }
         let id: BucketID = account.view.account.id
         // Only the owner knows how much idle time each cost must wait for.
-        let full: ClockTime? = rate.idle > 0 ? nil : now + min(rate.usage - rate.borrowed, Limit.maximumTolerance)
+        let full: ClockTime? = rate.idle != .none ? nil : now + min(rate.usage - rate.borrowed, Limit.maximumTolerance)
         store.withTable(for: id) { $0.accounts.byAccount[id]?.rateFullAt = full }
     }
 

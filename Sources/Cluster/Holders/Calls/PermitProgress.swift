@@ -182,7 +182,7 @@ struct PermitProgress {
         rate!.remaining = max(0, own.limit - used)
         (rate!.resetAfter, rate!.idle) =
             other.bucket?.terms == terms
-            ? (seen.resetAfter, seen.idle) : ((Amount(used / terms.unit) * terms.emissionInterval).value, 0)
+            ? (seen.resetAfter, seen.idle) : ((Amount(used / terms.unit) * terms.emissionInterval).value, .none)
     }
 
     /// What its rate would decide, by a look at it.
@@ -191,7 +191,9 @@ struct PermitProgress {
             wait > (bucket.mayWait ? request.maximumWait : 0)
         else { return look }
         var refusal: Decision = look
-        (refusal.outcome, refusal.retryAfter) = (.limited, Loans.wait(wait, borrowed: look.borrowed))
+        // What a faster rate takes off the wait need not come back from a holder first.
+        let retry: Int64 = look.idle.total < 0 ? wait - look.borrowed : Loans.wait(wait, borrowed: look.borrowed)
+        (refusal.outcome, refusal.retryAfter) = (.limited, max(1, retry))
         return refusal
     }
 

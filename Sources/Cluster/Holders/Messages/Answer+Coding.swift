@@ -95,8 +95,8 @@ extension VerdictBatch {
     private static let hasEpoch: UInt8 = 1 << 5
     /// The flags in a verdict's outcome that hold its ``Verdict/doubt``.
     private static let doubt: UInt8 = 3 << 3
-    /// A flag in a verdict's count: its ``Verdict/fullIn`` follows. It defaults to 0.
-    private static let hasFullIn: UInt32 = 1 << 31
+    /// A flag in a verdict's count: its ``Verdict/refill`` follows.
+    private static let hasRefill: UInt32 = 1 << 31
     /// A verdict without times.
     private static let minimumVerdictBytes = 17
     /// Its approximate size in bytes.
@@ -115,7 +115,7 @@ extension VerdictBatch {
                 verdict.outcome.rawValue | (times ? Self.hasTimes : 0) | (refusal ? Self.hasRefusal : 0)
                     | (verdict.epoch != 0 ? Self.hasEpoch : 0) | verdict.doubt.rawValue)
             writer.write(verdict.firstTicket)
-            writer.write(verdict.count | (verdict.fullIn != 0 ? Self.hasFullIn : 0))
+            writer.write(verdict.count | (verdict.refill != nil ? Self.hasRefill : 0))
             writer.write(verdict.admitted)
             if times {
                 writer.write(verdict.axis.ns)
@@ -123,7 +123,10 @@ extension VerdictBatch {
             }
             if refusal { writer.write(verdict.refusalTat.ns) }
             if verdict.epoch != 0 { writer.write(verdict.epoch) }
-            if verdict.fullIn != 0 { writer.write(verdict.fullIn) }
+            if let refill = verdict.refill {
+                writer.write(refill.fullIn)
+                writer.write(refill.idleBeforeToken)
+            }
         }
     }
 
@@ -148,7 +151,7 @@ extension VerdictBatch {
         }
         let (ticket, count): (UInt64, UInt32) = (try reader.read(), try reader.read())
         var verdict = Verdict(
-            firstTicket: ticket, count: count & ~hasFullIn, outcome: outcome, admitted: try reader.read())
+            firstTicket: ticket, count: count & ~hasRefill, outcome: outcome, admitted: try reader.read())
         if byte & hasTimes != 0 {
             verdict.axis = AxisTime(ns: try reader.read())
             verdict.tat = AxisTime(ns: try reader.read())
@@ -162,7 +165,9 @@ extension VerdictBatch {
             verdict.refusalTat = AxisTime(ns: try reader.read(Int64.self, otherThan: verdict.tat.ns))
         }
         if byte & hasEpoch != 0 { verdict.epoch = try reader.read(UInt64.self, otherThan: 0) }
-        if count & hasFullIn != 0 { verdict.fullIn = try reader.read(Int64.self, otherThan: 0) }
+        if count & hasRefill != 0 {
+            verdict.refill = try Verdict.Refill(fullIn: reader.read(), idleBeforeToken: reader.read())
+        }
         return verdict
     }
 }

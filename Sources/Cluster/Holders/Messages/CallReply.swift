@@ -65,12 +65,17 @@ extension ByteWriter {
         let state: KeyState? = decision.account.map {
             KeyState(plan: $0.plan, isPlanStored: $0.isPlanStored, blockedUntil: $0.blockedUntil, limits: $0.limits)
         }
-        write(varying: decision.idle)
+        write(decision.idle)
         write(KeyAnswer.done(state))
         guard let account = decision.account else { return }
-        for limit in account.limits where limit.kind == .rate { write(varying: limit.idle) }
+        for limit in account.limits where limit.kind == .rate { write(limit.idle) }
         write(account.tokens)
         write(account.borrowed)
+    }
+
+    private mutating func write(_ idle: IdleTime) {
+        write(idle != .none)
+        if idle != .none { for time in [idle.total, idle.beforeNextToken] { write(time) } }
     }
 }
 
@@ -86,15 +91,19 @@ extension ByteReader {
             try readBool(), try readBool(), try readBool()
         )
         (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
-        decision.idle = try readVarying(upTo: max(0, decision.resetAfter))
+        decision.idle = try readIdleTime()
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
         guard var state else { return decision }
         for i in state.limits.indices where state.limits[i].kind == .rate {
-            state.limits[i].idle = try readVarying(upTo: max(0, state.limits[i].resetAfter))
+            state.limits[i].idle = try readIdleTime()
         }
         decision.account = AccountDetails(
             plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
             tokens: try read(), view: nil, borrowed: try read())
         return decision
+    }
+
+    private mutating func readIdleTime() throws(DecodingFailure) -> IdleTime {
+        try readBool() ? IdleTime(total: read(), beforeNextToken: read()) : .none
     }
 }

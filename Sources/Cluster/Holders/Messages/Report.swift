@@ -281,9 +281,19 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     public var epoch: UInt64 = 0
     /// For nodes only, and from log format 12 on.
     package var doubt: Doubt = .refill
-    /// How long the bucket takes to fill, if that includes ``Decision/idle`` time; 0 otherwise. From log format 12 and
-    /// client protocol 4 on.
-    package var fullIn: Int64 = 0
+    /// Only if the bucket has ``IdleTime``. From log format 12 and client protocol 4 on.
+    package var refill: Refill?
+
+    package struct Refill: Hashable, Sendable, BitwiseCopyable {
+        /// How long the bucket takes to fill.
+        package var fullIn: Int64
+        /// See ``IdleTime/beforeNextToken``.
+        package var idleBeforeToken: Int64
+
+        package init(fullIn: Int64, idleBeforeToken: Int64) {
+            (self.fullIn, self.idleBeforeToken) = (fullIn, idleBeforeToken)
+        }
+    }
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,
@@ -362,7 +372,7 @@ public struct VerdictBatch: Hashable, Sendable {
     /// As a client before protocol 4 can read it.
     var inFormat11: VerdictBatch {
         var batch: VerdictBatch = self
-        for i in verdicts.indices where verdicts[i].fullIn != 0 { batch.verdicts[i].fullIn = 0 }
+        for i in verdicts.indices where verdicts[i].refill != nil { batch.verdicts[i].refill = nil }
         return batch
     }
 }

@@ -15,7 +15,7 @@ extension Lender {
             // A client works out what is left from the time until its own idea of the bucket is full.
             let left = Amount(decision.remaining / request.terms.unit) * request.terms.emissionInterval
             let usage: Amount = Amount(max(0, request.tolerance - left.value)) + decision.dueIn
-            (decision.resetAfter, decision.idle) = (usage.value, 0)
+            (decision.resetAfter, decision.idle) = (usage.value, .none)
         }
         shares.charge(
             request.id, to: request.conversation,
@@ -55,7 +55,9 @@ extension Lender {
             case .isolated, .starting, .notUpgraded, .none: verdict.outcome = .cutOff
             }
         }
-        if decision.idle > 0 { verdict.fullIn = decision.resetAfter }
+        if decision.idle != .none {
+            verdict.refill = Verdict.Refill(fullIn: decision.resetAfter, idleBeforeToken: decision.idle.beforeNextToken)
+        }
         if decision.isIsolated { verdict.outcome = .isolated }
         if decision.account?.blockedUntil != nil {
             verdict.add(.blocked)

@@ -92,23 +92,27 @@ extension Owner {
         now: ClockTime
     ) {
         let group = waiter.group
+        var look: Verdict
         switch opening {
-        case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack,
-            .otherRate(let tat)? where group.time == 0 && group.purpose != .reset, .absent(let tat)?:
-            var look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
-            if let id = waiter.bucket.key?.id {
-                look.doubt = tenures[range].doubt(ofLookAt: id, in: state.format, axis: look.axis)
-                if group.time == 0 { endClaim(group.claim, to: id, state: state) }
-            }
-            give(look, to: waiter.conversation)
+        case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack, .absent(let tat)?:
+            look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
+        case .otherRate(let bucket)? where group.time == 0 && group.purpose != .reset:
+            look = tenures[range].look(group, at: bucket, under: waiter.bucket.tag, axis: tenures[range].axis(at: now))
         case .noRoom?:
             count { $0.refusedKeys += UInt64(group.count) }
             limitWithoutRoom = BudgetedLimit(key: waiter.bucket.key, terms: waiter.bucket.terms)
-            give(
+            return give(
                 Verdict(noRoomFor: group, room: waiter.bucket.terms.room(for: group.priority)), to: waiter.conversation)
-        case .otherRate?: enqueue(waiter, in: range, now: now)
-        case .open?, nil: give(Verdict(.notOwner, for: group), to: waiter.conversation)
+        case .otherRate?:
+            enqueue(waiter, in: range, now: now)
+            return
+        case .open?, nil: return give(Verdict(.notOwner, for: group), to: waiter.conversation)
         }
+        if let id = waiter.bucket.key?.id {
+            look.doubt = tenures[range].doubt(ofLookAt: id, in: state.format, axis: look.axis)
+            if group.time == 0 { endClaim(group.claim, to: id, state: state) }
+        }
+        give(look, to: waiter.conversation)
     }
 
     /// Does a tick's part of converting the keys whose rules have changed.

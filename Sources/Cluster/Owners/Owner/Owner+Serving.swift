@@ -220,8 +220,8 @@ extension Owner {
             noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
             tenures[range].closeGaps(of: &bucket, axis: axis)
             let shown: AxisTime = tenures[range].shownTat(of: bucket, axis: axis)
-            let fullIn: Int64 = tenures[range].fullIn(bucket, in: state.format, axis: axis)
-            give(rest.takeFirst(endingAt: end, shown: shown, fullIn: fullIn, axis: axis), to: rest.conversation)
+            let refill: Verdict.Refill? = tenures[range].refill(of: bucket, in: state.format, axis: axis)
+            give(rest.takeFirst(endingAt: end, shown: shown, refill: refill, axis: axis), to: rest.conversation)
         }
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
@@ -252,7 +252,7 @@ extension Owner {
                 firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
                 admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
             verdict.refusalTat = standing
-            verdict.fullIn = tenures[range].fullIn(bucket, in: state.format, axis: axis)
+            verdict.refill = tenures[range].refill(of: bucket, in: state.format, axis: axis)
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
@@ -305,9 +305,9 @@ extension Owner {
             nameAdmissions(1, of: waiter, axis: axis)
             tenures[range].notePermits(1, of: waiter, upTo: end, in: bucket, now: now)
             addClaim(of: waiter.group, to: bucket.id, state: state)
-            let fullIn: Int64 = tenures[range].fullIn(bucket, in: state.format, axis: axis)
+            let refill: Verdict.Refill? = tenures[range].refill(of: bucket, in: state.format, axis: axis)
             // The spans may not be adjacent, so each gets its own verdict.
-            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, fullIn: fullIn, axis: axis)
+            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, refill: refill, axis: axis)
             verdict.epoch = tenures[range].epoch
             give(verdict, to: waiter.conversation)
         }

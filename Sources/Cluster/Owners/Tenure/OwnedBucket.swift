@@ -49,6 +49,8 @@ struct NamedBucket: Sendable {
     var key: KeyIdentity?
     var terms: BucketTerms
     var predecessors: [RuleDirectory.Predecessor] = []
+
+    var tag: LimitTag { LimitTag(rule: key?.rule ?? 0, plan: key?.plan ?? 0, terms: terms) }
 }
 
 extension NamedBucket {

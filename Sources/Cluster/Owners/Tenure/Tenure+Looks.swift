@@ -13,7 +13,7 @@ extension Tenure {
         // What later calls hold must not uphold a refusal either.
         if group.awaitsCalls { look.tat = withoutHeld(look.tat, of: bucket.id, axis: axis) }
         look.refusalTat = look.tat - borrowedTime(of: bucket.id, axis: axis)
-        look.fullIn = fullIn(bucket, in: format, axis: axis)
+        look.refill = refill(of: bucket, in: format, axis: axis)
         var isExcused: Bool = hasWaitingTurns(bucket.id, axis: axis)
         if let time = group.refusedTime {
             var request: WaitingGroup = group
@@ -35,6 +35,31 @@ extension Tenure {
         look.doubt = doubt(
             of: bucket.id, isExcused: isExcused, isEstimate: bucket.record.isEstimate, in: format, axis: axis)
         return look
+    }
+
+    /// A look under the rate of `tag`, at a bucket that is counted at another one. A refused call has not put its rate
+    /// in force, so it must wait until the other one has drained enough.
+    func look(_ group: WaitingGroup, at bucket: OwnedBucket, under tag: LimitTag, axis: AxisTime) -> Verdict {
+        var look = Verdict(looking: group, at: axis, tat: convertedTat(of: bucket, to: tag, axis: axis))
+        guard let asked = group.refusedTime, case let usage = look.tat - axis, usage > 0 else { return look }
+        let whole: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
+        func idle(untilDrained time: Int64) -> Int64 {
+            guard time > 0, case let real = min(whole, tag.convert(time, to: tags[bucket.record.tag])) else { return 0 }
+            return real + idleTime(of: bucket, untilDrained: real, axis: axis) - time
+        }
+        let room: Int64 = bucket.terms.room(for: group.priority)
+        look.refusalTat = look.tat + idle(untilDrained: usage - room + min(max(0, asked), room))
+        look.refill = Verdict.Refill(
+            fullIn: usage + idle(untilDrained: usage),
+            idleBeforeToken: idle(untilDrained: bucket.terms.timeToNextToken(usage: usage)))
+        return look
+    }
+}
+
+extension BucketTerms {
+    /// How much of a bucket's usage must drain until it has one more token.
+    func timeToNextToken(usage: Int64) -> Int64 {
+        usage > tolerance ? usage - tolerance + emissionInterval : (usage - 1) % emissionInterval + 1
     }
 }
 

@@ -12,8 +12,8 @@ extension Tenure {
         case noRoom(tat: AxisTime)
         /// The key has no record, and a look needs none. It would start at this `tat`.
         case absent(tat: AxisTime)
-        /// The key is counted at another rate for now. Its usage would be this `tat` at the rate that was asked for.
-        case otherRate(tat: AxisTime)
+        /// The key is counted at another rate for now than that of the bucket's terms.
+        case otherRate(OwnedBucket)
     }
 
     /// What a holder wants of a bucket.
@@ -33,7 +33,7 @@ extension Tenure {
         _ named: NamedBucket, id: BucketID, to intent: Intent, budget: KeyBudget, log: borrowing RangeState,
         axis: AxisTime
     ) -> Opening {
-        let tag = LimitTag(rule: named.key?.rule ?? 0, plan: named.key?.plan ?? 0, terms: named.terms)
+        let tag: LimitTag = named.tag
         let known = record(of: id, log: log, axis: axis)
         // Where a key starts depends on its limit. Anybody can look with numbers that the key has never had.
         if known == nil, intent == .look, !isLegacy, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
@@ -47,7 +47,7 @@ extension Tenure {
         if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
             // Two rates whose requests wait for the log would displace each other for ever.
             guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
-                return .otherRate(tat: convertedTat(of: bucket, to: tag, axis: axis))
+                return .otherRate(bucket)
             }
             convert(&bucket, to: tag, log: log, axis: axis)
             // If its callers take turns with their rates, each one's allowances would refuse the others.

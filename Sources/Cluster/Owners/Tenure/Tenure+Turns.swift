@@ -111,10 +111,13 @@ extension Tenure {
         idleTime(of: bucket, untilDrained: (Amount(tat - axis) + time - room).value, axis: axis)
     }
 
-    /// See ``Verdict/fullIn``.
-    func fullIn(_ bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Int64 {
+    /// See ``Verdict/refill``.
+    func refill(of bucket: OwnedBucket, in format: Format, axis: AxisTime) -> Verdict.Refill? {
         let idle: Int64 = format >= .calls ? idleTime(of: bucket, untilDrained: .max, axis: axis) : 0
-        return idle > 0 ? shownTat(of: bucket, axis: axis) - axis + idle : 0
+        guard idle > 0, case let usage = shownTat(of: bucket, axis: axis) - axis else { return nil }
+        let next: Int64 = bucket.terms.timeToNextToken(usage: usage)
+        return Verdict.Refill(
+            fullIn: usage + idle, idleBeforeToken: idleTime(of: bucket, untilDrained: next, axis: axis))
     }
 
     /// Notes refused requests. Returns whether they, and those before them, would fit in place of the key's turns. Then

@@ -46,11 +46,13 @@ struct Tenure: ~Copyable {
         }
 
         /// Takes out its first request, and returns the verdict that admits it to a place within the bucket.
-        mutating func takeFirst(endingAt end: AxisTime, shown: AxisTime, fullIn: Int64, axis: AxisTime) -> Verdict {
+        mutating func takeFirst(endingAt end: AxisTime, shown: AxisTime, refill: Verdict.Refill?, axis: AxisTime)
+            -> Verdict
+        {
             defer { (group.firstTicket, group.count) = (group.firstTicket + 1, group.count - 1) }
             var verdict = Verdict(
                 firstTicket: group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
-            (verdict.refusalTat, verdict.fullIn) = (shown, fullIn)
+            (verdict.refusalTat, verdict.refill) = (shown, refill)
             return verdict
         }
     }

@@ -49,7 +49,7 @@ public final class AccountDetails: Equatable, Sendable {
         var later: [LimitStanding] = limits
         for i in later.indices {
             later[i].resetAfter = max(time, later[i].resetAfter) - time
-            later[i].idle = max(time, later[i].idle) - time
+            later[i].idle = later[i].idle.after(time)
         }
         return AccountDetails(
             plan: (plan, isPlanStored), limits: later, blockedUntil: blockedUntil, tokens: tokens, view: view,

@@ -105,7 +105,7 @@ package final class AccountView: @unchecked Sendable {
             guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
             isNearestKnown = true
             (decision.limit, decision.remaining) = (standing.limit, standing.remaining)
-            (decision.resetAfter, decision.idle) = (standing.resetAfter, 0)
+            (decision.resetAfter, decision.idle) = (standing.resetAfter, .none)
         }
         if answer.blockedUntil > 0 { decision.remaining = 0 }
         if listsLimits { decision.account = details(after: spent, tokens: tokens, rate: rate, now: now) }
@@ -133,11 +133,11 @@ package final class AccountView: @unchecked Sendable {
                 continue
             }
             (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
-            (decision.retryAfter, decision.idle) = (cost > largestCost(in: i, after: spent) ? -1 : wait, 0)
+            (decision.retryAfter, decision.idle) = (cost > largestCost(in: i, after: spent) ? -1 : wait, .none)
         }
         if answer.refusal == .noRoom {
             (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause)
-            (decision.resetAfter, decision.idle) = (0, 0)
+            (decision.resetAfter, decision.idle) = (0, .none)
         }
         if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
         if decision.hasNoRoom || answer.blockedUntil > 0 { decision.remaining = 0 }

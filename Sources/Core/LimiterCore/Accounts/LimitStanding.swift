@@ -28,10 +28,10 @@ public struct LimitStanding: Hashable, Sendable {
     /// Whether it is a sliding quota. Its window ends when its last token is back. Embedded clients are not told.
     public var isSliding: Bool = false
     /// See ``Decision/idle``.
-    package var idle: Int64 = 0
+    package var idle: IdleTime = .none
 
     /// For a rate, the virtual time of the tokens that its bucket lacks.
-    package var usage: Int64 { resetAfter - idle }
+    package var usage: Int64 { (Amount(resetAfter) - idle.total).value }
 
     public init(kind: Kind, limit: Int64, used: Int64, resetAfter: Int64, window: Int64) {
         (self.kind, self.limit, self.used, self.resetAfter, self.window) = (kind, limit, used, resetAfter, window)

@@ -55,8 +55,8 @@ public struct Decision: Equatable, Sendable {
     /// For a look at a rate: the part of its ``usage`` that holders have borrowed, and may still return. It is less
     /// by the ``idle`` time that its caller's request would have to wait, and so may be below 0.
     package var borrowed: Int64 = 0
-    /// The part of a rate's ``resetAfter`` in which nothing drains, because turns have yet to come.
-    package var idle: Int64 = 0
+    /// A rate's ``resetAfter`` includes it.
+    package var idle: IdleTime = .none
     /// When a wait ends that is longer than ``shortWait``, by the clock of this process. A stop may give it up.
     package var turn: ClockTime = .distantPast
     /// Names that turn at its node; 0 if the node cannot take it back.
@@ -80,7 +80,7 @@ public struct Decision: Equatable, Sendable {
     public var isAllowed: Bool { outcome == .allowed }
 
     /// The virtual time of the tokens that a rate's bucket lacks.
-    package var usage: Int64 { resetAfter - idle }
+    package var usage: Int64 { (Amount(resetAfter) - idle.total).value }
 
     /// After a charge, how long the key is in debt, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
@@ -114,9 +114,9 @@ public struct Decision: Equatable, Sendable {
         return later
     }
 
-    /// Takes a part of a call's wait off ``resetAfter``. Idle time goes first, since most turns come behind it.
+    /// Takes a part of a call's wait off ``resetAfter``.
     package mutating func age(by time: Int64) {
-        (resetAfter, idle) = (max(time, resetAfter) - time, max(time, idle) - time)
+        (resetAfter, idle) = (max(time, resetAfter) - time, idle.after(time))
     }
 
     /// Lets a refusal wait at least so long, unless it can never pass.

@@ -171,7 +171,7 @@ extension SplitMix64 {
             outcome: Verdict.Outcome(rawValue: UInt8(below(8)))!, admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
         verdict.epoch = chance(oneIn: 2) ? 0 : number()
-        verdict.fullIn = chance(oneIn: 2) ? 0 : number()
+        verdict.refill = chance(oneIn: 2) ? nil : .init(fullIn: number(), idleBeforeToken: number())
         verdict.doubt = [.refill, .all, .nothing][Int(below(3))]
         return verdict
     }

@@ -1,0 +1,38 @@
+import LimiterModel
+import ModelRuns
+import Testing
+
+/// A call that is refused before it reaches its rate does not put that rate in force.
+struct RateInForceTests {
+    private func run(quotas: [Model.Quota] = [], blockFor: Double? = nil) -> ModelRun {
+        let plans = ["pro": Model.Plan(rate: Model.Rate(1, per: 20, burst: 4))]
+        return ModelRun(
+            Model.Rule("r", rate: Model.Rate(1, per: 80, burst: 2), quotas: quotas, plans: plans, blockFor: blockFor))
+    }
+
+    private func expect(_ permits: [Model.Permit], at node: Int, toWait seconds: Double, in run: ModelRun) {
+        // The second one could be answered from what the node has heard.
+        let waits = (0..<2).map { _ in run.call(.acquire(permits), at: node).retryAfter }
+        #expect(waits.allSatisfy { (seconds - 12...seconds).contains($0) })
+        run.perform(.wait(seconds: waits[1]))
+        #expect(run.call(.acquire(permits), at: node).status == .ok && run.disagreement == nil)
+    }
+
+    @Test(arguments: [0, ScriptStep.client]) func aBlockedCallWithAFasterPlan(node: Int) {
+        let run = run(blockFor: 30)
+        #expect(run.take(2).status == .ok && run.take(1).blocked == [true])
+        expect([Model.Permit("r", "k", cost: 4, plan: "pro")], at: node, toWait: 160, in: run)
+    }
+
+    @Test(arguments: [0, ScriptStep.client]) func aCallOverItsQuotaWithASlowerPlan(node: Int) {
+        let run = run(quotas: quota(4, in: 30))
+        run.take(4, plan: "pro")
+        expect([Model.Permit("r", "k")], at: node, toWait: 60, in: run)
+    }
+
+    @Test(arguments: [0, ScriptStep.client]) func aCallUnderTwoPlans(node: Int) {
+        let run = run()
+        run.take(4, plan: "pro")
+        expect([Model.Permit("r", "k", plan: "pro"), Model.Permit("r", "k")], at: node, toWait: 80, in: run)
+    }
+}
