@@ -39,6 +39,7 @@ extension Judge {
             : []
         guard judge.check(call.call, [answer], isAlone: false, at: time) == nil else {
             return unnamed + beforeDebtIsRead(of: call, behind: raced, at: time)
+                + afterLateLook(of: call, behind: raced, at: time)
         }
         // A fault may keep a refusal's count or block from the log.
         let unlogged: [Judge] = call.metFault && answer.status != .ok ? afterUnanswered(call.call) : []
@@ -81,6 +82,19 @@ extension Judge {
         }
         judge.pendingCounts.append(call)
         return [judge]
+    }
+
+    /// The judges for a refusal that has read its wait after another call had put its own rate in force.
+    private func afterLateLook(of call: Histories.Concurrent, behind raced: [Model.Name], at time: Double) -> [Judge] {
+        guard !keepsRates, call.answer?.status == .refused, names(of: call.call).contains(where: raced.contains)
+        else { return [] }
+        var judge: Judge = self
+        judge.keepsRates = true
+        return judge.next(call, behind: raced, at: time).map { judge in
+            var judge: Judge = judge
+            judge.keepsRates = false
+            return judge
+        }
     }
 
     /// The judges for a charge that names a shorter debt than it has here. It must have read that after a later call.

@@ -34,7 +34,7 @@ package struct Judge {
     /// How long the next call has taken. Its retry time counts from its answer.
     var callDuration: Double = 0
     /// Whether the next call's refusal leaves each key's rate in force.
-    private var keepsRates: Bool = false
+    var keepsRates: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
