@@ -31,7 +31,7 @@ extension ScriptGenerator {
         let commit: Model.Call = .once(id: "late", .commit(id: lastReservation, actual: pick([0, 1, 3])))
         let meanwhile: [ScriptStep] = [
             .call(.acquire([permit(1)])), change(.reset), change(.used(2, per: rule.quotas[0].period)),
-            .crash([0, 1, 2]), .restart([pick([0, 1, 2])]), change(.look),
+            .crash([0, 1, 2]), .restart([pick([0, 1, 2])]), change(.plan(pick(["a", "b"]))),
         ]
         var steps: [ScriptStep] = [.call(.put(rule)), change(.credit(pick([1, 20]))), .call(.acquire([permit(9)]))]
         steps.removeLast(pick([0, 0, 1, 2]))

@@ -30,7 +30,7 @@ extension Model {
     mutating func take(_ permits: [Permit], isCritical: Bool, reserving: (id: Int, life: Double)?) -> Answer {
         var all: [Waits] = []
         for var permit in permits {
-            guard let rule = rules[permit.rule], let limits = limits(of: permit.name, plan: permit.plan) else {
+            guard let rule = rules[permit.rule], var limits = limits(of: permit.name, plan: permit.plan) else {
                 return Answer(.invalid)
             }
             guard !rule.rejects(permit, isCritical: isCritical) else { return Answer(.neverPasses) }
@@ -39,6 +39,8 @@ extension Model {
             if let at = all.lastIndex(where: { $0.permit.name == permit.name }), all[at].limits.rate == limits.rate,
                 all[at].limits.quotas == limits.quotas
             {
+                // Its plan does not come into force behind a permit that the rate refuses.
+                if all[at].rate > 0 { limits.plan = all[at].limits.plan }
                 permit.cost += all.remove(at: at).permit.cost
             }
             let earlier: [Waits] = all.filter { $0.permit.name == permit.name }
@@ -246,14 +248,15 @@ extension Model {
                 rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }
         guard actual <= reservation.permit.cost else { return Answer(.neverPasses) }
-        // Only the periods that its rule still has are billed.
-        let limits: Limits? = limits(of: name, plan: rules[name.rule]?.known(reservation.plan))
-        func isFinal(_ period: Period) -> Bool { rest > 0 && now >= reservation.finalAt[period.counter] ?? .infinity }
-        let isLate: Bool = limits?.periods.contains { isFinal($0.period) } == true
-        let isBack: Bool =
-            limits?.quotas.contains { reservation.windows[$0.period.counter] != nil && !isFinal($0.period) } == true
+        // Its answer speaks of the quotas of the plan that has admitted it.
+        let quotas: [Quota] =
+            rules[name.rule].map { $0.limits(of: name.key, plan: $0.known(reservation.plan), terms: self[name].terms) }?
+            .quotas ?? []
+        let areFinal: [Bool] = quotas.map(\.period.counter).filter { reservation.windows[$0] != nil }
+            .map { rest > 0 && now >= reservation.finalAt[$0] ?? .infinity }
         var answer = Answer(.ok)
-        answer.settled = Settled(returned: isLate && !isBack ? credits : rest, isAfterFinalBill: isLate)
+        answer.settled = Settled(
+            returned: Set(areFinal) == [true] ? credits : rest, isAfterFinalBill: areFinal.contains(true))
         return answer
     }
 

@@ -116,23 +116,23 @@ extension AccountTable {
         return ended
     }
 
-    /// It is late if a window keeps the tokens for its bill. Then only those count as returned that the key's credits
-    /// or a quota of its own plan get back.
+    /// It is late if a quota of the plan that has admitted it keeps the tokens for its bill. Then only those count as
+    /// returned that the plan's other quotas or the key's credits get back.
     private mutating func putBack(_ rest: Int64, of part: Reserved.Part) -> (returned: Int64, isLate: Bool) {
         var (credits, isLate, isBack): (Int64, Bool, Bool) = (min(rest, part.credits), false, false)
         let present: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
         for (i, id) in part.counters.enumerated() {
             guard let id else { continue }
             let terms: CounterTerms? = present.first { $0.id == id }
-            switch putBack(rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0)) {
-            // Other tokens that came back to the window may have freed these credits already.
-            case .freed(let had): if i == 0 { credits = had }
-            case .final, .gone:
-                guard terms?.period?.isSliding == false else { break }
-                isLate = true
-                continue
+            var isKept: Bool = terms?.period?.isSliding == false
+            if case .freed(let had) = putBack(
+                rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0))
+            {
+                // Other tokens that came back to the window may have freed these credits already.
+                if i == 0 { credits = had }
+                isKept = false
             }
-            if terms?.tokens != nil { isBack = true }
+            if terms?.tokens != nil { (isLate, isBack) = (isLate || isKept, isBack || !isKept) }
         }
         books.addCredits(credits, to: part.account)
         return (isLate && !isBack ? credits : rest, isLate)

@@ -40,6 +40,16 @@ struct LateCommitTests {
         #expect(settled == .init(returned: 0, isAfterFinalBill: true))
     }
 
+    @Test func norIsItsFinalBillALoss() {
+        let settled = commit(after: 90, quotas: monthly(500), plans: ["small": Model.Plan(quotas: [Self.minute])])
+        #expect(settled == .init(returned: 40))
+    }
+
+    @Test func thePlanThatHasAdmittedItCounts() {
+        let settled = commit(after: 90, plans: ["big": Model.Plan(quotas: monthly(500))], change: .plan("big"))
+        #expect(settled == .init(returned: 0, isAfterFinalBill: true))
+    }
+
     @Test func creditsComeBackAllTheSame() {
         let settled = commit(after: 90, quotas: [Model.Quota(35, per: .aligned(60))], credits: 20)
         #expect(settled == .init(returned: 15, isAfterFinalBill: true))

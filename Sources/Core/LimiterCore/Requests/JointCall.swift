@@ -72,8 +72,8 @@ public struct JointAnswer: Equatable, Sendable {
     public var deciding: Int
     /// For the end of a reservation, unless the call's decision is unavailable.
     public var end: End?
-    /// Whether the reservation has ended after the bill of one of its windows became final. That keeps all its tokens,
-    /// and ``end`` counts only what other windows or the key's credits get back.
+    /// Whether a quota of the reservation's plan keeps its unused tokens, because its bill is final. Then ``end``
+    /// counts only what the plan's other quotas or the key's credits get back.
     public var isAfterFinalBill: Bool = false
     /// For a replayed reservation, the id that it got at first. That replaces the id of this call.
     public var reservation: UInt64?
