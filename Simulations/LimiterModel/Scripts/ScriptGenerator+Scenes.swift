@@ -52,6 +52,7 @@ extension ScriptGenerator {
                 look,
             ],
             [own.burst / 2, -own.burst / 2, own.burst].map { .throttle(key: "last", own, cost: $0) },
+            [.acquire([taken]), .acquire([taken, taken]), look],
         ])
         if chance(30), case .call(let other, _, _) = step(pick(Kind.allCases)) { calls[1] = other }
         let node: Int = pick([0, 1, 2])

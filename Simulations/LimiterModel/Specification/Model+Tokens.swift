@@ -181,7 +181,9 @@ extension Model {
             if times[0] > 0, delay > 0, waits.longest == 0 {
                 times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)
             }
-            waits.rate = cost > burst ? .infinity : times[0] > delay ? times.last! : 0
+            // A retry may be a second late, and must still meet the free turn that it was told of.
+            let retry: Double = times.count > 1 && delay > 1 ? times[0] - delay : times.last!
+            waits.rate = cost > burst ? .infinity : times[0] > delay ? retry : 0
             waits.turn = min(times[0], delay)
             // Refused calls may be the retries of callers that have left. So they are over the limit only if they
             // would not fit in place of all turns.

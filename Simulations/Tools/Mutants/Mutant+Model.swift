@@ -38,7 +38,7 @@ extension Mutant {
             "model.held-tokens-refuse",
             "A refusal stands although the call that held the tokens has returned them (statement 2).",
             .expression(
-                "hasFallen || judged.retryAfter > refusal.retryAfter", becomes: "false", in: callAnswers)),
+                "hasFallen || hasRisen", becomes: "false", in: callAnswers)),
         Mutant(
             "model.held-tokens-count-as-debt",
             "A charge's debt counts the tokens of a call that its quota has refused (statement 2).",

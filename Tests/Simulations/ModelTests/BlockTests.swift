@@ -1,14 +1,31 @@
+import Accounts
+import ClusterState
 import LimiterCore
-import ModelRuns
-import Simulator
 import TestSupport
 import Testing
 
 @testable import LimiterModel
+@testable import ModelRuns
+@testable import NodeRuntime
+@testable import Simulator
 
 /// Only a caller that is over its limit is blocked, and a refusal names the longest wait.
 struct BlockTests {
     private let one = Model.Call.acquire([Model.Permit("r", "k")])
+
+    /// Otherwise a caller that waits for as long as it was told could meet the end of its block.
+    @Test(arguments: [false, true], 0..<3)
+    func aBlockIsInTheLogWhenItsCallerHearsOfIt(countsRefused: Bool, node: Int) throws {
+        var rule = Model.Rule("r", rate: daily(countsRefused ? 50 : 5), blockFor: hour)
+        if countsRefused { rule.quotas = [Model.Quota(5, per: .duration(600), countsRefused: true)] }
+        let run = ModelRun(rule)
+        run.take(3)
+        try run.begin(.acquire([Model.Permit("r", "k", cost: 3)]), as: 0, at: node)
+        for _ in 0..<50_000 where run.cluster.scriptAnswers!.decided.isEmpty { run.cluster.run(for: 20_000) }
+        #expect(run.decisions(1).first?.account?.blockedUntil != nil)
+        let hasBlocks = run.cluster.nodes[node].process!.runtime.state.accounts.hasBlocks
+        #expect(hasBlocks)
+    }
 
     /// The refusal is the first that its node hears from the new owner.
     @Test(arguments: 0..<3)

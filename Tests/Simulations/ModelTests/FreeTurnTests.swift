@@ -54,6 +54,26 @@ struct FreeTurnTests {
         #expect(turns == [0, 1, 3] && run.disagreement == nil)
     }
 
+    @Test(arguments: [nil, 10] as [Double?], [0, 1, ScriptStep.client])
+    func aCallThatCannotWaitForItYetIsToldWhenItCan(blockFor: Double?, node: Int) {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), blockFor: blockFor)
+        rule.delay = 30
+        run.call(.put(rule))
+        let wait = run.take(1, at: node).retryAfter
+        #expect((155...170).contains(wait))
+        run.perform(.wait(seconds: wait.rounded(.up)))
+        #expect(run.take(1, at: node).status == .ok && run.disagreement == nil)
+    }
+
+    @Test func aCallThatCouldMissItIsToldTheEndOfTheQueue() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5))
+        rule.delay = 1
+        run.call(.put(rule))
+        let wait = run.take(1).retryAfter
+        #expect((285...300).contains(wait))
+        #expect(run.disagreement == nil)
+    }
+
     @Test func aCallThatCannotWaitForTheEndOfTheQueueGetsIt() {
         put(delay: 250)
         #expect([turn(), turn()] == [2, nil] && run.disagreement == nil)

@@ -145,7 +145,7 @@ extension Holder {
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
             (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.wait)
             // A call has read the replica before it counts.
-            request.needsLog = first.needsLog || first.step?.kind == .count
+            request.needsLog = first.needsLog || first.step?.kind == .count || first.step?.kind == .refusal
             // A look has numbers of its own, and a reset must leave the key unused.
             mayBorrow =
                 mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
@@ -223,12 +223,12 @@ extension Holder {
             answer: answer, heardAt: now)
     }
 
-    /// Takes an answer that describes no account: about a reservation, or that a count was withheld.
+    /// Takes an answer that describes no account: about a reservation or a block, or that a count was withheld.
     private mutating func takeWord(_ answer: AccountAnswer, for waiting: Waiting, now: ClockTime) {
         accounts.waitingCount -= 1
         if answer.isRepeat, let call = waiting.step?.call { return replay(call, answer, now: now) }
         if answer.admitted > 0 { return decide(waiting, Decision(outcome: .allowed, limit: 0)) }
-        guard answer.refusal == .withheld, let step = waiting.step else {
+        guard let step = waiting.step, answer.refusal == .withheld || step.kind == .refusal else {
             return fail(waiting, answer.refusal.failure ?? .timeout, now: now)
         }
         calls.answered(step)

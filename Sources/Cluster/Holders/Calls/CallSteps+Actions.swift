@@ -14,7 +14,7 @@ extension CallSteps {
             return returns + all { $0.bucket != nil }.mapped(Action.look)
         }
         switch phase {
-        case .replay: return [.finish]
+        case .replay, .refusal: return [.finish]
         case .start where onlyRecalls: return recall()
         case .recall where onlyRecalls:
             verdict = isNew ? Decision(outcome: .limited, limit: 0) : .unavailable(.timeout, limit: 0)
@@ -241,6 +241,7 @@ extension CallSteps {
                 actions.append(.block(i))
             }
         }
-        return actions + [.finish]
+        phase = .refusal
+        return actions
     }
 }

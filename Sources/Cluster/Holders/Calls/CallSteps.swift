@@ -22,7 +22,7 @@ struct CallSteps {
         indirect case countTogether(ShortList<Int>, remembers: ShortList<Int>, reserves: Bool)
         /// Waits until the log has decided all earlier calls, and asks it whether one had the same idempotency key.
         case recall(Int)
-        /// Returns all that a permit has got. Like the next two, it has no answer.
+        /// Returns all that a permit has got. It has no answer.
         case giveBack(Int)
         /// Lets the log refuse a request too, because its quota counts refusals.
         case drain(Int)
@@ -42,6 +42,8 @@ struct CallSteps {
         case rival, recallOfRival
         /// The log decides the calls that may have filled a shadow rule's quota.
         case firstRound, secondRound
+        /// The log takes a refusal's counts and blocks. A block must have begun when its caller starts to wait.
+        case refusal
     }
 
     var phase: Phase = .start

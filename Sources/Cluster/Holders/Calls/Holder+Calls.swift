@@ -143,16 +143,19 @@ extension Holder {
                 now: now)
             call.steps.gaveBack(i)
         case .drain(let i):
-            let drain: Waiting = waiting(call.steps.permits[i].request, sink: call.waiting.sink, now: now)
+            let drain: Waiting = step(.refusal, i, of: call, now: now)
             drain.request.cost = call.steps.permits[i].quotaCost
-            drain.step = OpenCalls.Step(.count, of: nil, now: now)
             submitToAccount(drain, now: now)
         case .block(let i):
             let account: RequestedBucket = call.steps.permits[i].account!.view.account
             forgetLoan(of: account.id, store: store, now: now)
+            let block: Waiting = step(.refusal, i, of: call, now: now)
+            // Without an answer, it must take nothing from the node's share.
+            block.request.bucket.onIsolation = .deny
+            accounts.waitingCount += 1
             accounts.send(
-                .lockOut(account.id, rule: account.ruleHash, key: call.steps.permits[i].request.key),
-                OpenAccounts.Asked(since: now))
+                .lockOut(account.id, rule: account.ruleHash, key: block.request.key),
+                OpenAccounts.Asked(requests: [block], since: now))
         case .pass:
             calls.toPass.append((call.waiting.request, call.waiting.sink))
             calls.finished(call)
@@ -248,7 +251,7 @@ extension Holder {
                 result.decision(about: waiting.request.cost, rate: nil, isBrief: waiting.request.isBrief, now: now))
         }
         guard let call = step.call else { return }
-        if call.id != nil { call.firstResult = result.view.answer.firstResult }
+        if waiting.hasID { call.firstResult = result.view.answer.firstResult }
         switch step.kind {
         case _ where result.view.answer.isRepeat: call.steps.found(step.permit, result.view)
         case .read: call.steps.read(step.permit, result)
@@ -256,7 +259,7 @@ extension Holder {
         case .count:
             if let read = call.steps.permit(step.permit, { $0.account?.view }) { accounts.spareViews.add(read) }
             call.steps.counted(step.permit, result)
-        case .recall, .take, .look, .reservation, .refund: break
+        case .recall, .take, .look, .reservation, .refund, .refusal: break
         }
         calls.answered(step)
     }
@@ -279,7 +282,7 @@ extension Holder {
             let isDoubtful: Bool = doubts(permit.judged(by: decision), by: bucket, of: step)
             call.steps.looked(i, decision, isDoubtful: isDoubtful, at: max(step.since, step.heard))
         case .reservation: call.steps.reserved(decision)
-        case .refund: break
+        case .refund, .refusal: break
         }
         calls.answered(step)
     }

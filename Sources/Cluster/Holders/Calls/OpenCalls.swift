@@ -38,7 +38,11 @@ struct OpenCalls {
 
     /// What a request to an owner or to the log is for.
     struct Step {
-        enum Kind { case read, take, look, count, recall, remember, reservation, refund }
+        enum Kind {
+            case read, take, look, count, recall, remember, reservation, refund
+            /// Brings a refusal's count or block to the log. Its call is refused whatever the answer.
+            case refusal
+        }
 
         let kind: Kind
         /// Nil if nobody waits for it.
@@ -141,7 +145,8 @@ extension Holder.Waiting {
     var isRead: Bool { step?.kind == .read || step?.kind == .recall || step?.kind == .remember }
     /// A charge that checks its debt has none, or the log would take it for a repeat of itself.
     var hasID: Bool {
-        step.map { $0.call?.id != nil && !$0.call!.steps.checksDebt } ?? (request.idempotencyKey != nil)
+        step.map { $0.call?.id != nil && !$0.call!.steps.checksDebt && $0.kind != .refusal }
+            ?? (request.idempotencyKey != nil)
     }
     /// Whether neither an allowance nor the node's replica may answer it.
     var needsLog: Bool { step?.kind == .recall || hasID && step?.kind != .read || wait > 0 }

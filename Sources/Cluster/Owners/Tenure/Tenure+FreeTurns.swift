@@ -25,10 +25,9 @@ extension Tenure {
         sinkSpent(of: &bucket, axis: axis)
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        guard
-            let (span, next) = placeBelowUntimedTurn(for: group.time, of: bucket, axis: axis)
-                ?? firstFreePlace(for: group.time, of: bucket, axis: axis), span.end <= allowed
-        else { return .nothing }
+        guard let (span, next) = freePlace(for: group.time, of: bucket, axis: axis), span.end <= allowed else {
+            return .nothing
+        }
         let moved: [Handover.Turn] = movedUp(turns[id][next...], above: span.end).prefix(while: \.hasMoved).map(\.turn)
         let top: AxisTime = moved.last?.end ?? span.end
         guard top <= coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) else {
@@ -46,6 +45,22 @@ extension Tenure {
         noteSpent(group.time, of: id, bucket.record, axis: axis)
         lentUntil = max(lentUntil, span.end - bucket.terms.tolerance, axis + Loans.longestLife)
         return .admitted(end: span.end)
+    }
+
+    /// How long until a refused request may wait for a free turn. It can do so only until that is due. So this is nil
+    /// if it may wait so briefly that a retry could miss the turn.
+    func timeUntilFreeTurn(for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime) -> Int64? {
+        guard group.mayWaitForTurn, !turns[bucket.id].isEmpty,
+            case let latest = allowedEnd(
+                of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: 0, axis: axis),
+            latest > bucket.terms.emptyTat(at: axis) + Decision.retryPrecision,
+            let end = freePlace(for: group.time, of: bucket, axis: axis)?.span.end, end > latest
+        else { return nil }
+        return end - latest
+    }
+
+    private func freePlace(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> (span: AxisSpan, next: Int)? {
+        placeBelowUntimedTurn(for: time, of: bucket, axis: axis) ?? firstFreePlace(for: time, of: bucket, axis: axis)
     }
 
     /// A place in a gap below a turn that may come at any time, and the first turn above it. It is due only once all
