@@ -173,7 +173,9 @@ extension AccountTable {
             ruling.answer.life = min(answer.life, blockFor)
         }
         let countsFurther: Bool = options.contains(.countsRefused) && room > answer.counted
-        ruling.answer.allowsRefusals = blockFor == nil && !countsFurther && !options.contains(.saturates)
+        // The answer to a call that waits does not count its tokens among those that may come back.
+        ruling.answer.allowsRefusals =
+            blockFor == nil && !countsFurther && !options.contains(.saturates) && request.wait == 0
     }
 
     /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.

@@ -95,4 +95,14 @@ struct RetriedTurnTests {
         run.perform(.wait(seconds: 200))
         #expect(run.take(1).blocked == [true] && run.disagreement == nil)
     }
+
+    /// The node has kept the log's answer to the call that took the last token, and that answer knew of no turn.
+    @Test func aBusyKeyIsToldOfTheTurnThatHasItsLastToken() {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 20), quotas: monthly(21))
+        rule.delay = 600
+        let run = ModelRun(rule)
+        let answers = run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0, times: 23))
+        #expect(answers.suffix(2).allSatisfy { $0.status == .refused && $0.retryAfter <= 60 })
+        #expect(run.disagreement == nil)
+    }
 }
