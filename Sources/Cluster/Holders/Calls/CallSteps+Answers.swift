@@ -70,10 +70,8 @@ extension CallSteps {
         if phase == .check, let refusal = permits[i].rate {
             // Only tokens that have come back clear or shorten a refusal. The refill of the pause does not.
             let hasFallen: Bool = look.usage - max(0, look.borrowed) < refusal.usage - 2 * (time - askedAt)
-            // The refusal did not count what calls were holding, and they may have spent it. But it may also name a
-            // free turn, and a look knows of none.
-            let hasRisen: Bool =
-                judged.retryAfter > refusal.retryAfter && permits[i].request.maximumWait <= Decision.retryPrecision
+            // The refusal did not count what calls were holding, and they may have spent it.
+            let hasRisen: Bool = judged.retryAfter > refusal.retryAfter
             guard hasFallen || hasRisen else { return }
         }
         // A rate that has admitted the request was not over its limit.

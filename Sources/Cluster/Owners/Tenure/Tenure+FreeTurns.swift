@@ -54,9 +54,9 @@ extension Tenure {
             case let latest = allowedEnd(
                 of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: 0, axis: axis),
             latest > bucket.terms.emptyTat(at: axis) + Decision.retryPrecision,
-            let end = freePlace(for: group.time, of: bucket, axis: axis)?.span.end, end > latest
+            let end = freePlace(for: group.time, of: bucket, axis: axis)?.span.end
         else { return nil }
-        return end - latest
+        return max(0, end - latest)
     }
 
     private func freePlace(for time: Int64, of bucket: OwnedBucket, axis: AxisTime) -> (span: AxisSpan, next: Int)? {

@@ -98,7 +98,7 @@ extension Tenure {
         let wait: Int64 = (Amount(tat - axis) + group.time - bucket.terms.room(for: group.priority)).value
         let held: Int64 = heldTime(of: bucket.id, for: group, axis: axis)
         let soonest: Int64 = Loans.wait(wait, borrowed: closed + held + borrowedTime(of: bucket.id, axis: axis))
-        if let free = timeUntilFreeTurn(for: group, of: bucket, axis: axis), free < soonest {
+        if let free = timeUntilFreeTurn(for: group, of: bucket, axis: axis), free > 0, free < soonest {
             return tat - (wait - free)
         }
         let staysBehind: Bool = group.purpose == .take && !group.mayWaitForTurn

@@ -18,11 +18,13 @@ extension Tenure {
         if let time = group.refusedTime {
             var request: WaitingGroup = group
             request.time = min(max(0, time), bucket.terms.tolerance)
+            let room: Int64 = bucket.terms.room(for: group.priority)
             if !request.mayWaitForTurn {
-                let room: Int64 = bucket.terms.room(for: group.priority)
                 look.refusalTat =
                     look.refusalTat
                     + idleTime(of: bucket, showing: look.refusalTat, for: request.time, in: room, axis: axis)
+            } else if group.awaitsCalls, let free = timeUntilFreeTurn(for: request, of: bucket, axis: axis) {
+                look.refusalTat = min(look.refusalTat, axis + (free + room - request.time))
             }
             // A check follows a refusal, which was noted then.
             if group.awaitsCalls {
