@@ -95,7 +95,7 @@ package struct AccountImage: Sendable {
 extension ByteWriter {
     /// Writes the number of the values that match, and then each one after its identity.
     mutating func write<Value>(
-        _ table: ShardedTable<Value>, where isKept: (Value) -> Bool, _ body: (inout ByteWriter, Value) -> Void
+        _ table: some SortedTable<Value>, where isKept: (Value) -> Bool, _ body: (inout ByteWriter, Value) -> Void
     ) {
         let start: Int = count
         var kept: UInt32 = 0
@@ -190,8 +190,7 @@ extension AccountTable {
 
 extension ByteReader {
     /// Reads the number of a table's values, and makes room for them.
-    mutating func readCount<Value>(bytesEach: Int, for table: inout ShardedTable<Value>) throws(DecodingFailure) -> Int
-    {
+    mutating func readCount(bytesEach: Int, for table: inout some SortedTable) throws(DecodingFailure) -> Int {
         let count: Int = try readCount(bytesEach: bytesEach)
         table.reserve(count)
         return count

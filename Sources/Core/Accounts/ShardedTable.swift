@@ -1,8 +1,18 @@
 import Basics
 import LimiterCore
 
+/// What a snapshot needs of a table.
+protocol SortedTable<Value>: Sendable {
+    associatedtype Value
+
+    /// Makes room for this many values.
+    mutating func reserve(_ count: Int)
+    /// Calls `body` with each identity and value, in ascending order.
+    func forEach(_ body: (BucketID, Value) -> Void)
+}
+
 /// A ``PagedTable`` in 64 parts, so that no list of pages gets long. A copy shares its memory.
-struct ShardedTable<Value: Sendable>: Sendable {
+struct ShardedTable<Value: Sendable>: SortedTable {
     private var shards: [PagedTable<Value>] = Array(repeating: PagedTable(commonBits: 6), count: 64)
     private(set) var count: Int = 0
     /// The shard that is swept next.
@@ -22,7 +32,6 @@ struct ShardedTable<Value: Sendable>: Sendable {
         if count > 4_096 { shards.span.inPlace(at: Self.shard(of: id)) { $0.prefetch(id, step) } }
     }
 
-    /// Makes room for this many values.
     mutating func reserve(_ count: Int) { for i in shards.indices { shards[i].reserve(count / shards.count) } }
 
     /// Stores or removes a value, and returns the one that was there.
@@ -49,7 +58,6 @@ struct ShardedTable<Value: Sendable>: Sendable {
         }
     }
 
-    /// Calls `body` with each identity and value, in ascending order.
     func forEach(_ body: (BucketID, Value) -> Void) { for shard in shards { shard.forEach(body) } }
 
     /// See ``PagedTable/scan(after:_:)``.

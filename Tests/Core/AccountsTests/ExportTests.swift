@@ -219,6 +219,23 @@ struct ExportTests {
         #expect((names, free) == (1, 64) && later == (0, 100))
     }
 
+    @Test func namesOfAnyLengthLastThroughARestartAndThenFreeTheirMemory() throws {
+        var ledger = Ledger(api)
+        let keys = [1, 47, 48, 1_000].map { String(repeating: "k", count: $0) }
+        for key in keys { ledger.take(1, key: key) }
+        ledger.wait(33 * day)
+        for key in keys.suffix(3) { ledger.take(1, key: key) }
+        try ledger.restart()
+        var found = [ledger.page().names.sorted()]
+        for _ in 0..<2 {
+            ledger.wait(40 * day)
+            found.append(ledger.page().names.sorted())
+        }
+        for _ in 0..<200 { _ = ledger.apply(.readClock) }
+        let free = ledger.table.free(of: 100)
+        #expect(found == [keys, Array(keys.suffix(3)), []] && free == 100)
+    }
+
     @Test func aWrongItemChangesNothing() {
         var ledger = Ledger(api)
         let answer = ledger.change(.plan("pro"), .credit(5), .used(1, per: .calendar(.day)))

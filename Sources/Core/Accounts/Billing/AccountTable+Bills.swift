@@ -94,7 +94,7 @@ extension AccountTable {
         if let plan, plan.rule == 0 { store(StoredPlan(plan: plan.plan, rule: rule), as: id) }
         name.heldUntil = plan != nil || books.terms[id] != nil ? .max : UInt32((blockedUntil(id, at: clock) ?? 0) >> 31)
         (name.usedUntil, name.plan) = (max(name.usedUntil, usedUntil), customer.plan ?? name.plan)
-        books.store(clock.isPast(name.keptUntil) ? nil : name, as: id)
+        books.names.set(id, to: clock.isPast(name.keptUntil) ? nil : name)
         return true
     }
 

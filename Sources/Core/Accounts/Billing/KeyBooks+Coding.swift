@@ -40,11 +40,11 @@ extension KeyBooks {
             zones[zone.name] = zone
         }
         for _ in 0..<(try reader.readCount(bytesEach: 41, for: &names)) {
-            let id: BucketID = try reader.readBucketID()
-            try store(
-                AccountName(
+            try names.set(
+                reader.readBucketID(),
+                to: AccountName(
                     key: reader.readKey(), rule: reader.read(), plan: PlanID(rawValue: reader.read()),
-                    usedUntil: reader.read(), heldUntil: reader.read()), as: id)
+                    usedUntil: reader.read(), heldUntil: reader.read()))
         }
         for _ in 0..<(try reader.readCount(bytesEach: 32, for: &terms)) {
             let id: BucketID = try reader.readBucketID()

@@ -3,7 +3,7 @@ import LimiterCore
 /// What the keys of rules have beside their counters, blocks and plans.
 struct KeyBooks: Sendable {
     /// These two are found by the account, and the next two by the counter. See also ``Counter/sharedBill``.
-    var names: ShardedTable<AccountName> = ShardedTable()
+    var names = NameTable()
     var terms: ShardedTable<StoredTerms> = ShardedTable()
     var bills: ShardedTable<Bill> = ShardedTable()
     var slides: ShardedTable<Slide> = ShardedTable()
@@ -11,7 +11,7 @@ struct KeyBooks: Sendable {
     var zones: [String: TimeZoneRules] = [:]
     /// The plans on bills, which their rules may lose. Beyond the maximum, a bill then names no plan.
     var planNames: [PlanID: String] = [:]
-    /// The memory that the values take outside their cells.
+    /// The memory that terms and slides take outside their cells.
     private var allocatedBytes: Int = 0
 
     static let maximumZones: Int = 4_096
@@ -19,7 +19,8 @@ struct KeyBooks: Sendable {
 
     /// Its part of the budget. Memory counts twice, since a snapshot copies it.
     var places: Int {
-        names.count + terms.count + bills.count + slides.count + 2 * allocatedBytes / AccountTable.bytesPerPlace
+        names.count + terms.count + bills.count + slides.count
+            + 2 * (allocatedBytes + names.allocatedBytes) / AccountTable.bytesPerPlace
     }
 
     /// About the size of its encoding, and rather more.
@@ -39,10 +40,6 @@ struct KeyBooks: Sendable {
         bills[id].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
     }
 
-    mutating func store(_ name: AccountName?, as account: BucketID) {
-        allocatedBytes += (name?.key.allocatedBytes ?? 0) - (names.set(account, to: name)?.key.allocatedBytes ?? 0)
-    }
-
     mutating func store(_ own: StoredTerms?, as account: BucketID) {
         allocatedBytes += 96 * ((own?.terms.quotas.count ?? 0) - (terms.set(account, to: own)?.terms.quotas.count ?? 0))
     }
@@ -59,7 +56,7 @@ struct KeyBooks: Sendable {
     }
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
-        names.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.key.allocatedBytes }
+        names.sweep(steps, at: clock)
         slides.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.usage.allocatedBytes }
         bills.sweep(steps, where: { clock.isPast($0.keptUntil) }) { _ in }
     }
@@ -71,7 +68,7 @@ struct KeyBooks: Sendable {
         old.names.forEach { id, name in
             guard rules.contains(name.rule), name.heldUntil == .max, case var freed = name else { return }
             freed.heldUntil = 0
-            store(freed, as: id)
+            names.set(id, to: freed)
         }
     }
 
@@ -82,7 +79,7 @@ struct KeyBooks: Sendable {
         old.names.forEach { id, known in
             var name: AccountName = known
             (name.usedUntil, name.heldUntil) = (kept(name.usedUntil), kept(name.heldUntil))
-            store(clock.isPast(known.keptUntil) ? nil : name, as: id)
+            names.set(id, to: clock.isPast(known.keptUntil) ? nil : name)
         }
         old.slides.forEach { id, known in
             var slide = Slide(usage: known.usage, length: known.length, keptUntil: kept(known.keptUntil))

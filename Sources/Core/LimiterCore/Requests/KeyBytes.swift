@@ -25,8 +25,6 @@ package struct KeyBytes: Hashable, Sendable {
     }
 
     package var count: Int { stored?.count ?? Int(words.5.littleEndian >> 56) }
-    /// The memory that it takes beside its own, in bytes.
-    package var allocatedBytes: Int { stored.map { 48 + $0.count } ?? 0 }
 
     @usableFromInline package static func == (a: KeyBytes, b: KeyBytes) -> Bool {
         a.withBytes { own in b.withBytes { $0.elementsEqual(own) } }
@@ -39,5 +37,26 @@ package struct KeyBytes: Hashable, Sendable {
     @inlinable package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         if let stored { return stored.withUnsafeBytes(body) }
         return withUnsafeBytes(of: words) { body(UnsafeRawBufferPointer(rebasing: $0.prefix(Int($0[$0.count - 1])))) }
+    }
+}
+
+extension KeyBytes {
+    /// A key without a reference: its bytes, or a mark that they are too many.
+    package struct Short: BitwiseCopyable, Sendable {
+        fileprivate var words: Words
+
+        package var isTooLong: Bool { words.5 == .max }
+    }
+
+    package var short: Short {
+        guard let stored else { return Short(words: words) }
+        guard stored.count < MemoryLayout<Words>.size else { return Short(words: (0, 0, 0, 0, 0, .max)) }
+        return stored.withUnsafeBytes { KeyBytes(copying: $0).short }
+    }
+
+    /// Nil if the key was too long.
+    package init?(_ short: Short) {
+        guard !short.isTooLong else { return nil }
+        (words, stored) = (short.words, nil)
     }
 }
