@@ -19,10 +19,10 @@ package struct LimitTags: Sendable {
     private var cached: Cached?
     /// Whether a key has ``LimitTag/none``.
     package private(set) var hasUntagged: Bool = false
+    /// That of ``indexes``, whose memory is seldom in a cache.
+    package private(set) var count: Int = 0
 
     package init() {}
-
-    package var count: Int { indexes.count }
 
     package subscript(index: UInt32) -> LimitTag {
         if let cached, cached.index == index { cached.tag } else { entries[Int(index)].tag }
@@ -69,6 +69,7 @@ package struct LimitTags: Sendable {
         let index: UInt32 = free.popLast() ?? UInt32(entries.count)
         if Int(index) == entries.count { entries.append((tag, 0)) } else { entries[Int(index)].tag = tag }
         indexes[tag] = index
+        count += 1
         if tag == .none { hasUntagged = true }
         return index
     }
@@ -86,6 +87,7 @@ package struct LimitTags: Sendable {
         if keysOfRules[tag.limit] == 0 { keysOfRules[tag.limit] = nil }
         if tag == .none { hasUntagged = false }
         indexes[tag] = nil
+        count -= 1
         free.append(index)
     }
 }

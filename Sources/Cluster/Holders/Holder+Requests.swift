@@ -114,12 +114,12 @@ extension Holder {
     }
 
     /// Counts a decision for its rule. Read-only requests and returned tokens do not count as decisions.
-    private mutating func count(_ decision: Decision, about request: PendingRequest) {
+    private mutating func count(_ outcome: Decision.Outcome, about request: PendingRequest) {
         guard request.purpose == .take, request.cost > 0 else { return }
         // The client applies shadow mode to its own requests.
         let isShadow = request.bucket.isShadow || directory?.isShadow(request.bucket) ?? false
         let counted =
-            switch decision.outcome {
+            switch outcome {
             case .allowed: RuleDecisions(allowed: 1)
             case .limited: isShadow ? RuleDecisions(shadowed: 1) : RuleDecisions(limited: 1)
             case .unavailable: RuleDecisions(unavailable: 1)
@@ -141,22 +141,21 @@ extension Holder {
     ) {
         // A client reports to watchers what it has not passed to its node.
         let tells: Bool = (sink >= 0 || sink == Holder.callSink) && !request.gathers
-        var decision: Decision = note(decision, about: request, tells: tells, arrived: arrived)
+        var decision: Decision = decision
+        note(&decision, about: request, tells: tells, arrived: arrived)
         request.question.interpret(&decision)
         decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
         decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
     }
 
-    /// Counts a decision, and returns it as its caller gets it.
-    mutating func note(_ decision: Decision, about request: PendingRequest, tells: Bool, arrived: ClockTime) -> Decision
-    {
-        var decision = decision
+    /// Counts a decision, and makes it the one that its caller gets.
+    mutating func note(_ decision: inout Decision, about request: PendingRequest, tells: Bool, arrived: ClockTime) {
         switch decision.outcome {
         case .allowed: counters.admitted += 1
         case .limited: counters.refused += 1
         case .unavailable: counters.unavailable += 1
         }
-        count(decision, about: request)
+        count(decision.outcome, about: request)
         if request.bucket.isWatched, tells {
             watched.append(WatchedRequest(request, decision, arrived: arrived))
         }
@@ -165,7 +164,6 @@ extension Holder {
             decision.isShadowed = true
         }
         if request.bucket.isShadow, request.purpose == .take { (decision.dueIn, decision.turn) = (0, .distantPast) }
-        return decision
     }
 }
 

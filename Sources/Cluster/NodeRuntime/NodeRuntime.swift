@@ -249,10 +249,13 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             let isOwn: Bool = !requests[i].bucket.isAccount && owner.isServing(range)
             ownKeys.append(isOwn ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)
             holder.prefetch(id)
-            if requests[i].bucket.isAccount { state.accounts.prefetch(id, ofRule: requests[i].bucket.ruleHash) }
+            state.accounts.prefetch(requests[i].bucket, .chunk)
             if isOwn { owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state) }
         }
-        for i in requests.indices { submit(requests[i], key: ownKeys[i], sink: sink, now: now) }
+        for i in requests.indices {
+            state.accounts.prefetch(requests[i].bucket, .page)
+            submit(requests[i], key: ownKeys[i], sink: sink, now: now)
+        }
     }
 
     mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {

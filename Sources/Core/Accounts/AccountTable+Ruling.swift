@@ -142,17 +142,21 @@ extension AccountTable {
             ruling.answer = AccountAnswer(.notYet)
             return
         }
-        (ruling.answer, ruling.isNew) = (answer, isNew)
         if request.key != nil {
             ruling.bringsName =
                 isUnnamed || answer.isPlanStored && plans[request.account]?.rule == 0
                 || answer.blockedUntil > 0 && books.name(of: request.account, at: clock) == nil
         }
+        let countsFurther: Bool = options.contains(.countsRefused) && room > answer.counted
+        // The answer to a call that waits does not count its tokens among those that may come back.
+        answer.allowsRefusals = blockFor == nil && !countsFurther && !options.contains(.saturates) && request.wait == 0
+        ruling.isNew = isNew
+        ruling.answer = answer
         if isNew, !request.mayOpen {
             (ruling.answer.refusal, ruling.answer.admitted, ruling.answer.counted) = (.noRoom, 0, 0)
             (ruling.answer.lent, ruling.answer.life) = (0, 0)
         } else {
-            let extends: Bool = options.contains(.extends) && answer.admitted > 0 && request.purpose != .reset
+            let extends: Bool = options.contains(.extends) && ruling.answer.admitted > 0 && request.purpose != .reset
             for i in windows.indices where opens || windows[i].isOpen {
                 windows[i].isOpen = true
                 if extends || opens && windows[i].slide != nil {
@@ -163,19 +167,15 @@ extension AccountTable {
         record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
         // A refusal for tokens that may come back blocks nobody, nor does a cost that can never pass.
         if let blockFor, isRefused, ruling.answer.refusal == .quota, returnsUntil == 0,
-            answer.lacksMoreThanMayReturn(request.cost, room: room),
+            ruling.answer.lacksMoreThanMayReturn(request.cost, room: room),
             !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
             request.mayOpen || windows.contains(where: { $0.stored != nil })
         {
             ruling.block = Block(
                 until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)
             ruling.answer.blockedUntil = clock.time + blockFor
-            ruling.answer.life = min(answer.life, blockFor)
+            ruling.answer.life = min(ruling.answer.life, blockFor)
         }
-        let countsFurther: Bool = options.contains(.countsRefused) && room > answer.counted
-        // The answer to a call that waits does not count its tokens among those that may come back.
-        ruling.answer.allowsRefusals =
-            blockFor == nil && !countsFurther && !options.contains(.saturates) && request.wait == 0
     }
 
     /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.

@@ -113,7 +113,7 @@ package struct AccountTable: ~Copyable {
             if outcomes.count % 16 == 0, counters.count > 4_096 {
                 prefetch(operations.extracting(droppingFirst: outcomes.count))
             }
-            let call: UInt32 = operations[outcomes.count].call
+            let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
             if call == 0 {
                 outcomes.append(apply(operations[outcomes.count], at: index, drift: drift, &ruling))
             } else {
@@ -223,13 +223,14 @@ package struct AccountTable: ~Copyable {
     // MARK: The tables
 
     /// Makes a later request to an account faster. With many keys, its cell is in no cache, and the processor can wait
-    /// for several at once. `rule` is 0 for a caller's window.
-    package func prefetch(_ account: BucketID, ofRule rule: UInt64) {
-        if counters.count > 4_096 { counters.prefetch(firstCounter(of: account, rule: rule)) }
+    /// for several at once.
+    package func prefetch(_ bucket: borrowing RequestedBucket, _ step: LookUpStep) {
+        guard counters.count > 4_096, bucket.isAccount else { return }
+        counters.prefetch(firstCounter(of: bucket.id, rule: bucket.ruleHash), step)
     }
 
     private func firstCounter(of account: BucketID, rule: UInt64) -> BucketID {
-        policies[rule]?.periods.first.map { CounterTerms.id(of: $0, in: account) } ?? account
+        policies[rule]?.counters.first.map { CounterTerms.id(ofCounter: $0, in: account) } ?? account
     }
 
     /// The same for the first sixteen operations. All take one step before any takes the next, so their waits overlap.

@@ -370,7 +370,7 @@ final class ConnectionHandler: ChannelDuplexHandler {
         let wait = session.decided(place, decision)
         if wait > 0, let context {
             due[place] = (context.eventLoop.now + .nanoseconds(wait), decision.turn, decision.turnNumber)
-        } else {
+        } else if decision.turnNumber != 0 {
             session.path.abandon(turn: decision.turnNumber)
         }
         defer { isTouched = true }

@@ -1,4 +1,5 @@
 import Accounts
+import Basics
 import Connections
 import LimiterCore
 import NIOCore
@@ -56,14 +57,12 @@ final class ConnectionMailbox: LoopMailbox, PlainAnswerSink, @unchecked Sendable
         var touched: [ConnectionHandler] = []
         touched.reserveCapacity(min(decisions.count, connections.count))
         var last: ConnectionHandler?
-        for (number, decision) in decisions {
-            if last?.number != UInt32(number >> 32) { last = connections[UInt32(number >> 32)] }
+        decisions.span.forEachInPlace { _, answer in
+            let (number, place) = (UInt32(answer.number >> 32), UInt32(truncatingIfNeeded: answer.number))
+            if last?.number != number { last = connections[number] }
             // The client may have disconnected meanwhile.
-            guard let connection = last else {
-                path.abandon(turn: decision.turnNumber)
-                continue
-            }
-            if connection.take(decision, for: UInt32(truncatingIfNeeded: number)) { touched.append(connection) }
+            guard let connection = last else { return path.abandon(turn: answer.decision.turnNumber) }
+            if connection.take(answer.decision, for: place) { touched.append(connection) }
         }
         for connection in touched where !connection.proceedIfComplete() { hold(connection.number) }
     }

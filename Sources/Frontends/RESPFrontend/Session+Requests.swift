@@ -178,9 +178,10 @@ extension Session {
         var awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
         awaited.version = output.version
         let place = replies.append(.waiting(awaited))
-        let call = Call(
+        var call = Call(
             taking: cost, from: bucket, key: KeyBytes(copying: key), number: UInt64(number) << 32 | UInt64(place))
-        requests.append(call.idempotent(by: id).request)
+        if id != nil { call = call.idempotent(by: id) }
+        requests.append(call.request)
         requests[requests.count - 1].isBrief = !bucket.isWatched && (form == .throttle || form == .increment)
     }
 

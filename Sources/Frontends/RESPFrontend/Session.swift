@@ -208,12 +208,11 @@ package struct Session: ~Copyable {
             replies[number] = windowReply(to: awaited, decision)
             return 0
         }
-        let reply = ThrottleReply(decision.atItsTurn)
         guard decision.isAllowed, decision.dueIn > 0 else {
-            replies[number] = .throttle(reply)
+            replies[number] = .throttle(ThrottleReply(decision))
             return 0
         }
-        replies[number] = .notDue(reply)
+        replies[number] = .notDue(ThrottleReply(decision.atItsTurn))
         return decision.dueIn
     }
 

@@ -145,7 +145,7 @@ extension Holder {
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
             (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.wait)
             // A call has read the replica before it counts.
-            request.needsLog = first.needsLog || first.step?.kind == .count || first.step?.kind == .refusal
+            request.needsLog = first.step?.kind == .count || first.step?.kind == .refusal || first.needsLog
             // A look has numbers of its own, and a reset must leave the key unused.
             mayBorrow =
                 mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
@@ -159,6 +159,13 @@ extension Holder {
             OpenAccounts.Asked(
                 account: bucket, requests: requests, concernsLoan: request.want > 0, since: now,
                 mayLend: request.id == nil))
+    }
+
+    /// Sends an operation that is in no account's queue. If the log cannot be asked, it decides the step.
+    mutating func send(_ operation: AccountOperation, as step: Waiting, now: ClockTime) {
+        guard reachesLog(now: now) else { return decideAlone(step, now: now) }
+        accounts.waitingCount += 1
+        accounts.send(operation, OpenAccounts.Asked(requests: [step], since: now))
     }
 
     /// The limits that a request asks for, with the plan of its address.

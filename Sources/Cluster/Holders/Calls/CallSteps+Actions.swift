@@ -101,19 +101,20 @@ extension CallSteps {
     private func nextRates(inOrder: Bool) -> ShortList<Int> {
         let open: ShortList<Int> = all(where: \.needsRate)
         guard permits.count > 1 else { return open }
-        let first: BucketID? = inOrder ? open.lazy.map { permit($0) { $0.request.bucket.id } }.min() : nil
-        return ShortList(
-            open.lazy.filter { i in
-                let (key, isFirst): (BucketID, Bool) = permit(i) {
-                    ($0.request.bucket.id, $0.totalCost == $0.request.cost)
+        let first: BucketID? = inOrder ? open.mapped { permit($0) { $0.request.bucket.id } }.min() : nil
+        var next = ShortList<Int>()
+        for i in open {
+            let (key, isFirst): (BucketID, Bool) = permit(i) { ($0.request.bucket.id, $0.totalCost == $0.request.cost) }
+            guard !inOrder || key == first else { continue }
+            let isDue: Bool =
+                isFirst
+                || sharingKey(with: i).allSatisfy {
+                    $0 >= i || !permits[$0].needsRate && permits[$0].outcome == .allowed
+                        || permits[$0].bucket?.id == permits[i].bucket?.id
                 }
-                guard !inOrder || key == first else { return false }
-                return isFirst
-                    || sharingKey(with: i).allSatisfy {
-                        $0 >= i || !permits[$0].needsRate && permits[$0].outcome == .allowed
-                            || permits[$0].bucket?.id == permits[i].bucket?.id
-                    }
-            })
+            if isDue { next.append(i) }
+        }
+        return next
     }
 
     /// Leaves out of each permit's sums what its key's earlier permits do not count under their plans.

@@ -9,7 +9,9 @@ import LimiterCore
 ///
 /// So the log decides last, and only a rate ever gets tokens back. The holder carries out the actions of
 /// ``next(isKnownShort:now:)``, passes their answers in, and asks again when it has them all.
-struct CallSteps {
+///
+/// It cannot be copied, or Swift would copy it for each look at its call.
+struct CallSteps: ~Copyable {
     /// The numbers are those of permits.
     enum Action {
         case read(Int)

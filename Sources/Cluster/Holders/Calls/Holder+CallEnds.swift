@@ -37,7 +37,9 @@ extension Holder {
         let decisions: [Decision] = permits.indices.map { i in
             // Reserved tokens are reported when they are used, and a refusal if it has made the difference.
             let tells: Bool = isAdmitted ? call.reservation == nil : refusing == [i]
-            return note(failure ?? shown[i].decision(now: now), about: permits[i].request, tells: tells, arrived: now)
+            var decision: Decision = failure ?? shown[i].decision(now: now)
+            note(&decision, about: permits[i].request, tells: tells, arrived: now)
+            return decision
         }
         let joint = JointAnswer(decisions, refusing: Array(refusing))
         var decision: Decision = decisions[joint.deciding]

@@ -36,7 +36,9 @@ extension Holder {
         guard let obstacle else { return calls.begin(call) }
         let failure: Decision = .unavailable(obstacle, limit: request.bucket.burst)
         let decisions: [Decision] = call.steps.permits.map {
-            note(failure, about: $0.request, tells: false, arrived: now)
+            var decision: Decision = failure
+            note(&decision, about: $0.request, tells: false, arrived: now)
+            return decision
         }
         answer(call, failure, JointAnswer(decisions: decisions))
     }
@@ -121,7 +123,7 @@ extension Holder {
         case .read(let i):
             // The replica would answer before the recall that it follows.
             if call.id == nil, !call.steps.readsAfterRecall,
-                let view = read(call.steps.permits[i].request, from: replica, now: now)
+                let view = call.steps.permit(i, { read($0.request, from: replica, now: now) })
             {
                 return call.steps.read(i, AccountResult(view: view, spent: 0))
             }
@@ -152,10 +154,7 @@ extension Holder {
             let block: Waiting = step(.refusal, i, of: call, now: now)
             // Without an answer, it must take nothing from the node's share.
             block.request.bucket.onIsolation = .deny
-            accounts.waitingCount += 1
-            accounts.send(
-                .lockOut(account.id, rule: account.ruleHash, key: block.request.key),
-                OpenAccounts.Asked(requests: [block], since: now))
+            send(.lockOut(account.id, rule: account.ruleHash, key: block.request.key), as: block, now: now)
         case .pass:
             calls.toPass.append((call.waiting.request, call.waiting.sink))
             calls.finished(call)
@@ -168,8 +167,8 @@ extension Holder {
     private mutating func step(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime)
         -> Waiting
     {
-        waiting(
-            call.steps.permits[i].request, as: OpenCalls.Step(kind, of: call, permit: i, now: now), of: call.waiting)
+        let step = OpenCalls.Step(kind, of: call, permit: i, now: now)
+        return call.steps.permit(i) { waiting($0.request, as: step, of: call.waiting) }
     }
 
     private mutating func askRate(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) {

@@ -48,9 +48,7 @@ extension Holder {
         let isStrict: Bool =
             call.reservation == nil || call.steps.permits.contains { $0.request.bucket.onIsolation == .deny }
         waiting.request.bucket.onIsolation = isStrict ? .deny : .allow
-        guard reachesLog(now: now) else { return decideAlone(waiting, now: now) }
-        accounts.waitingCount += 1
-        accounts.send(operation, OpenAccounts.Asked(requests: [waiting], since: now))
+        send(operation, as: waiting, now: now)
     }
 
     /// Ends a reservation that the log has kept after its caller was told that nobody could decide. With an

@@ -16,8 +16,9 @@ struct OpenCalls {
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer?
 
-        init(_ waiting: Holder.Waiting, _ steps: CallSteps) {
-            (self.waiting, self.steps, id) = (waiting, steps, CallID(of: waiting.request))
+        init(_ waiting: Holder.Waiting, _ steps: consuming CallSteps) {
+            (self.waiting, id) = (waiting, CallID(of: waiting.request))
+            self.steps = steps
         }
 
         /// Makes a call that has ended into a new one.

@@ -1,3 +1,4 @@
+import Basics
 import LimiterCore
 
 /// How far one permit of a call has come.
@@ -36,6 +37,7 @@ struct PermitProgress {
     /// The decision that was made without the cluster: an error, or that of `onIsolation`.
     var alone: Decision?
     var isBlocking: Bool = false
+    private let inPlace = InPlace()
 
     var rateCost: Int64 { max(request.cost, totalCost - withoutRate) }
     var quotaCost: Int64 { max(request.cost, totalCost + addedToQuota) }

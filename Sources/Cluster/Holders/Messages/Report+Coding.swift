@@ -44,7 +44,7 @@ extension Report {
         writer.write(number)
         writer.write(verdictsSeen)
         writer.write(UInt32(items.count))
-        for item in items { item.encode(into: &writer) }
+        items.span.forEachInPlace { $1.encode(into: &writer) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -174,7 +174,8 @@ extension ReportItem {
         }
         if flags.contains(.waiting) {
             writer.write(UInt16(waiting.count))
-            for group in waiting {
+            for i in waiting.indices {
+                let group: WaitingGroup = waiting[i]
                 writer.write(group.firstTicket)
                 var bits: UInt32 = group.count | Self.bits(of: group.purpose)
                 if group.gathers { bits |= Self.gathers }

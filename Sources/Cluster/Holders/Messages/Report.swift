@@ -405,40 +405,43 @@ extension Report {
         if number == 0 { throw InvalidValue("a report's number counts from 1") }
         if verdictsSeen > .max / 2 { throw InvalidValue("verdict number \(verdictsSeen)") }
         if items.count > Report.maximumItems { throw InvalidValue("\(items.count) buckets in a report") }
-        var groups = 0
-        for item in items {
-            try item.terms.validate()
-            if item.used < 0 || item.want < 0 { throw InvalidValue("negative usage or demand") }
-            if item.weight == 0 || item.weight > Report.maximumWeight {
-                throw InvalidValue("a weight of \(item.weight)")
-            }
-            if item.predecessors.count > Report.maximumPredecessors { throw InvalidValue("too many predecessors") }
-            if item.predecessors.contains(where: { $0.emissionInterval <= 0 || $0.unit <= 0 }) {
-                throw InvalidValue("a predecessor without an emission interval")
-            }
-            try item.settlement?.validate(in: item.range)
-            groups += item.waiting.count
-            for group in item.waiting {
-                if group.count == 0 || group.count > UInt32(Holder.maximumWaiting) {
-                    throw InvalidValue("a group of \(group.count)")
-                }
-                let debt = group.purpose == .charge ? item.terms.maximumDebt : 0
-                if !(0...item.terms.tolerance + debt).contains(group.time) {
-                    throw InvalidValue("a request for \(group.time) ns")
-                }
-                if !(0...max(Rule.maximumDelay, debt)).contains(group.maximumWait) {
-                    throw InvalidValue("a wait of \(group.maximumWait) ns")
-                }
-                if group.purpose != .take, group.gathers || (group.time == 0) != (group.purpose == .reset) {
-                    throw InvalidValue("a \(group.purpose) must not gather or have a time of \(group.time)")
-                }
-                if !(0...item.terms.tolerance).contains(group.closed) {
-                    throw InvalidValue("\(group.closed) ns closed")
-                }
-                if group.firstTicket > .max / 2 { throw InvalidValue("ticket \(group.firstTicket)") }
-            }
+        var groups: Int = 0
+        for i in items.indices {
+            try items[i].validate()
+            groups += items[i].waiting.count
         }
         if groups > Report.maximumGroups { throw InvalidValue("\(groups) groups in a report") }
+    }
+}
+
+extension ReportItem {
+    fileprivate func validate() throws(InvalidValue) {
+        try terms.validate()
+        if used < 0 || want < 0 { throw InvalidValue("negative usage or demand") }
+        if weight == 0 || weight > Report.maximumWeight { throw InvalidValue("a weight of \(weight)") }
+        if predecessors.count > Report.maximumPredecessors { throw InvalidValue("too many predecessors") }
+        if predecessors.contains(where: { $0.emissionInterval <= 0 || $0.unit <= 0 }) {
+            throw InvalidValue("a predecessor without an emission interval")
+        }
+        try settlement?.validate(in: range)
+        for i in waiting.indices {
+            let group: WaitingGroup = waiting[i]
+            if group.count == 0 || group.count > UInt32(Holder.maximumWaiting) {
+                throw InvalidValue("a group of \(group.count)")
+            }
+            let debt: Int64 = group.purpose == .charge ? terms.maximumDebt : 0
+            if !(0...terms.tolerance + debt).contains(group.time) {
+                throw InvalidValue("a request for \(group.time) ns")
+            }
+            if !(0...max(Rule.maximumDelay, debt)).contains(group.maximumWait) {
+                throw InvalidValue("a wait of \(group.maximumWait) ns")
+            }
+            if group.purpose != .take, group.gathers || (group.time == 0) != (group.purpose == .reset) {
+                throw InvalidValue("a \(group.purpose) must not gather or have a time of \(group.time)")
+            }
+            if !(0...terms.tolerance).contains(group.closed) { throw InvalidValue("\(group.closed) ns closed") }
+            if group.firstTicket > .max / 2 { throw InvalidValue("ticket \(group.firstTicket)") }
+        }
     }
 }
 

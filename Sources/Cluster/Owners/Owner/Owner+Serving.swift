@@ -92,8 +92,9 @@ extension Owner {
             settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis)
             settled = tenures[range].takeBackPermits(settled, of: named, log: state[range], axis: axis)
         }
-        let isChange: Bool = item.waiting.contains {
-            $0.time > 0 && !isCopy($0, of: named.key?.id, state: state) || $0.purpose == .reset
+        let isChange: Bool = item.waiting.indices.contains {
+            let group: WaitingGroup = item.waiting[$0]
+            return group.time > 0 && !isCopy(group, of: named.key?.id, state: state) || group.purpose == .reset
         }
         let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
@@ -111,7 +112,8 @@ extension Owner {
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
         let hasReturn: Bool = hasUnused || !refunded.isEmpty && refunded.contains(bucket.id)
-        for group in item.waiting {
+        for i in item.waiting.indices {
+            let group: WaitingGroup = item.waiting[i]
             if hasReturn, awaitLowering(waiter(group), in: range, &bucket, state: state, now: now) { continue }
             let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
             if isAnyRefused, !tenures[range].mayHaveRoom(for: group, in: bucket, axis: axis) { turn.isRefused = true }

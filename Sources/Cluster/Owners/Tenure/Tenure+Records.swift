@@ -159,6 +159,8 @@ extension Tenure {
     /// Moves a bucket beyond what earlier tenures could hand out without a bound under its terms. Its record may have
     /// begun with other ones.
     mutating func passSlack(of bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime) {
+        // This saves a division, since no slack is longer.
+        guard log.floor + ClusterParameters.quietTime + parameters.margin > axis else { return }
         let start: AxisTime = slackEnd(of: bucket.terms, log: log)
         guard start > max(bucket.tat, axis) else { return }
         crashCosts.add(start - max(bucket.tat, axis), to: bucket.id, at: axis)

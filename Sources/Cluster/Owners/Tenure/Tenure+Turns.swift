@@ -88,7 +88,9 @@ extension Tenure {
         }
     }
 
-    func hasWaitingTurns(_ id: BucketID, axis: AxisTime) -> Bool { turns[id].last { $0.due > axis } != nil }
+    func hasWaitingTurns(_ id: BucketID, axis: AxisTime) -> Bool {
+        !turns.isEmpty && turns[id].last { $0.due > axis } != nil
+    }
 
     /// For how long nothing drains before so much `time` of a bucket's usage has. A turn drains only once it has come.
     func idleTime(of bucket: OwnedBucket, untilDrained time: Int64, axis: AxisTime) -> Int64 {

@@ -7,7 +7,7 @@ public struct Amount: Hashable, Comparable, Sendable, BitwiseCopyable {
 
     @inlinable public init(_ value: Int64) { self.value = value }
 
-    public static let zero = Amount(0)
+    @inlinable public static var zero: Amount { Amount(0) }
 
     @inlinable public static func < (a: Amount, b: Amount) -> Bool { a.value < b.value }
 

@@ -1,4 +1,5 @@
-/// A list that usually has one element, and then needs no memory of its own.
+/// A list that usually has one element, and then needs no memory of its own. Its iterator copies it, so
+/// hot loops use its indices.
 public struct ShortList<Element>: RandomAccessCollection, MutableCollection, ExpressibleByArrayLiteral {
     @usableFromInline var head: Element?
     /// Nil is cheaper to copy than an empty array.

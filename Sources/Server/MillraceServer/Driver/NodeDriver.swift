@@ -352,10 +352,6 @@ final class NodeDriver: @unchecked Sendable {
         guard !isStopped else { return }
         var outputs: Outputs = spareOutputs.take() ?? Outputs()
         runtime.finish(now: now, into: &outputs)
-        defer {
-            outputs.removeAll()
-            spareOutputs = outputs
-        }
         if ticker.follow(ticksAtOnce: outputs.ticksAtOnce) { setTicker() }
         if let cluster = runtime.cluster { transport.join(cluster: cluster) }
         transport.acceptsUnknownMembers = runtime.mayHaveMissedMembers
@@ -390,6 +386,8 @@ final class NodeDriver: @unchecked Sendable {
         for (number, answer) in outputs.keyAnswers { keyCallers.removeValue(forKey: number)?(answer) }
         for event in outputs.events { log(event) }
         if drained != nil, runtime.hasDrained { endDraining() }
+        outputs.removeAll()
+        spareOutputs = consume outputs
     }
 
     private func save(_ axes: SavedAxes?) {
