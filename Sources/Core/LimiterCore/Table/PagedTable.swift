@@ -39,9 +39,9 @@ public struct PagedTable<Value: Sendable>: Sendable {
 
     /// A page is split when the average one has more values than this. Larger pages would save little memory, and an
     /// insertion moves half of one.
-    @inlinable static var valuesPerPage: Int { MemoryLayout<Cell>.stride > 64 ? 8 : 32 }
-    /// A page grows by this many cells at a time.
-    @inlinable static var growth: Int { 4 }
+    @inlinable static var valuesPerPage: Int { MemoryLayout<Cell>.stride > 64 ? 16 : 32 }
+    /// A page grows by this many cells at a time. Large ones take long to move.
+    @inlinable static var growth: Int { MemoryLayout<Cell>.stride > 64 ? 8 : 4 }
 
     // MARK: Finding
 
