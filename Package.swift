@@ -48,9 +48,18 @@ let protobuf = product("SwiftProtobuf", of: "swift-protobuf", for: "Server")
 let x509 = product("X509", of: "swift-certificates", for: "Server")
 let yams = product("Yams", of: "Yams", for: "Server")
 
-// A target is named after its folder. It may also import what its dependencies depend on.
+// A target may also import what its dependencies depend on.
 
-func name(of path: String) -> String { String(path.split(separator: "/").last!) }
+/// A target is named after its folder. SwiftPM wants names to be unique over all packages of an application, so those
+/// that a product reaches get a prefix: the folder `Accounts` is the module `MillraceAccounts`.
+func name(of path: String) -> String {
+    let folder = String(path.split(separator: "/").last!)
+    let isInProduct: Bool = path.hasPrefix("Sources/") || path.hasPrefix("Simulations/")
+    guard isInProduct, !folder.lowercased().hasPrefix("millrace"), !["Raft", "WriteAheadLog"].contains(folder) else {
+        return folder
+    }
+    return (folder.first!.isUppercase ? "Millrace" : "millrace-") + folder
+}
 
 func library(_ path: String, _ dependencies: Dependency..., exclude: [String] = []) -> Target {
     .target(name: name(of: path), dependencies: dependencies, path: path, exclude: exclude, swiftSettings: settings)
@@ -70,87 +79,88 @@ func tests(_ path: String, _ dependencies: Dependency..., exclude: [String] = []
 let sources: [Target] = [
     // The standard library has no function for a prefetch.
     .target(
-        name: "Basics", path: "Sources/Core/Basics",
+        name: "MillraceBasics", path: "Sources/Core/Basics",
         swiftSettings: settings + [.enableExperimentalFeature("BuiltinModule")]),
-    library("Sources/Core/LimiterCore", "Basics"),
-    library("Sources/Core/Accounts", "LimiterCore"),
-    library("Sources/Core/Raft", "Basics"),
-    library("Sources/Core/Slots", "LimiterCore"),
+    library("Sources/Core/LimiterCore", "MillraceBasics"),
+    library("Sources/Core/Accounts", "MillraceLimiterCore"),
+    library("Sources/Core/Raft", "MillraceBasics"),
+    library("Sources/Core/Slots", "MillraceLimiterCore"),
 
-    library("Sources/Cluster/Descriptors", "LimiterCore"),
-    library("Sources/Cluster/ClusterState", "Accounts", "Descriptors", "Raft", "Slots"),
-    library("Sources/Cluster/Holders", "Accounts", "Slots"),
-    library("Sources/Cluster/Owners", "ClusterState", "Holders"),
-    library("Sources/Cluster/NodeRuntime", "Owners"),
-    library("Sources/Cluster/Observations", "LimiterCore"),
-    library("Sources/Cluster/DataPlaneShares", "LimiterCore"),
+    library("Sources/Cluster/Descriptors", "MillraceLimiterCore"),
+    library("Sources/Cluster/ClusterState", "MillraceAccounts", "MillraceDescriptors", "Raft", "MillraceSlots"),
+    library("Sources/Cluster/Holders", "MillraceAccounts", "MillraceSlots"),
+    library("Sources/Cluster/Owners", "MillraceClusterState", "MillraceHolders"),
+    library("Sources/Cluster/NodeRuntime", "MillraceOwners"),
+    library("Sources/Cluster/Observations", "MillraceLimiterCore"),
+    library("Sources/Cluster/DataPlaneShares", "MillraceLimiterCore"),
 
-    .target(name: "CResolver", path: "Sources/Platform/CResolver", linkerSettings: [.linkedLibrary("resolv")]),
-    library("Sources/Platform/Discovery", "Basics", "CResolver", logging, nioCore),
-    library("Sources/Platform/SystemTime", "LimiterCore"),
-    library("Sources/Platform/Wire", "Basics", nioCore),
-    library("Sources/Platform/Connections", "LimiterCore", "Wire", heap),
-    library("Sources/Platform/PeerTransport", "Connections", logging, nioPosix),
-    library("Sources/Platform/PeerSecurity", "PeerTransport", asn1, crypto, nioSSL, x509),
+    .target(name: "CMillraceResolver", path: "Sources/Platform/CResolver", linkerSettings: [.linkedLibrary("resolv")]),
+    library("Sources/Platform/Discovery", "MillraceBasics", "CMillraceResolver", logging, nioCore),
+    library("Sources/Platform/SystemTime", "MillraceLimiterCore"),
+    library("Sources/Platform/Wire", "MillraceBasics", nioCore),
+    library("Sources/Platform/Connections", "MillraceLimiterCore", "MillraceWire", heap),
+    library("Sources/Platform/PeerTransport", "MillraceConnections", logging, nioPosix),
+    library("Sources/Platform/PeerSecurity", "MillracePeerTransport", asn1, crypto, nioSSL, x509),
     library("Sources/Platform/WriteAheadLog", "Raft"),
 
     library(
-        "Sources/Client/MillraceClient", "Discovery", "Holders", "SystemTime", "Wire", lifecycle, metrics, nioPosix,
-        tracing),
+        "Sources/Client/MillraceClient", "MillraceDiscovery", "MillraceHolders", "MillraceSystemTime", "MillraceWire",
+        lifecycle, metrics, nioPosix, tracing),
     library("Sources/Client/MillraceThrottled", "MillraceClient"),
     library("Sources/Client/MillraceOutgoing", "MillraceClient", httpTypes),
     library("Sources/Client/MillraceHummingbird", "MillraceClient", httpTypes, hummingbird),
 
-    library("Sources/Frontends/AccessTokens", "LimiterCore", crypto),
+    library("Sources/Frontends/AccessTokens", "MillraceLimiterCore", crypto),
     library("Sources/Frontends/AdminAPI"),
-    library("Sources/Frontends/RuleFiles", "Descriptors", yams),
+    library("Sources/Frontends/RuleFiles", "MillraceDescriptors", yams),
     library("Sources/Frontends/GRPCMessages", protobuf, exclude: ["Protos"]),
-    library("Sources/Frontends/EnvoyRateLimit", "Descriptors", "Connections", "GRPCMessages"),
-    library("Sources/Frontends/Gubernator", "SystemTime"),
+    library("Sources/Frontends/EnvoyRateLimit", "MillraceDescriptors", "MillraceConnections", "MillraceGRPCMessages"),
+    library("Sources/Frontends/Gubernator", "MillraceSystemTime"),
     library(
-        "Sources/Frontends/GRPCFrontend", "AccessTokens", "EnvoyRateLimit", "Gubernator", "DataPlaneShares", lifecycle,
-        logging,
-        nioHPACK,
-        nioHTTP2, nioPosix),
-    .target(name: "CServedFiles", path: "Sources/Frontends/CServedFiles"),
+        "Sources/Frontends/GRPCFrontend", "MillraceAccessTokens", "MillraceEnvoyRateLimit", "MillraceGubernator",
+        "MillraceDataPlaneShares", lifecycle, logging, nioHPACK, nioHTTP2, nioPosix),
+    .target(name: "CMillraceServedFiles", path: "Sources/Frontends/CServedFiles"),
     library(
-        "Sources/Frontends/HTTPFrontend", "AccessTokens", "AdminAPI", "CServedFiles", "EnvoyRateLimit", "Gubernator",
-        "Observations", "RuleFiles", "Slots", httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes,
-        nioPosix,
+        "Sources/Frontends/HTTPFrontend", "MillraceAccessTokens", "MillraceAdminAPI", "CMillraceServedFiles",
+        "MillraceEnvoyRateLimit", "MillraceGubernator", "MillraceObservations", "MillraceRuleFiles", "MillraceSlots",
+        httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
         exclude: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
     library(
-        "Sources/Frontends/RESPFrontend", "AccessTokens", "Accounts", "Connections", "Slots", crypto, lifecycle,
+        "Sources/Frontends/RESPFrontend", "MillraceAccessTokens", "MillraceAccounts", "MillraceConnections",
+        "MillraceSlots", crypto, lifecycle,
         logging,
         nioPosix),
 
     library(
-        "Sources/Server/MillraceServer", "Discovery", "GRPCFrontend", "HTTPFrontend", "NodeRuntime", "PeerSecurity",
-        "RESPFrontend", "SystemTime", "WriteAheadLog", histogram),
+        "Sources/Server/MillraceServer", "MillraceDiscovery", "MillraceGRPCFrontend", "MillraceHTTPFrontend",
+        "MillraceNodeRuntime", "MillracePeerSecurity", "MillraceRESPFrontend", "MillraceSystemTime", "WriteAheadLog",
+        histogram),
     library("Sources/Server/CommandLineSupport", "MillraceServer", argumentParser),
     library("Sources/Server/TerminalOutput"),
-    program("Sources/Server/millrace", "CommandLineSupport", "TerminalOutput", nioHTTP1, nioSSL, unixSignals),
+    program(
+        "Sources/Server/millrace", "MillraceCommandLineSupport", "MillraceTerminalOutput", nioHTTP1, nioSSL, unixSignals
+    ),
 ]
 
 let simulations: [Target] = [
-    library("Simulations/LimiterModel", "Basics"),
-    library("Simulations/Simulator", "NodeRuntime", "WriteAheadLog"),
+    library("Simulations/LimiterModel", "MillraceBasics"),
+    library("Simulations/Simulator", "MillraceNodeRuntime", "WriteAheadLog"),
     library("Simulations/Studies/StudyTools"),
     library("Simulations/Studies/RingElection"),
-    library("Simulations/Studies/Elections", "RingElection", "Simulator", "StudyTools"),
-    library("Simulations/Studies/Strategies", "Simulator", "StudyTools"),
+    library("Simulations/Studies/Elections", "MillraceRingElection", "MillraceSimulator", "MillraceStudyTools"),
+    library("Simulations/Studies/Strategies", "MillraceSimulator", "MillraceStudyTools"),
     library("Simulations/Tools/Mutants", exclude: ["README.md"]),
-    library("Simulations/Tools/ModelRuns", "LimiterModel", "RuleFiles", "Simulator"),
-    library("Simulations/Tools/RunReports", "Simulator"),
-    library("Simulations/Tools/TrafficReplay", "RuleFiles", "RunReports", "TerminalOutput"),
-    library("Simulations/Tools/WorkloadFiles", "RuleFiles"),
+    library("Simulations/Tools/ModelRuns", "MillraceLimiterModel", "MillraceRuleFiles", "MillraceSimulator"),
+    library("Simulations/Tools/RunReports", "MillraceSimulator"),
+    library("Simulations/Tools/TrafficReplay", "MillraceRuleFiles", "MillraceRunReports", "MillraceTerminalOutput"),
+    library("Simulations/Tools/WorkloadFiles", "MillraceRuleFiles"),
     program(
-        "Simulations/Tools/simulate", "Elections", "ModelRuns", "Mutants", "Strategies", "TrafficReplay",
-        "WorkloadFiles",
-        argumentParser),
-    .target(name: "CTableWalk", path: "Simulations/Lab/CTableWalk"),
+        "Simulations/Tools/simulate", "MillraceElections", "MillraceModelRuns", "MillraceMutants", "MillraceStrategies",
+        "MillraceTrafficReplay", "MillraceWorkloadFiles", argumentParser),
+    .target(name: "CMillraceTableWalk", path: "Simulations/Lab/CTableWalk"),
     program(
-        "Simulations/Lab/millrace-lab", "CTableWalk", "CommandLineSupport", "MillraceClient", "RingElection",
-        "TerminalOutput", unixSignals),
+        "Simulations/Lab/millrace-lab", "CMillraceTableWalk", "MillraceCommandLineSupport", "MillraceClient",
+        "MillraceRingElection", "MillraceTerminalOutput", unixSignals),
 ]
 
 let examples: [Target] = [
@@ -161,25 +171,25 @@ let examples: [Target] = [
 
 let testTargets: [Target] = [
     .target(name: "CAllocationCount", path: "Tests/Support/CAllocationCount"),
-    library("Tests/Support/TestSupport", "Basics"),
-    library("Tests/Support/FrontendTestSupport", "NodeRuntime"),
+    library("Tests/Support/TestSupport", "MillraceBasics"),
+    library("Tests/Support/FrontendTestSupport", "MillraceNodeRuntime"),
     tests("Core/BasicsTests"),
-    tests("Core/LimiterCoreTests", "LimiterCore"),
-    tests("Core/AccountsTests", "Accounts"),
+    tests("Core/LimiterCoreTests", "MillraceLimiterCore"),
+    tests("Core/AccountsTests", "MillraceAccounts"),
     tests("Core/RaftTests", "Raft", exclude: ["Transcripts"]),
-    tests("Core/SlotsTests", "Slots"),
-    tests("Cluster/DescriptorsTests", "Descriptors"),
-    tests("Cluster/ClusterStateTests", "ClusterState"),
-    tests("Cluster/HoldersTests", "Owners"),
-    tests("Cluster/OwnersTests", "Owners"),
-    tests("Cluster/NodeRuntimeTests", "Simulator"),
-    tests("Cluster/ObservationsTests", "Observations"),
-    tests("Cluster/DataPlaneSharesTests", "DataPlaneShares"),
-    tests("Platform/DiscoveryTests", "Discovery", nioPosix),
-    tests("Platform/SystemTimeTests", "SystemTime"),
-    tests("Platform/ConnectionsTests", "Connections", nioEmbedded),
-    tests("Platform/PeerTransportTests", "PeerSecurity", nioEmbedded),
-    tests("Platform/PeerSecurityTests", "PeerSecurity", cryptoExtras, nioEmbedded),
+    tests("Core/SlotsTests", "MillraceSlots"),
+    tests("Cluster/DescriptorsTests", "MillraceDescriptors"),
+    tests("Cluster/ClusterStateTests", "MillraceClusterState"),
+    tests("Cluster/HoldersTests", "MillraceOwners"),
+    tests("Cluster/OwnersTests", "MillraceOwners"),
+    tests("Cluster/NodeRuntimeTests", "MillraceSimulator"),
+    tests("Cluster/ObservationsTests", "MillraceObservations"),
+    tests("Cluster/DataPlaneSharesTests", "MillraceDataPlaneShares"),
+    tests("Platform/DiscoveryTests", "MillraceDiscovery", nioPosix),
+    tests("Platform/SystemTimeTests", "MillraceSystemTime"),
+    tests("Platform/ConnectionsTests", "MillraceConnections", nioEmbedded),
+    tests("Platform/PeerTransportTests", "MillracePeerSecurity", nioEmbedded),
+    tests("Platform/PeerSecurityTests", "MillracePeerSecurity", cryptoExtras, nioEmbedded),
     tests("Platform/WriteAheadLogTests", "WriteAheadLog"),
     tests(
         "Client/MillraceClientTests", "CAllocationCount", "MillraceClient", "MillraceServer", inMemoryTracing,
@@ -187,21 +197,23 @@ let testTargets: [Target] = [
     tests("Client/MillraceThrottledTests", "MillraceThrottled"),
     tests("Client/MillraceOutgoingTests", "MillraceOutgoing"),
     tests("Client/MillraceHummingbirdTests", "MillraceHummingbird", nioEmbedded),
-    tests("Frontends/AccessTokensTests", "AccessTokens"),
-    tests("Frontends/RuleFilesTests", "RuleFiles"),
-    tests("Frontends/GRPCFrontendTests", "FrontendTestSupport", "GRPCFrontend", "RuleFiles"),
-    tests("Frontends/HTTPFrontendTests", "FrontendTestSupport", "HTTPFrontend"),
-    tests("Frontends/RESPFrontendTests", "FrontendTestSupport", "LimiterModel", "RESPFrontend", nioEmbedded),
-    tests("Frontends/FrontendFuzzTests", "HTTPFrontend", "RESPFrontend", "Simulator"),
+    tests("Frontends/AccessTokensTests", "MillraceAccessTokens"),
+    tests("Frontends/RuleFilesTests", "MillraceRuleFiles"),
+    tests("Frontends/GRPCFrontendTests", "FrontendTestSupport", "MillraceGRPCFrontend", "MillraceRuleFiles"),
+    tests("Frontends/HTTPFrontendTests", "FrontendTestSupport", "MillraceHTTPFrontend"),
+    tests(
+        "Frontends/RESPFrontendTests", "FrontendTestSupport", "MillraceLimiterModel", "MillraceRESPFrontend",
+        nioEmbedded),
+    tests("Frontends/FrontendFuzzTests", "MillraceHTTPFrontend", "MillraceRESPFrontend", "MillraceSimulator"),
     tests("Server/MillraceServerTests", "MillraceServer", nioEmbedded),
     tests("Server/CommandTests", "millrace"),
-    tests("Simulations/ModelTests", "ModelRuns"),
-    tests("Simulations/SimulatorTests", "RunReports", "WorkloadFiles"),
-    tests("Simulations/StudiesTests", "Elections", "Strategies"),
-    tests("Simulations/TrafficReplayTests", "TrafficReplay"),
-    tests("TidyTests", "Mutants"),
+    tests("Simulations/ModelTests", "MillraceModelRuns"),
+    tests("Simulations/SimulatorTests", "MillraceRunReports", "MillraceWorkloadFiles"),
+    tests("Simulations/StudiesTests", "MillraceElections", "MillraceStrategies"),
+    tests("Simulations/TrafficReplayTests", "MillraceTrafficReplay"),
+    tests("TidyTests", "MillraceMutants"),
     // They run all programs, and import none. With the server as a dependency, they would compile last and on one core.
-    tests("IntegrationTests", "AdminAPI", "GRPCMessages", "LimiterModel", "MillraceClient"),
+    tests("IntegrationTests", "MillraceAdminAPI", "MillraceGRPCMessages", "MillraceLimiterModel", "MillraceClient"),
 ]
 
 /// The targets of this package that a target depends on directly.
@@ -212,7 +224,9 @@ func names(_ target: Target?) -> [String] {
 /// `MILLRACE_ONLY=RaftTests,OwnersTests swift test` builds only these targets and what they depend on. SwiftPM would
 /// otherwise build all tests before it runs one.
 func selected(of all: [Target]) -> [Target] {
-    guard var wanted = Context.environment["MILLRACE_ONLY"]?.split(separator: ",").map(String.init) else { return all }
+    guard let given = Context.environment["MILLRACE_ONLY"]?.split(separator: ",") else { return all }
+    // A target's folder names it, too.
+    var wanted: [String] = given.map { word in all.first { $0.path!.hasSuffix("/\(word)") }?.name ?? String(word) }
     if wanted.contains("IntegrationTests") { wanted += all.filter { $0.type == .executable }.map(\.name) }
     wanted += all.filter { wanted.contains($0.name) }.flatMap(names)
     return all.filter { wanted.contains($0.name) }
@@ -234,16 +248,21 @@ func withIndirectDependencies(_ all: [Target]) -> [Target] {
 
 let targets = selected(of: withIndirectDependencies(sources + simulations + examples + testTargets))
 
-let products: [Product] =
+func isSelected(_ name: String) -> Bool { targets.contains { $0.name == name } }
+
+let libraries: [Product] =
     ["MillraceClient", "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird", "Raft", "WriteAheadLog"]
-    .map { .library(name: $0, targets: [$0]) }
-    + ["millrace", "millrace-lab", "simulate"].map { .executable(name: $0, targets: [$0]) }
+    .filter(isSelected).map { .library(name: $0, targets: [$0]) }
+
+let programs: [Product] =
+    [("millrace", "millrace"), ("millrace-lab", "millrace-lab"), ("simulate", "millrace-simulate")]
+    .filter { isSelected($1) }.map { .executable(name: $0, targets: [$1]) }
 
 let package = Package(
     name: "millrace",
     // The first with spans over strings.
     platforms: [.macOS(.v26)],
-    products: products.filter { product in targets.contains { $0.name == product.name } },
+    products: libraries + programs,
     traits: [
         .trait(name: "Server", description: "The programs. An application that embeds the client does not need it."),
         .trait(name: "Hummingbird", description: "MillraceHummingbird, the middleware."),

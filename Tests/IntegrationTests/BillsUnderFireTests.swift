@@ -1,5 +1,5 @@
-import AdminAPI
 import Foundation
+import MillraceAdminAPI
 import TestSupport
 import Testing
 

@@ -1,6 +1,6 @@
-import Basics
-import Testing
+import MillraceBasics
 import TestSupport
+import Testing
 
 extension SystemTests {
     /// Faults of real networks: silent links, short interruptions, lost packets, and machines that fail meanwhile.

@@ -1,7 +1,7 @@
-import Basics
 import Foundation
-import Testing
+import MillraceBasics
 import TestSupport
+import Testing
 
 extension SystemTests {
     /// Nodes with `--udp` on networks that lose packets, or only one kind of them.

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Testing
 
 /// Compares the checker with a simple one that looks at every window.

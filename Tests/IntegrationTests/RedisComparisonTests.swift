@@ -1,6 +1,6 @@
-import Basics
 import Foundation
-import LimiterModel
+import MillraceBasics
+import MillraceLimiterModel
 import TestSupport
 import Testing
 

@@ -1,4 +1,4 @@
-import Mutants
+import MillraceMutants
 import TestSupport
 import Testing
 

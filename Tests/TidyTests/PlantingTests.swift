@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Mutants
+@testable import MillraceMutants
 
 /// Planting bugs into a copy of the sources, and the errors if one does not fit.
 @Suite struct PlantingTests {

@@ -18,8 +18,14 @@ struct SourceFile {
     var group: Substring { path.split(separator: "/")[1] }
     var target: Substring { path.split(separator: "/")[2] }
 
-    /// The modules that it imports.
-    var imports: [Substring] {
+    /// The modules that it imports. Ours have the name of their folder here, as in `target`.
+    var imports: [Substring] { modules.map { Self.folders[$0] ?? $0 } }
+
+    /// The folder of each module that has a prefix.
+    private static let folders: [Substring: Substring] = Dictionary(
+        ofProduct.map { ("Millrace" + $0.target, $0.target) }, uniquingKeysWith: { first, _ in first })
+
+    private var modules: [Substring] {
         lines.lazy.filter { $0.has("import ") && !$0.isComment }.compactMap { line in
             let words = line.split(separator: " ")
             guard let at = words.prefix(3).firstIndex(of: "import"), at + 1 < words.count else { return nil }

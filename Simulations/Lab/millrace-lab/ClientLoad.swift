@@ -1,11 +1,11 @@
 import ArgumentParser
-import CommandLineSupport
-import LimiterCore
 import Logging
 import MillraceClient
+import MillraceCommandLineSupport
+import MillraceLimiterCore
 import MillraceServer
+import MillraceSystemTime
 import ServiceLifecycle
-import SystemTime
 import UnixSignals
 
 /// `millrace client-load`: an embedded client that makes requests at a steady rate until it is stopped. It is for

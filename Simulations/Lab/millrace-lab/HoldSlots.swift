@@ -1,9 +1,9 @@
 import ArgumentParser
 import Foundation
-import LimiterCore
 import Logging
 import MillraceClient
-import SystemTime
+import MillraceLimiterCore
+import MillraceSystemTime
 
 /// An embedded client whose callers each take a slot, and work until they lose it. It is for tests.
 ///

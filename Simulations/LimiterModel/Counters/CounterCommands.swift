@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Random plain commands for a few keys, for the ``CounterModel`` and for a real Redis.
 ///

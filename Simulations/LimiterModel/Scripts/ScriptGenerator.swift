@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Draws scripts. Each field of a rule and each call is drawn by itself, so features meet that nobody has thought of
 /// combining. There are few keys, so that they do meet.

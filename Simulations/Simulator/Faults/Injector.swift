@@ -1,7 +1,7 @@
-import Basics
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 
 extension SimulatedCluster {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Usage counts once: callers hear of no more admissions than owners made, each request is settled at most once, and no
 /// node refuses a message from a correct node.

@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 import Raft
 
 /// Entries that a node has acknowledged stay on its disk until its term ends, since the leader may have counted it. An

@@ -1,6 +1,6 @@
-import Holders
-import NodeRuntime
-import Owners
+import MillraceHolders
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// A repeated report gets the same answer as before, with the same numbers (design, section 5). Otherwise each lost
 /// answer would cost the tokens in it.

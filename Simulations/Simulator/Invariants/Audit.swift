@@ -1,7 +1,7 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// The second promise: nobody within the limit is refused (docs/internals/proof.md).
 ///

@@ -1,6 +1,6 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 
 /// No range's axis ever jumps ahead (design, section 4).

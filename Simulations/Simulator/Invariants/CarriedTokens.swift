@@ -1,7 +1,7 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// Usage belongs to the key (design, section 7): a new version of a rule starts with as many tokens used as the old one
 /// had, and they drain at the rate in force. It does not matter how often the rule changed in between, or whether it

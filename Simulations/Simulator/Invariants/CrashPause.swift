@@ -1,6 +1,6 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 
 /// No bound in the log lies more than half a second past the point where its bucket is empty (design, section 3).

@@ -1,6 +1,6 @@
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// Once a charge is confirmed to its caller, owners admit only what the bucket holds after that charge, whichever nodes
 /// fail. A bucket also never gets back more tokens than callers have returned (docs/internals/proof.md, "Tokens that

@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 import Raft
 
 /// A leader considers an entry committed only when it is on the disks of a majority (section 5.3 of the Raft paper).

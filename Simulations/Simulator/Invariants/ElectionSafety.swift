@@ -1,5 +1,5 @@
-import Basics
-import NodeRuntime
+import MillraceBasics
+import MillraceNodeRuntime
 import Raft
 
 /// At most one leader can be elected in a given term (Ongaro and Ousterhout, 2014, figure 3). It needs the votes of a

@@ -1,8 +1,8 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// No node can spend virtual time that its epoch's axis has already passed: the node's bracket is at least what that
 /// axis reads, whatever the brackets of other epochs say (design, section 4).

@@ -1,7 +1,7 @@
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// A rule that must always hold. It sees every event, in true time, and changes nothing.
 package class Invariant {

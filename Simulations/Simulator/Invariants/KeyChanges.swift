@@ -1,5 +1,5 @@
-import LimiterCore
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// A confirmed change of a key acts at once at the node that has confirmed it, and soon after at all holders. It acts
 /// once, and survives every fault (docs/internals/proof.md, "Resets, grants and blocks").

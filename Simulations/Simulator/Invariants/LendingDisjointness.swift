@@ -1,6 +1,6 @@
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// No two spans that nodes lend to embedded clients overlap. A node takes what it lends out of its own table, and no
 /// other node held those spans (docs/internals/proof.md, "Two steps").

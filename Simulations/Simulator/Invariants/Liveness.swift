@@ -1,6 +1,6 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// Checks that the cluster is useful again once the faults are over.
 ///

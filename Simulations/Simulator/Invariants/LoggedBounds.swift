@@ -1,5 +1,5 @@
-import LimiterCore
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// The log takes every bound that an owner proposes, in their order (docs/internals/proof.md, "Bounds that fall").
 ///

@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 import Raft
 
 /// Only voters stand for election and lead, so a removed node falls silent (sections 4.2.2 and 4.2.3 of the thesis). A

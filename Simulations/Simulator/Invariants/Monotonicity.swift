@@ -1,5 +1,5 @@
-import LimiterCore
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 
 /// In one process, the epoch, stamp and floor of a range never decrease. On one disk, acknowledged terms and votes

@@ -1,6 +1,6 @@
-import Holders
-import LimiterCore
-import Owners
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceOwners
 
 /// The promise: no window (t1, t2] of any bucket admits more than `tau + (t2 - t1) * (1 + rho)` of virtual time
 /// (design, section 1).

@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
-import Slots
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
+import MillraceSlots
 
 /// Every queue and table is within its limit.
 final class QueueLimits: Invariant {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The second promise for quotas (docs/internals/proof.md, "What a quota can lose").
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// No window of a quota admits more than its tokens and what was granted to it, whatever the clocks do
 /// (docs/internals/proof.md, "Quotas").

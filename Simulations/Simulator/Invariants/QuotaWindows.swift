@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The windows of a key follow each other, and follow the wall clocks (docs/internals/proof.md, "Quotas").
 ///

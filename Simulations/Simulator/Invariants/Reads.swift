@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 import Raft
 
 /// When a linearizable read completes, its node has applied everything that was committed anywhere before the read

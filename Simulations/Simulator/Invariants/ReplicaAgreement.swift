@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 
 /// Replicas that have applied the same entries are identical, byte for byte. A rule that was confirmed as applied stays

@@ -1,5 +1,5 @@
-import LimiterCore
-import Owners
+import MillraceLimiterCore
+import MillraceOwners
 
 /// No instant of a bucket's virtual time is kept for two requests, unless the first has put it back (design, section
 /// 2). Several permits and reservations are the only requests that put tokens back, so this is where one could be spent

@@ -1,4 +1,4 @@
-import ClusterState
+import MillraceClusterState
 
 /// One fault in a healed cluster, by which an audit measures what a fault costs.
 struct SingleFault {

@@ -1,6 +1,6 @@
-import LimiterCore
-import NodeRuntime
-import Slots
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSlots
 
 /// A key never has more callers with slots than it has slots; no two of them have the same one; and a slot's generation
 /// grows with every caller (proof, "Slots"). If a rule allows fewer slots than before, callers may use up their leases.

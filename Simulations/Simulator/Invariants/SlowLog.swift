@@ -1,5 +1,5 @@
-import LimiterCore
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// What a log that crawls costs keys (docs/internals/proof.md, "Known limits").
 ///

@@ -1,6 +1,6 @@
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// No two spans of a bucket that were handed out overlap, whether by one owner or by two (design, section 2).
 ///

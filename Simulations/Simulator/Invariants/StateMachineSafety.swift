@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 import Raft
 
 /// All nodes have the same committed entry at an index: State Machine Safety and Leader Completeness (figure 3 of the

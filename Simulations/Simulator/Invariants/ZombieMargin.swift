@@ -1,7 +1,7 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// Two tenures of one range hand out spans that are separated by the drift of their clocks (design, section 3: `margin
 /// = 2 rho (horizon + grace)`).

@@ -1,8 +1,8 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 
 /// One run of a schedule, and the violations that it found.
 package struct Run: Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Sends requests for several permits, and reservations, to each node and embedded client. They use a workload's keys.
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Sends a workload's requests to every node until it is stopped. They wait as long as their rule allows.
 final class LoadDriver {

@@ -1,5 +1,5 @@
-package import LimiterCore
-import Slots
+package import MillraceLimiterCore
+import MillraceSlots
 
 /// The requests of a load whose rule is more than an enforced rate: it has quotas, plans, blocks or slots, or is a
 /// shadow rule.

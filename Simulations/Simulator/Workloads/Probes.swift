@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The keys by which the ``Audit`` measures the second promise, and their traffic.
 struct Probes {

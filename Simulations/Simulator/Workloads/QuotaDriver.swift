@@ -1,6 +1,6 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// Uses keys with quotas in *episodes*: a few requests of a quiet key, a second or two of a busy one, or an operator's
 /// change in the middle of a key's traffic.

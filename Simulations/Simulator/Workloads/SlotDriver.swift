@@ -1,7 +1,7 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
-import Slots
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSlots
 
 /// Callers that take slots at nodes and embedded clients: short and long work, and callers that die while working.
 final class SlotDriver {

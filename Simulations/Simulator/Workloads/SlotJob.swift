@@ -1,4 +1,4 @@
-import Slots
+import MillraceSlots
 
 /// The work of a ``PlainLoad``'s caller that has a slot. It renews its lease, and stops if that runs out.
 final class SlotJob {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The limits of a key with quotas, in the simulator's own terms. The invariants read these, and not the rule that is
 /// made from them.

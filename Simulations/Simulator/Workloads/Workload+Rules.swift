@@ -1,8 +1,8 @@
-import Basics
-import ClusterState
 import Foundation
-package import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceClusterState
+package import MillraceLimiterCore
+import MillraceNodeRuntime
 
 extension Workload.RuleTerms {
     /// Any rule that a node takes.

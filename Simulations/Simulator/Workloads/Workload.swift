@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Rules, and the requests for their keys.
 package struct Workload: Codable, Equatable, Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The accounts of a run. Each bucket that was asked for has a ledger.
 struct Books {

@@ -1,4 +1,4 @@
-import Holders
+import MillraceHolders
 
 /// When the admissions were made whose verdicts have not reached their callers yet.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Keyed randomness: each draw is a hash of (seed, stream, entity, counter).
 ///

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Everything that happened to one bucket, in true time. The promise is judged by this (design, section 1).
 package struct Ledger {

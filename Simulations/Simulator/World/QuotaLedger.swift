@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What the callers of one key with quotas have asked for and heard, in true time. Nothing in it comes from the state
 /// of a node.

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// A request as its caller has seen it. Times are true time.
 package struct SeenRequest: Sendable {

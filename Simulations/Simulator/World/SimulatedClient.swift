@@ -1,10 +1,10 @@
-import ClusterState
-package import Holders
-package import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceClusterState
+package import MillraceHolders
+package import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
+import MillraceSlots
 import Raft
-import Slots
 
 /// An embedded client in a ``SimulatedCluster``.
 ///

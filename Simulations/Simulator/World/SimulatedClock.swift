@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// A clock that starts at any time and has its own rate. It never runs backwards, except when a fault makes it jump.
 package struct SimulatedClock {

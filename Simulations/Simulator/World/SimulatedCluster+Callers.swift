@@ -1,5 +1,5 @@
-import LimiterCore
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// What is the same for callers at nodes and at embedded clients.
 extension SimulatedCluster {

@@ -1,6 +1,6 @@
-import Holders
-import LimiterCore
-package import Slots
+import MillraceHolders
+import MillraceLimiterCore
+package import MillraceSlots
 
 /// Callers that take slots through an embedded client, as `withSlot` does. They time their leases by the client's
 /// clock, and are paused and killed with it.

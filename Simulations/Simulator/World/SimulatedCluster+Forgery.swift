@@ -1,6 +1,6 @@
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 
 /// Embedded clients that lie. Their reports pass all checks of a node, but their numbers are as wrong as possible.

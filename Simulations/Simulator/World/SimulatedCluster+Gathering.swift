@@ -1,7 +1,7 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// Callers that need several permits at once or reserve tokens, at nodes and at embedded clients.
 extension SimulatedCluster {

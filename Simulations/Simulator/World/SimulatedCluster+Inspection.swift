@@ -1,6 +1,6 @@
-package import ClusterState
-package import LimiterCore
-package import NodeRuntime
+package import MillraceClusterState
+package import MillraceLimiterCore
+package import MillraceNodeRuntime
 import Raft
 
 /// The state of the cluster, for tests, invariants and people.

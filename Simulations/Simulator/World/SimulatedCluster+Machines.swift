@@ -1,7 +1,7 @@
-package import Basics
-import ClusterState
-import LimiterCore
-import NodeRuntime
+package import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 import WriteAheadLog
 

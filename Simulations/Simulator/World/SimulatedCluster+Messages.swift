@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 import Raft
 
 extension SimulatedCluster {

@@ -1,6 +1,6 @@
-package import ClusterState
-package import LimiterCore
-package import NodeRuntime
+package import MillraceClusterState
+package import MillraceLimiterCore
+package import MillraceNodeRuntime
 import Raft
 
 extension SimulatedCluster {

@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 
 /// What machines need to measure an outage: stored axes, boots and wall clocks.
 extension SimulatedCluster {

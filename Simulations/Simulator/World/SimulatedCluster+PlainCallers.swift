@@ -1,9 +1,9 @@
-package import Accounts
-import ClusterState
-import Holders
-package import LimiterCore
-import NodeRuntime
-import Slots
+package import MillraceAccounts
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSlots
 
 /// Callers at nodes that can use any rule, for a user's workload or recording. No ledger follows their keys.
 extension SimulatedCluster {

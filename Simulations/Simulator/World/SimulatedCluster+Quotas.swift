@@ -1,7 +1,7 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// The callers of keys with quotas, and the operators who change such keys. They are at nodes and at embedded clients,
 /// which count on from the nodes.

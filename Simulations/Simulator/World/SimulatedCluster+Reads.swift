@@ -1,4 +1,4 @@
-import NodeRuntime
+import MillraceNodeRuntime
 
 /// Linearizable reads, as used to list rules and members.
 extension SimulatedCluster {

@@ -1,7 +1,7 @@
-import ClusterState
-import Holders
-package import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+import MillraceNodeRuntime
 
 /// The callers of the nodes and the answers that they get.
 extension SimulatedCluster {

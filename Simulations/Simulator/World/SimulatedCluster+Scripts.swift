@@ -1,7 +1,7 @@
-import ClusterState
-import Holders
-package import LimiterCore
-package import NodeRuntime
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+package import MillraceNodeRuntime
 
 /// What nodes have answered to a script, whose calls no ledger knows.
 package struct ScriptAnswers {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Keeps what callers have seen, for a run's table.
 extension SimulatedCluster {

@@ -1,7 +1,7 @@
-import LimiterCore
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceNodeRuntime
+package import MillraceSlots
 import Raft
-package import Slots
 
 /// Callers that work while they have a slot. Each runs on the machine of a node and times its lease by that machine's
 /// clock, but it asks any node, and lives on if that node dies.

@@ -1,8 +1,8 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 import Raft
 
 /// Writes events to the trace of a run.

@@ -1,5 +1,5 @@
-package import LimiterCore
-import Owners
+package import MillraceLimiterCore
+import MillraceOwners
 
 /// Requests that wait for their turn at a node, which gives it up if it stops before.
 extension SimulatedCluster {

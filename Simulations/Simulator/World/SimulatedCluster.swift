@@ -1,8 +1,8 @@
-package import ClusterState
-import Holders
-package import LimiterCore
-package import NodeRuntime
-import Owners
+package import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+package import MillraceNodeRuntime
+import MillraceOwners
 import Raft
 import WriteAheadLog
 

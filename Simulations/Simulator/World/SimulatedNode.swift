@@ -1,5 +1,5 @@
-package import LimiterCore
-package import NodeRuntime
+package import MillraceLimiterCore
+package import MillraceNodeRuntime
 
 /// A machine of a ``SimulatedCluster``: its disk and its clock outlive the process that runs on it.
 package final class SimulatedNode {

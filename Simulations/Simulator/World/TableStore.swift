@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// A node's allowances in one plain table, without locks.
 package final class TableStore: AllowanceStore {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The events of a run. They are always hashed. They are kept only on request.
 ///

@@ -1,5 +1,5 @@
-import RingElection
-import Simulator
+import MillraceRingElection
+import MillraceSimulator
 
 /// The elections that are compared.
 package enum Algorithm: String, CaseIterable, Sendable {

@@ -1,4 +1,4 @@
-import Simulator
+import MillraceSimulator
 
 /// A fault in an election.
 enum ElectionFault: Sendable, Equatable {

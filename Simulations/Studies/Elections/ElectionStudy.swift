@@ -1,5 +1,5 @@
-import Simulator
-package import StudyTools
+import MillraceSimulator
+package import MillraceStudyTools
 
 /// The study that `simulate elections` runs. It compares ways to elect a leader. Each row depends only on the seed and
 /// on its own parameters.

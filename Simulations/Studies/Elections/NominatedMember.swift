@@ -1,5 +1,5 @@
+import MillraceRingElection
 import Raft
-import RingElection
 
 /// Raft with a ring in front of it.
 ///

@@ -1,4 +1,4 @@
-import Simulator
+import MillraceSimulator
 
 /// The order of the UIDs in a ring, clockwise.
 package enum Order: String, CaseIterable, Sendable {

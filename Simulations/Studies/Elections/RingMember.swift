@@ -1,4 +1,4 @@
-import RingElection
+import MillraceRingElection
 
 /// A ``RingElector`` at its place in a ring.
 struct RingMember<Elector: RingElector>: Member {

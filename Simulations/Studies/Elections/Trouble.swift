@@ -1,4 +1,4 @@
-import Simulator
+import MillraceSimulator
 
 /// The faults in an election of five members.
 package enum Trouble: String, CaseIterable, Sendable {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// The answer to a caller.
 package enum Reply: Equatable, Sendable {

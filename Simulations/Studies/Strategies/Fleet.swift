@@ -1,5 +1,5 @@
-package import LimiterCore
-import Simulator
+package import MillraceLimiterCore
+import MillraceSimulator
 
 /// The transport of messages.
 package enum LinkKind: String, CaseIterable, Sendable {

@@ -1,5 +1,5 @@
-package import LimiterCore
-import Simulator
+package import MillraceLimiterCore
+import MillraceSimulator
 
 /// **Gossip**: every machine has a copy of the bucket, and counts how much each machine has spent since the start. Once
 /// per period, it sends all counts to one random machine (the "push" variant of Demers and others, "Epidemic algorithms

@@ -1,10 +1,10 @@
-import ClusterState
-import Holders
-package import LimiterCore
-package import NodeRuntime
-import Owners
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+package import MillraceNodeRuntime
+import MillraceOwners
+import MillraceSimulator
 import Raft
-import Simulator
 
 /// **Leader and owners**: Millrace itself, with the production code. The first machines (five if there are that many,
 /// otherwise three) are a cluster of ``NodeRuntime``s. The others are holders that report to the bucket's owner.

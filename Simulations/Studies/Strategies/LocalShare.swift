@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// **Local share**: each of `N` machines has a bucket with an `N`-th of the burst and the rate. They exchange no
 /// messages.

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// **A shared cache**: one server has the bucket, and each request asks it. An example is Redis with a script.
 ///

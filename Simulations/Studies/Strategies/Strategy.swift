@@ -1,5 +1,5 @@
-import LimiterCore
-import Simulator
+import MillraceLimiterCore
+import MillraceSimulator
 
 /// The ways to coordinate that are compared.
 package enum Strategy: String, CaseIterable, Sendable {

@@ -1,4 +1,4 @@
-package import StudyTools
+package import MillraceStudyTools
 
 /// The plots and shorter tables that the document on coordination shows.
 package struct StrategyPages {

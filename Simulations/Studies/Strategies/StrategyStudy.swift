@@ -1,6 +1,6 @@
-import LimiterCore
-import Simulator
-package import StudyTools
+import MillraceLimiterCore
+import MillraceSimulator
+package import MillraceStudyTools
 
 /// The study that `simulate strategies` runs. It compares ways to share one limit. Each row depends only on the seed
 /// and on its own parameters.

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// **Tell everyone everything**: every machine has a copy of the bucket, decides from that copy, and tells all others
 /// about each admission.

@@ -1,11 +1,11 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
-package import LimiterModel
-import NodeRuntime
-import RuleFiles
-import Simulator
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+package import MillraceLimiterModel
+import MillraceNodeRuntime
+import MillraceRuleFiles
+import MillraceSimulator
 
 // Makes the model's calls at a node, as a front end would.
 

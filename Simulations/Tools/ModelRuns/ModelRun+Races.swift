@@ -1,6 +1,6 @@
-import LimiterCore
-import LimiterModel
-import Simulator
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceSimulator
 
 extension ModelRun {
     private typealias Begun = (

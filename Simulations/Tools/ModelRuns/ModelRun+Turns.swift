@@ -1,7 +1,7 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
-import Simulator
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
+import MillraceSimulator
 
 // A request that waits for its turn is judged at once. If its node stops or its caller disconnects before the turn
 // comes, it is undone.

@@ -1,8 +1,8 @@
-import ClusterState
-import LimiterCore
-package import LimiterModel
-import NodeRuntime
-package import Simulator
+import MillraceClusterState
+import MillraceLimiterCore
+package import MillraceLimiterModel
+import MillraceNodeRuntime
+package import MillraceSimulator
 
 /// A script on three simulated nodes, judged by the model.
 package final class ModelRun {

@@ -1,4 +1,4 @@
-import Simulator
+import MillraceSimulator
 
 extension Fault {
     /// What the fault does, without a full stop. `node` is the one that it has hit, and `who` its name.

@@ -1,4 +1,4 @@
-package import Simulator
+package import MillraceSimulator
 
 /// Each fault of a run in a sentence, and below it what has happened until the next one.
 package struct FaultStory: Sendable {

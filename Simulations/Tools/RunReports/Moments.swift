@@ -1,4 +1,4 @@
-import Simulator
+import MillraceSimulator
 
 /// One thing that happened, in words.
 struct Moment {

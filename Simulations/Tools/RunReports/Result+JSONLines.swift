@@ -1,5 +1,5 @@
-import LimiterCore
-package import Simulator
+import MillraceLimiterCore
+package import MillraceSimulator
 
 extension Run.Result {
     /// The run as JSON lines: a header, each event, and the end (docs/internals/simulation.md has the format). `write`

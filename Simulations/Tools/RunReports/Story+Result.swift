@@ -1,5 +1,5 @@
-import LimiterCore
-package import Simulator
+import MillraceLimiterCore
+package import MillraceSimulator
 
 extension TraceLine {
     /// An event of a run, as it is written and drawn; nodes count from 1.

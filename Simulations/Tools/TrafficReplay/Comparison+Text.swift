@@ -1,5 +1,5 @@
-import RunReports
-import TerminalOutput
+import MillraceRunReports
+import MillraceTerminalOutput
 
 extension Comparison {
     /// The maximum number of keys in the text. The page has more.

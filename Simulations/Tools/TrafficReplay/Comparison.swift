@@ -1,6 +1,6 @@
-import LimiterCore
-import RunReports
-import Simulator
+import MillraceLimiterCore
+import MillraceRunReports
+import MillraceSimulator
 
 /// Two replays of a recording side by side: by rule, over time, and by the keys that change most.
 package struct Comparison: Sendable {

@@ -1,7 +1,7 @@
-import LimiterCore
-import RuleFiles
-import RunReports
-import TerminalOutput
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceRunReports
+import MillraceTerminalOutput
 
 extension Comparison {
     /// The comparison as a self-contained HTML page with no scripts.

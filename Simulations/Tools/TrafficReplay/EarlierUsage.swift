@@ -1,8 +1,8 @@
 import Foundation
-import Holders
-import LimiterCore
-import RunReports
-import Simulator
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceRunReports
+import MillraceSimulator
 
 /// Gives the keys of a replay the windows, grants and blocks that they had in the recording, with ordinary calls.
 ///

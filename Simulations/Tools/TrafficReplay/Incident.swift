@@ -1,4 +1,4 @@
-package import Simulator
+package import MillraceSimulator
 
 /// What goes wrong during a replay: one thing at a time, unlike the many faults of a sweep.
 package struct Incident: Equatable, Sendable {

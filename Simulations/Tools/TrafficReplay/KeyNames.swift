@@ -1,4 +1,4 @@
-package import RuleFiles
+package import MillraceRuleFiles
 
 /// The names of a recording's keys, which are in a private file of their own.
 package struct KeyNames: Equatable, Sendable {

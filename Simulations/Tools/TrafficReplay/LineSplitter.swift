@@ -1,4 +1,4 @@
-import RuleFiles
+import MillraceRuleFiles
 
 /// Splits a file of JSON lines into its lines, however its bytes arrive, and parses each of them.
 struct LineSplitter {

@@ -1,5 +1,5 @@
-package import Holders
-package import LimiterCore
+package import MillraceHolders
+package import MillraceLimiterCore
 
 /// Requests that a real cluster has decided.
 package struct Recording: Equatable, Sendable {

@@ -1,6 +1,6 @@
-import Holders
-import LimiterCore
-import RuleFiles
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// Reads the first line of a recording: when and where it was made, the rules and the keys.
 struct RecordingHead {

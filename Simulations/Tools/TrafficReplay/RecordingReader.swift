@@ -1,5 +1,5 @@
-import LimiterCore
-package import RuleFiles
+import MillraceLimiterCore
+package import MillraceRuleFiles
 
 /// Reads a recording piece by piece. Errors name the line, what was found there and what is allowed.
 ///

@@ -1,9 +1,9 @@
-import ClusterState
-import Holders
-package import LimiterCore
-import NodeRuntime
-package import RunReports
-import Simulator
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+import MillraceNodeRuntime
+package import MillraceRunReports
+import MillraceSimulator
 
 /// Why a recording cannot be replayed under some rules.
 package struct ReplayError: Error, Equatable, CustomStringConvertible {

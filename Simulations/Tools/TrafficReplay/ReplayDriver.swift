@@ -1,7 +1,7 @@
-import Holders
-import LimiterCore
-import RunReports
-import Simulator
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceRunReports
+import MillraceSimulator
 
 /// Makes the requests of a recording at the nodes and times at which they were made.
 final class ReplayDriver {

@@ -1,5 +1,5 @@
-package import LimiterCore
-package import RuleFiles
+package import MillraceLimiterCore
+package import MillraceRuleFiles
 
 /// The problems in a workload file, each with file, line and column. It lists up to 20 and counts the rest.
 package typealias WorkloadProblems = RuleFileError

@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// Turns a document into a workload and collects all problems. It reads the values of fields in the same way as rules
 /// files.

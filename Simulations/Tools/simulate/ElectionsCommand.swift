@@ -1,6 +1,6 @@
 import ArgumentParser
-import Elections
-import StudyTools
+import MillraceElections
+import MillraceStudyTools
 
 struct ElectionsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,9 +1,9 @@
 import ArgumentParser
 import Foundation
-import LimiterCore
-import Simulator
-import RunReports
-import WorkloadFiles
+import MillraceLimiterCore
+import MillraceRunReports
+import MillraceSimulator
+import MillraceWorkloadFiles
 
 /// Schedules as JSON.
 enum ScheduleFile {
@@ -104,7 +104,7 @@ enum WorkloadFile {
     }
 }
 
-extension Simulator.Workload {
+extension MillraceSimulator.Workload {
     /// Converts a workload file to the simulator's representation.
     init(_ file: WorkloadFiles.Workload, name: String) throws {
         var loads: [Load] = []

@@ -1,8 +1,8 @@
 import ArgumentParser
 import Foundation
-import ModelRuns
-import Mutants
-import Simulator
+import MillraceModelRuns
+import MillraceMutants
+import MillraceSimulator
 
 /// Hunts one planted bug in a process of its own, because many of them end in a trap.
 enum Hunt {

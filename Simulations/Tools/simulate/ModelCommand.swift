@@ -1,5 +1,5 @@
 import ArgumentParser
-import ModelRuns
+import MillraceModelRuns
 
 struct ModelCommand: ParsableCommand {
     static let configuration = CommandConfiguration(

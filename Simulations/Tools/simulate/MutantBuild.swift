@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
-import Mutants
-import TerminalOutput
+import MillraceMutants
+import MillraceTerminalOutput
 
 /// A second build of the simulator that contains all planted bugs, each behind a switch.
 ///

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
-import Mutants
-import TerminalOutput
+import MillraceMutants
+import MillraceTerminalOutput
 
 struct MutantsCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

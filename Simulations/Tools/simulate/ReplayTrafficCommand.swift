@@ -1,11 +1,11 @@
 import ArgumentParser
 import Foundation
-import LimiterCore
-import RuleFiles
-import RunReports
-import Simulator
-import TerminalOutput
-import TrafficReplay
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceRunReports
+import MillraceSimulator
+import MillraceTerminalOutput
+import MillraceTrafficReplay
 
 struct ReplayTrafficCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,8 +1,8 @@
 import ArgumentParser
 import Foundation
-import Simulator
-import RunReports
-import WorkloadFiles
+import MillraceRunReports
+import MillraceSimulator
+import MillraceWorkloadFiles
 
 /// The options that choose a run.
 struct Choice: ParsableArguments {
@@ -21,13 +21,13 @@ struct Choice: ParsableArguments {
 
     @Option(
         help: """
-            The load: \(Simulator.Workload.all.map(\.name).joined(separator: ", ")), or a file of your own \
+            The load: \(MillraceSimulator.Workload.all.map(\.name).joined(separator: ", ")), or a file of your own \
             (docs/guides/trying-limits.md has its format). \
             By default, the seed chooses.
             """)
     var workload: String?
 
-    var hasWorkloadFile: Bool { workload.map { Simulator.Workload.named($0) == nil } ?? false }
+    var hasWorkloadFile: Bool { workload.map { MillraceSimulator.Workload.named($0) == nil } ?? false }
 
     func validate() throws {
         if let profile, Profile(rawValue: profile) == nil {
@@ -41,7 +41,7 @@ struct Choice: ParsableArguments {
         }
         if let workload, hasWorkloadFile, !FileManager.default.fileExists(atPath: workload) {
             throw ValidationError(
-                "there is no file or workload '\(workload)': name a file, or choose one of \(Simulator.Workload.all.map(\.name).joined(separator: ", "))"
+                "there is no file or workload '\(workload)': name a file, or choose one of \(MillraceSimulator.Workload.all.map(\.name).joined(separator: ", "))"
             )
         }
     }
@@ -49,12 +49,12 @@ struct Choice: ParsableArguments {
     /// A function that makes the schedule of a seed. Reads the workload file, if there is one.
     func maker() throws -> @Sendable (UInt64) -> Schedule {
         var (profile, nodes, seconds) = (profile, nodes, seconds)
-        var load = workload.flatMap { Simulator.Workload.named($0) }
+        var load = workload.flatMap { MillraceSimulator.Workload.named($0) }
         let isUsers: Bool = hasWorkloadFile
         if let workload, isUsers {
             var file = try WorkloadFile.read(workload)
             file.nodes = nodes ?? file.nodes
-            load = try Simulator.Workload(file, name: workload)
+            load = try MillraceSimulator.Workload(file, name: workload)
             profile = profile ?? file.profile
             nodes = file.nodes
             seconds = seconds ?? file.seconds

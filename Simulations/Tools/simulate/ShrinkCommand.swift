@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
-import Simulator
-import TerminalOutput
+import MillraceSimulator
+import MillraceTerminalOutput
 
 struct ShrinkCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

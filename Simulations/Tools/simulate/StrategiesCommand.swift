@@ -1,6 +1,6 @@
 import ArgumentParser
-import Strategies
-import StudyTools
+import MillraceStrategies
+import MillraceStudyTools
 
 struct StrategiesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
-import StudyTools
-import TerminalOutput
+import MillraceStudyTools
+import MillraceTerminalOutput
 
 /// The options of both studies.
 struct StudyChoice: ParsableArguments {

@@ -1,8 +1,8 @@
 import ArgumentParser
 import Foundation
-import RunReports
-import Simulator
-import TerminalOutput
+import MillraceRunReports
+import MillraceSimulator
+import MillraceTerminalOutput
 
 struct SweepCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension MillraceClient {
     /// The answer of ``charge(_:key:cost:)``.
@@ -42,8 +42,8 @@ extension MillraceClient {
         // A call with an id waits for the cluster, which other rules do not want.
         let makesID: Bool = permit.bucket.isAccount && permit.bucket.onIsolation == .deny
         let call = Call(charging: Int64(cost), to: permit.bucket, key: permit.key)
-        let decision: LimiterCore.Decision = try await once(by: id, makesID: makesID) { id in
-            let decision: LimiterCore.Decision = try await submit(call.idempotent(by: id)).decision
+        let decision: MillraceLimiterCore.Decision = try await once(by: id, makesID: makesID) { id in
+            let decision: MillraceLimiterCore.Decision = try await submit(call.idempotent(by: id)).decision
             guard decision.outcome == .unavailable else { return .answered(decision) }
             return [.notUpgraded, .overloaded].contains(decision.cause) ? .notTaken(decision) : .unknown(decision)
         }

@@ -1,4 +1,4 @@
-import Holders
+import MillraceHolders
 public import NIOCore
 import NIOPosix
 

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension MillraceClient {
     /// The answer to one request.
@@ -35,10 +35,10 @@ extension MillraceClient {
         /// The rule that decided. For several permits: the one that refused, or else the one with the smallest part
         /// of its limit left.
         public let rule: String
-        let core: LimiterCore.Decision
+        let core: MillraceLimiterCore.Decision
         private let admission: AccountAdmission?
 
-        init(rule: String, core: LimiterCore.Decision, admission: AccountAdmission? = nil) {
+        init(rule: String, core: MillraceLimiterCore.Decision, admission: AccountAdmission? = nil) {
             self.rule = rule
             self.core = core
             self.admission = admission
@@ -101,7 +101,7 @@ extension MillraceClient {
         public var limits: [LimitState]? { account?.limits.map(LimitState.init) }
 
         public static func == (a: Decision, b: Decision) -> Bool {
-            var (first, second): (LimiterCore.Decision, LimiterCore.Decision) = (a.core, b.core)
+            var (first, second): (MillraceLimiterCore.Decision, MillraceLimiterCore.Decision) = (a.core, b.core)
             (first.account, second.account) = (nil, nil)
             return a.rule == b.rule && first == second && a.plan == b.plan && a.isBlocked == b.isBlocked
                 && a.limits == b.limits

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Synchronization
 
 // The calls that are safe to repeat. They are overloads, because the others must keep their signatures.
@@ -74,7 +74,9 @@ extension MillraceClient {
     }
 
     /// Throws what is wrong with such a permit if its call was no repeat.
-    func validate(repeat decision: LimiterCore.Decision, about permit: JointCall.Permit, of rule: String, plan: String?)
+    func validate(
+        repeat decision: MillraceLimiterCore.Decision, about permit: JointCall.Permit, of rule: String, plan: String?
+    )
         throws(MillraceClientError)
     {
         guard permit.bucket.isForRepeats, !decision.isReplayed, decision.outcome != .unavailable else { return }

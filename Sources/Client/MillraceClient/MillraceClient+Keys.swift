@@ -1,5 +1,5 @@
-import LimiterCore
-import SystemTime
+import MillraceLimiterCore
+import MillraceSystemTime
 
 extension MillraceClient {
     /// Where one key of a rule stands.
@@ -17,7 +17,7 @@ extension MillraceClient {
         /// The credits that are left.
         public let credits: Int
 
-        init(_ core: LimiterCore.KeyState, wall: Int64) {
+        init(_ core: MillraceLimiterCore.KeyState, wall: Int64) {
             (plan, isPlanStored) = (core.plan, core.isPlanStored)
             blockedFor = core.blockedUntil.map { .nanoseconds(max($0, wall) - wall) }
             remaining = core.remaining.map { Int($0) }
@@ -30,7 +30,7 @@ extension MillraceClient {
     ///
     /// `plan` is the plan that the key's requests name, if they name one.
     public func keyState(_ rule: String, key: String, plan: String? = nil) async throws -> KeyState {
-        guard let state: LimiterCore.KeyState = try await send(.show, rule, key: key, plan: plan) else {
+        guard let state: MillraceLimiterCore.KeyState = try await send(.show, rule, key: key, plan: plan) else {
             throw MillraceClientError(.notAvailable, "the key's state could not be read in time: try again")
         }
         return KeyState(state, wall: SystemClock.wall())
@@ -78,14 +78,14 @@ extension MillraceClient {
     @discardableResult
     func send(
         _ action: KeyRequest.Action, _ rule: String, key: String, plan: String? = nil, id: IdempotencyKey? = nil
-    ) async throws -> LimiterCore.KeyState? {
+    ) async throws -> MillraceLimiterCore.KeyState? {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key, plan: plan)
         if case .plan(let stored) = action { try validate(rule, key: key, plan: stored) }
         let request = KeyRequest(rule: rule, key: Array(key.utf8), action: action, plan: plan)
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
         let span = ClientSpan(request)
-        let state: LimiterCore.KeyState? = try await span.endingIfThrown {
+        let state: MillraceLimiterCore.KeyState? = try await span.endingIfThrown {
             try self.state(in: try await submit(request, id: id), to: request)
         }
         span.end()
@@ -119,7 +119,7 @@ extension MillraceClient {
     }
 
     private func state(in answer: KeyAnswer, to request: KeyRequest) throws(MillraceClientError)
-        -> LimiterCore.KeyState?
+        -> MillraceLimiterCore.KeyState?
     {
         switch answer {
         case .done(let state), .replayed(let state): return state

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension MillraceClient {
     /// Where a key stands with one of its limits.

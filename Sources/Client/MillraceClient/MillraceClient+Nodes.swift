@@ -1,5 +1,5 @@
-import Basics
-import Discovery
+import MillraceBasics
+import MillraceDiscovery
 
 extension MillraceClient.Configuration {
     /// How the client finds nodes. It needs to reach only one of them, and goes to another one when that one falls

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension MillraceClient {
     /// One of several permits that are needed together.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // The calls that name a plan. They are overloads, because the calls without one must keep their signatures.
 
@@ -44,7 +44,7 @@ extension MillraceClient {
         let start: ClockTime = path.clock()
         var waited: Int64 = 0
         while true {
-            var decision: LimiterCore.Decision = try await ask(
+            var decision: MillraceLimiterCore.Decision = try await ask(
                 rule, key: key, plan: plan, cost: Int64(cost), priority: priority, maximumWait: max(0, wait - waited),
                 id: id
             ).core

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 extension MillraceClient {
     /// Puts rules in force without a node, for measurements within this process.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension MillraceClient {
     /// How important a request is. It matters only under rules with `reserveForCritical`.
@@ -8,6 +8,6 @@ extension MillraceClient {
         /// May use the whole bucket: for payments, health checks, and other work that must continue under load.
         case critical
 
-        var core: LimiterCore.Priority { self == .critical ? .critical : .normal }
+        var core: MillraceLimiterCore.Priority { self == .critical ? .critical : .normal }
     }
 }

@@ -1,7 +1,7 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
+import MillraceSystemTime
 import Synchronization
-import SystemTime
 
 extension MillraceClient {
     /// Permission to run one piece of concurrent work, taken by ``withSlot(_:key:client:within:_:)``.

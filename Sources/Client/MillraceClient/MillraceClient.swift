@@ -1,10 +1,10 @@
-package import LimiterCore
 public import Logging
+package import MillraceLimiterCore
+import MillraceSlots
+import MillraceSystemTime
 import NIOCore
-import Slots
 public import ServiceLifecycle
 import Synchronization
-import SystemTime
 
 /// An embedded rate limiter: it keeps the promise of the whole cluster, and decides in this process.
 ///
@@ -279,7 +279,7 @@ public final class MillraceClient: Service {
     }
 
     /// Waits if a request is admitted but its turn has not come. Returns what it is told then.
-    func waitForTurn(_ decision: LimiterCore.Decision) async throws -> LimiterCore.Decision {
+    func waitForTurn(_ decision: MillraceLimiterCore.Decision) async throws -> MillraceLimiterCore.Decision {
         guard decision.isAllowed, decision.dueIn > 0 else { return decision }
         // A task of its own, so that the client's stop can end it.
         let sleeper = Task { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
@@ -354,7 +354,7 @@ public final class MillraceClient: Service {
     }
 
     /// Throws if a cost is above the quotas of all plans. Only the decision knows whether credits make up for that.
-    func validate(_ decision: LimiterCore.Decision, about permit: JointCall.Permit, of rule: String)
+    func validate(_ decision: MillraceLimiterCore.Decision, about permit: JointCall.Permit, of rule: String)
         throws(MillraceClientError)
     {
         guard decision.outcome == .limited, decision.retryAfter < 0, permit.cost > permit.bucket.burst,

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// A mistake in a call to the client, or a cluster that has never been reached. Its message says what to do.
 ///

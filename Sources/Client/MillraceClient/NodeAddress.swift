@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import NIOCore
 
 typealias NodeAddress = MillraceClient.NodeAddress

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// A rate limiter: a ``MillraceClient``, or a stand-in in the tests of your application.
 ///
@@ -95,7 +95,7 @@ extension MillraceClient.Decision {
     ) -> MillraceClient.Decision {
         MillraceClient.Decision(
             rule: rule,
-            core: LimiterCore.Decision(
+            core: MillraceLimiterCore.Decision(
                 outcome: .allowed, limit: Int64(limit), remaining: Int64(remaining), resetAfter: resetAfter.nanoseconds)
         )
     }
@@ -106,7 +106,7 @@ extension MillraceClient.Decision {
     ) -> MillraceClient.Decision {
         MillraceClient.Decision(
             rule: rule,
-            core: LimiterCore.Decision(
+            core: MillraceLimiterCore.Decision(
                 outcome: .limited, limit: Int64(limit), remaining: Int64(remaining),
                 retryAfter: retryAfter.nanoseconds, resetAfter: retryAfter.nanoseconds))
     }
@@ -120,7 +120,7 @@ extension MillraceClient.Decision {
     public func with(
         limits: [MillraceClient.LimitState], plan: String? = nil, isBlocked: Bool = false
     ) -> MillraceClient.Decision {
-        var decision: LimiterCore.Decision = core
+        var decision: MillraceLimiterCore.Decision = core
         decision.account = AccountDetails(plan: plan, limits: limits.map(\.core), blockedUntil: isBlocked ? .max : nil)
         return MillraceClient.Decision(rule: rule, core: decision)
     }

@@ -1,6 +1,6 @@
 public import Hummingbird
+import MillraceWire
 import NIOCore
-import Wire
 
 extension RateLimitMiddleware.Key where Context: RemoteAddressRequestContext {
     /// Counts by the caller's IP address, against floods from callers that have not logged in.

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The entries of a ``BoundTable`` (decision 27).
 ///

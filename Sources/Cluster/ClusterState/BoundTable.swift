@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 /// The bounds of a range's keys: how far each may have been handed out. Owners keep its size within the budget for
 /// keys, so it forgets nothing.

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// A node that belongs to the cluster, and where the others reach it.
 public struct ClusterMember: Hashable, Sendable {

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// Everything that safety depends on besides rules and ranges. It is agreed once, in the log, and is never part of a
 /// node's own configuration (design, section 3). All times are in nanoseconds.

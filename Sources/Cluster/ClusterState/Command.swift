@@ -1,8 +1,8 @@
-public import Accounts
-public import Basics
-public import Descriptors
-public import LimiterCore
-public import Slots
+public import MillraceAccounts
+public import MillraceBasics
+public import MillraceDescriptors
+public import MillraceLimiterCore
+public import MillraceSlots
 
 /// The identity of a request. A process uses it to recognise its own requests when they are applied.
 public struct RequestID: Hashable, Sendable {

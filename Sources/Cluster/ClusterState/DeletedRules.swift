@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The rules that were deleted. One that is added again continues with its old buckets, or inherits their usage.
 /// Without this memory, deleting a rule and adding it again would refill them (design, section 7).

@@ -1,6 +1,6 @@
-import Basics
-import Descriptors
-import LimiterCore
+import MillraceBasics
+import MillraceDescriptors
+import MillraceLimiterCore
 
 /// The domains of Envoy's rate limit service, and their recent history. The rules for their limits are stored with all
 /// other rules.

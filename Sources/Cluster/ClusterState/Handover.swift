@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 /// What a release tells the next owner beside the bounds. The state does not keep it: an owner that has missed the
 /// entry assumes the worst, as after a crash.

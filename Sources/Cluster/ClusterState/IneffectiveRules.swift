@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Finds settings that would have no effect on slots.
 ///

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// The limit under which a key's usage is written down. It says what a nanosecond of the key's virtual time is worth,
 /// and whose part of the memory the key takes (design, section 2).

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// What the log knows of the requests that wait for their turn at one key (docs/internals/proof.md, "Waiting").
 package struct LoggedQueue: Hashable, Sendable {

@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 /// What the log says about one range. It is the same on every node that has applied the same entries (design, section
 /// 3).

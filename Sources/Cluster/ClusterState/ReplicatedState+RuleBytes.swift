@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The size of all rules. The limits on their number and on each of them would allow more than a snapshot can hold.
 extension ReplicatedState {

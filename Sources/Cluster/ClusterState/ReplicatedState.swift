@@ -1,8 +1,8 @@
-public import Accounts
-public import Basics
-public import Descriptors
-public import LimiterCore
-public import Slots
+public import MillraceAccounts
+public import MillraceBasics
+public import MillraceDescriptors
+public import MillraceLimiterCore
+public import MillraceSlots
 
 /// A change that an entry made, for the parts that must react to it.
 public enum Effect: Equatable, Sendable {

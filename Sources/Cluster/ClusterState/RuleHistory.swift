@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The recent rule changes. The history shows who changed what, and can roll the rules back to an earlier version.
 ///

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 // What a rule remembers of its earlier versions. Before format 11, each version had records of its own, and no sequence
 // of changes may refill those (decision 13).

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// A message that tells other nodes the request rate of this node's data planes for each bucket.
 ///

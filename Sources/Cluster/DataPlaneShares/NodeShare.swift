@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// This node's share of a bucket that other nodes also draw from.
 ///

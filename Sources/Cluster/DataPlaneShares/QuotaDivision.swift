@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// Divides a bucket by demand among the data planes that are connected to this node. The share of other nodes' data
 /// planes stays in the bucket.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What is known about a data plane that has requests for a bucket.
 struct Subscriber: Sendable {

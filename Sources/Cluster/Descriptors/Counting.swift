@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// How the limits of a ``Domain`` count. The numbers are those in the log.
 public enum Counting: UInt8, Hashable, Sendable, CaseIterable {

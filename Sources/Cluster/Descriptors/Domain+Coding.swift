@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 // The bytes of domains in log entries and snapshots.
 

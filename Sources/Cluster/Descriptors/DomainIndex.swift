@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// The domains of Envoy's rate limit service, by their names. They name the rules for their limits.
 public final class DomainIndex: RuleIndex {

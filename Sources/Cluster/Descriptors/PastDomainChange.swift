@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// A change of a domain's tree, as the cluster remembers it. The changes of its rules are remembered separately.
 public struct PastDomainChange: Hashable, Sendable {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The names of the rules that the limits of a ``Domain`` become: `envoy.DOMAIN.PATH`, as in `envoy.web.user_vip`.
 ///

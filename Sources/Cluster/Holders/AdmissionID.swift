@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Names one admission of a verdict. Both ends of a conversation can work it out, so no message carries it. A holder
 /// gives up a turn by it, and the simulator finds out when an admission that a caller hears of was decided.

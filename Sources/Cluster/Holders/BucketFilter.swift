@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// A fixed-size set of buckets, like a Bloom filter: it can give false positives, but no false negatives.
 struct BucketFilter {

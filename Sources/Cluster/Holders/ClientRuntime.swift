@@ -1,7 +1,7 @@
-import Accounts
-public import Basics
-public import LimiterCore
-public import Slots
+import MillraceAccounts
+public import MillraceBasics
+public import MillraceLimiterCore
+public import MillraceSlots
 
 /// An embedded client as one value: its holder, and the rules from its node.
 ///

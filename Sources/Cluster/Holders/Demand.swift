@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// How fast a holder is asked for a key's tokens. It sizes its allowances by that.
 struct Demand {

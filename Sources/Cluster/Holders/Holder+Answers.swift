@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 // Answers from owners. The holder accepts exactly one answer per report and one verdict per request.
 

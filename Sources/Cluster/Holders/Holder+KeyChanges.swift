@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 // An operator has changed a key. What this holder knows of it must not outlive the change.
 

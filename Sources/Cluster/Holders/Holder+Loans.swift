@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 // A holder settles the spent parts of an allowance like reservations that were used up, and returns the rest when the
 // key has gone quiet. An owner can only close the gap that the rest leaves if it knows that the spans above are spent.

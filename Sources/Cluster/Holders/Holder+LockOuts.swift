@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 // A refusal by a rate locks a key out only if its caller was over the rate. So such rules get no allowances, and a
 // refusal that a crash may have caused does not count (design, section 10).

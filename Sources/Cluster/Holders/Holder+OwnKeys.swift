@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 // Requests for quiet keys that this process owns. The owner can admit them without a report (decision 24).
 

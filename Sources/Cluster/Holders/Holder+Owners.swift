@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 // Tracks the owner of each range, and reroutes requests when it changes.
 

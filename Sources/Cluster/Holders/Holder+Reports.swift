@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 // Reports to the owners. One is in flight to each.
 

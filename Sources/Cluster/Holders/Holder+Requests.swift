@@ -1,5 +1,5 @@
-import Basics
-public import LimiterCore
+import MillraceBasics
+public import MillraceLimiterCore
 
 // Requests that the table could not decide, on their way to an owner and to their decision.
 

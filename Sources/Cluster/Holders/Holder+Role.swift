@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension Holder {
     /// Whether a holder belongs to a node or to an embedded client, and the limits that depend on that.

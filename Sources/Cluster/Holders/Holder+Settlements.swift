@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 // Spans of refused calls and of allowances, on their way back to the owner. From there, any node can use them.
 

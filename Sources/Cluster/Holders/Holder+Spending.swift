@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // An allowance may come while a request waits for a report or for its account. The owner counts those tokens as used,
 // and might refuse the request. So the holder spends them first.

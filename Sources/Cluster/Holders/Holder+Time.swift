@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 // What happens as time passes: reports become due, requests expire, and clocks turn out to be wrong.
 

@@ -1,6 +1,6 @@
-package import Accounts
-import Basics
-package import LimiterCore
+package import MillraceAccounts
+import MillraceBasics
+package import MillraceLimiterCore
 
 // A request that waits for its turn has its tokens already. They go back if its caller disconnects, or if this node
 // stops before the turn comes. An embedded client keeps its own turns, so that they outlive its node.

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 extension Holder {
     /// A request that waits for its decision. It is in one queue or table at a time, and too large to be copied from

@@ -1,5 +1,5 @@
-import Basics
-public import LimiterCore
+import MillraceBasics
+public import MillraceLimiterCore
 
 /// A holder's conversations with owners: requests that the table could not decide, reports to the owners, and what
 /// their answers bring (design, sections 4 and 5).

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What a node admits on its own under `onIsolation: share` while it cannot reach a key's owner: its part of the burst
 /// and the rate, by plain GCRA on its own clock.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What a holder has decided about a key in the last second or two.
 struct KeyTraffic {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// The buckets whose allowances a holder settles with their owners, span by span (design, section 5).
 package struct Loans {

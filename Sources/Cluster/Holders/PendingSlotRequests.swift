@@ -1,5 +1,5 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
 
 /// An embedded client's requests about slots. Renewals and returns are sent again to the next node until they have an
 /// answer.

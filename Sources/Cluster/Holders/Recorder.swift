@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// Collects a process's requests during a recording of the cluster's traffic.
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Who gets less of a key at a node than it asks for. The node competes for the bucket with their weight.
 struct Shortfall {

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 import Synchronization
 
 /// Collects the decisions from all threads of a process while a recording is active.

@@ -1,4 +1,4 @@
-import Owners
+import MillraceOwners
 import Raft
 
 /// Decides when a node may count several ticks at once, so that an idle process wakes up less often.

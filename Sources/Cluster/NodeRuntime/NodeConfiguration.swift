@@ -1,5 +1,5 @@
-import Owners
-public import ClusterState
+public import MillraceClusterState
+import MillraceOwners
 public import Raft
 
 /// What a node needs to know before it starts. Safety does not depend on any of it: what safety needs is in the log.

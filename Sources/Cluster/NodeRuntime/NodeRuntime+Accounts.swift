@@ -1,9 +1,9 @@
-import Accounts
-import Basics
-import ClusterState
-import Holders
-public import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+public import MillraceLimiterCore
+import MillraceOwners
 import Raft
 
 // The operations on accounts of this node's holder and of its clients (design, section 10).

@@ -1,6 +1,6 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import Raft
 
 // A change of rules that got 503 must not come back later, however long the network keeps it. So a follower first

@@ -1,7 +1,7 @@
-import Accounts
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceAccounts
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 /// The calls that embedded clients have passed to this node, while its holder decides them.
 struct ClientCalls {

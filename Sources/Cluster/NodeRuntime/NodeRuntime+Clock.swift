@@ -1,8 +1,8 @@
-import Accounts
-import Basics
-import ClusterState
-public import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+public import MillraceLimiterCore
+import MillraceOwners
 import Raft
 
 // The cluster's clock: the readings that a leader stamps batches with, and their deadlines (design, section 10).

@@ -1,5 +1,5 @@
-import ClusterState
-public import Descriptors
+import MillraceClusterState
+public import MillraceDescriptors
 
 extension NodeRuntime {
     /// How a domain is to count if its file names no way: as it does now, or else as new domains do.

@@ -1,11 +1,11 @@
-import Accounts
-import ClusterState
-import Descriptors
-import Holders
-public import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceClusterState
+import MillraceDescriptors
+import MillraceHolders
+public import MillraceLimiterCore
+import MillraceOwners
+import MillraceSlots
 import Raft
-import Slots
 
 // The work that follows from a batch of events.
 

@@ -1,9 +1,9 @@
-import Accounts
-import Basics
-import ClusterState
-public import Holders
-public import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
+import MillraceOwners
 
 // Operators' requests about keys. A request has up to three steps: the key's owner resets its rate, the log changes
 // its account, and a look finds its state for the answer. A list only waits for the log.

@@ -1,9 +1,9 @@
-import Accounts
-import ClusterState
-import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceOwners
+import MillraceSlots
 public import Raft
-import Slots
 
 // The work of the leader, and the status that it needs from each node.
 

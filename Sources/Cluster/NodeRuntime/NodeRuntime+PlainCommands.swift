@@ -1,8 +1,8 @@
-package import Accounts
-import Basics
-import ClusterState
-import Holders
-package import LimiterCore
+package import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
 import Raft
 
 // Redis's plain commands go straight to the log, reads too. The holder only returns its allowances for their keys.

@@ -1,5 +1,5 @@
-public import ClusterState
-import LimiterCore
+public import MillraceClusterState
+import MillraceLimiterCore
 import Raft
 
 // Snapshots: when this node makes one, and how it takes the leader's.

@@ -1,10 +1,10 @@
-import Accounts
-import ClusterState
-import Holders
-package import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+import MillraceOwners
+import MillraceSlots
 import Raft
-import Slots
 
 // A clean stop costs nothing: the node returns what it has borrowed, and gives its ranges back with their exact state.
 

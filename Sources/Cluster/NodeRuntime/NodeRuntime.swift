@@ -1,10 +1,10 @@
-import Accounts
-public import ClusterState
-public import Holders
-public import LimiterCore
-import Owners
+import MillraceAccounts
+public import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
+import MillraceOwners
+public import MillraceSlots
 public import Raft
-public import Slots
 
 /// A whole node as one value: Raft, the replicated state, the owner, the holder and the leader's assigner.
 ///

@@ -1,10 +1,10 @@
-package import Accounts
-public import ClusterState
-public import Holders
-public import LimiterCore
-public import Owners
+package import MillraceAccounts
+public import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
+public import MillraceOwners
+public import MillraceSlots
 public import Raft
-public import Slots
 
 /// A message from one node to another.
 public enum PeerMessage: Equatable, Sendable {

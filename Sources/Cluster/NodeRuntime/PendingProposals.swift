@@ -1,7 +1,7 @@
-import Accounts
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import Raft
 
 /// The proposals that a leader has appended in its term and not applied yet.

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// The latest summary of each node, and the cluster's traffic of the last minutes.
 ///

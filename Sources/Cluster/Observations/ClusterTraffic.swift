@@ -1,5 +1,5 @@
-import Basics
-public import LimiterCore
+import MillraceBasics
+public import MillraceLimiterCore
 
 /// The observations of all nodes as one picture.
 public struct ClusterTraffic: Equatable, Sendable {

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// What a node reports about itself, once a second while the cluster is being watched.
 public struct NodeObservation: Equatable, Sendable {

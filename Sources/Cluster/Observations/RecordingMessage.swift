@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// A message between nodes about recording the cluster's traffic.
 public enum RecordingMessage: Equatable, Sendable {

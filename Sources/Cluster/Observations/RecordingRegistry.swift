@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// Tracks the recordings of the cluster's traffic, and holds the batches for a recording at this node.
 ///

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// Turns monotonic counters into figures for the last second.
 public struct TrafficMeter: Sendable {

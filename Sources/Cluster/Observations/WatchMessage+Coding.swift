@@ -1,5 +1,5 @@
-public import Basics
-import LimiterCore
+public import MillraceBasics
+import MillraceLimiterCore
 
 /// Encodes and decodes ``WatchMessage``.
 ///

@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// Divides buckets fairly among the holders that compete for them, in proportion to their weights.
 ///

@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// The conversations with holders, on the side that answers: numbered reports, repeated answers, and numbered verdicts
 /// that are repeated until the holder has seen them (design, section 5).

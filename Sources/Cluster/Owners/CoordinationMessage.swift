@@ -1,7 +1,7 @@
-public import Basics
-public import ClusterState
-public import Holders
-public import LimiterCore
+public import MillraceBasics
+public import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
 
 /// A message between nodes that does not belong to Raft.
 public enum CoordinationMessage: Hashable, Sendable {

@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// Divides buckets among the holders that report on them. An owner does that for nodes, and a node for its clients.
 ///

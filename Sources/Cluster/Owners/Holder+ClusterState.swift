@@ -1,6 +1,6 @@
-public import ClusterState
-public import Holders
-public import LimiterCore
+public import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
 
 // How a node's holder follows the log, which says who owns which range. An embedded client knows only its node.
 

@@ -1,5 +1,5 @@
-package import ClusterState
-import LimiterCore
+package import MillraceClusterState
+import MillraceLimiterCore
 
 /// One range's part of the memory for keys, and what keys take of it at their peak (decision 27).
 package struct KeyBudget: Sendable {

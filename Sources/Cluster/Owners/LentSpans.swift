@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// Spans that were lent and are not settled yet, by bucket.
 struct LentSpans {

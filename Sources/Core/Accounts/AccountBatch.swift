@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// The operations of one node's callers and clients in one log entry.
 public struct AccountBatch: Hashable, Sendable {

@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 /// A node's operations on accounts, on their way to the log.
 ///

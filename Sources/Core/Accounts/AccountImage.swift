@@ -1,5 +1,5 @@
-package import Basics
-import LimiterCore
+package import MillraceBasics
+import MillraceLimiterCore
 
 /// A copy of all accounts, for a snapshot. It leaves out what only some replicas have swept, so equal states give equal
 /// bytes.

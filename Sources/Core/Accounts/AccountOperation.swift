@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// A group of equal requests to one account.
 public struct AccountRequest: Hashable, Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // The operations of one call count together or not at all: the quotas of all its permits, and its reservation.
 

@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 // What operators do to keys.
 

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // An operator sets the cluster's clock to the wall clocks. What lasts for a duration keeps the time that it has left,
 // and windows of the calendar keep their dates.

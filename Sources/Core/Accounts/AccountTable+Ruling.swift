@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 // The decision about requests to an account. It changes nothing, so a node can also ask its own replica whether a
 // request needs the log at all.

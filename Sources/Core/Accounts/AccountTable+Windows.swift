@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // A counter at one moment, and the tokens that come back to it.
 

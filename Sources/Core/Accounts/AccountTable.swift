@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 /// The accounts of all keys: their counters, stored plans and blocks. It is part of the replicated state, so all nodes
 /// come to the same decisions, and a crash loses none (design, section 10).

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What the leader knows of the time when it appends a batch.
 public struct ClockReading: Hashable, Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What one key has used in its latest window of one period. Times are those of the ``ClusterClock``.
 struct Counter: Hashable, Sendable, BitwiseCopyable {

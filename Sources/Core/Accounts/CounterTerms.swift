@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// How a request counts in one of its key's counters.
 struct CounterTerms {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The last changes of keys. Applications reset keys all the time, so resets do not push the other changes out.
 struct KeyHistory: Sendable {

@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 // The encoding of operators' requests about keys, for log entries and for the messages of embedded clients.
 

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Notices when one machine's wall clock leaps far ahead of its monotonic clock.
 package struct LeapWatch: Sendable {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// The tokens that a node's earlier processes could not return before they stopped, because they had no majority.
 ///

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// Tokens that accounts have counted and may get back. A refusal for lack of them is not final.
 struct OpenLoans: Sendable {

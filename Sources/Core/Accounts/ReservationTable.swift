@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Open reservations by their ids. When it fills up, the greediest callers are refused first.
 package struct ReservationTable<Value: Sendable>: Sendable {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// A reservation as the log has it, so that any node can end it.
 public struct Reserved: Hashable, Sendable {

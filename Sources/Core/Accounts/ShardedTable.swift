@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// What a snapshot needs of a table.
 protocol SortedTable<Value>: Sendable {

@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 /// The wall clocks of all nodes, as one node has heard them. A leader stamps batches of account operations with them.
 package struct WallClocks: Sendable {

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// A node's part in handing out slots: it puts its callers' requests into the log, and answers when they are applied.
 ///

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Slots that an embedded client keeps for its next callers, so that most of them need no message to a node.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The name of a slot that a caller has, or waits for: 128 random bits, so that nobody can guess it.
 public struct SlotID: Hashable, Comparable, Sendable, BitwiseCopyable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// A caller's request for a slot, as it is in the log.
 public struct SlotClaim: Hashable, Sendable {

@@ -1,5 +1,5 @@
-public import Basics
-import LimiterCore
+public import MillraceBasics
+import MillraceLimiterCore
 
 // The bytes of requests for slots and of their answers, as embedded clients and their nodes exchange them.
 

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// A caller's request to take, renew or give back a slot.
 public enum SlotRequest: Hashable, Sendable {

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 // The slots' part of a snapshot. Equal tables give equal bytes.
 

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// The effect of a log entry on a slot or a waiting claim.
 public enum SlotEvent: Hashable, Sendable {

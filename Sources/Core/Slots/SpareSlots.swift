@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The slots that a node keeps for its next HTTP and Redis callers.
 ///

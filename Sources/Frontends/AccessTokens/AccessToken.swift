@@ -1,5 +1,5 @@
-import Basics
 import Crypto
+import MillraceBasics
 
 /// A token as a node knows it: a name, the hash of the secret, and what it allows.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Who may use a port: holders of a token from the token file, those who know the port's own password, or everybody.
 public struct PortAccess: Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// One thing that a token allows. Its text form is the one in token files.
 public enum Scope: Hashable, Sendable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The tokens of a file: one per line, as `NAME sha256:HASH SCOPE…`. Empty lines and lines that begin with `#` are
 /// ignored.

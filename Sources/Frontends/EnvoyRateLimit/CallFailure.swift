@@ -1,4 +1,4 @@
-package import GRPCMessages
+package import MillraceGRPCMessages
 
 /// Why a call fails, as gRPC reports it to the client.
 package struct CallFailure: Error, Equatable {

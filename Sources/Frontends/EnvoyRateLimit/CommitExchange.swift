@@ -1,5 +1,5 @@
-import GRPCMessages
-import LimiterCore
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 
 /// `Reservations/Commit`.

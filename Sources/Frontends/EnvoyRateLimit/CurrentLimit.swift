@@ -1,6 +1,6 @@
-import Descriptors
-import GRPCMessages
-import LimiterCore
+import MillraceDescriptors
+import MillraceGRPCMessages
+import MillraceLimiterCore
 
 /// A limit in Envoy's format: a whole number of requests per unit of time.
 struct CurrentLimit: Equatable {

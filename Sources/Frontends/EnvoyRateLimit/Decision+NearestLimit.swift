@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 extension Decision {
     /// The limit of an account that this decision describes; nil if it lists none.

@@ -1,5 +1,5 @@
-import Descriptors
-package import LimiterCore
+import MillraceDescriptors
+package import MillraceLimiterCore
 
 /// How a bucket of the quota service finds its limit.
 extension DescriptorCheck {

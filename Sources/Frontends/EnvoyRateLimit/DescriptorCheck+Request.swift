@@ -1,6 +1,6 @@
-import Descriptors
-import GRPCMessages
-import LimiterCore
+import MillraceDescriptors
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 
 /// How a request's descriptors find their limits.

@@ -1,6 +1,6 @@
-import Descriptors
-import GRPCMessages
-package import LimiterCore
+import MillraceDescriptors
+import MillraceGRPCMessages
+package import MillraceLimiterCore
 import SwiftProtobuf
 
 /// One descriptor of a request, and the limit that applies to it.

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// A message on its way to its reply, which may take several rounds of calls.
 package protocol Exchange: Sendable {

@@ -1,5 +1,5 @@
-import GRPCMessages
-package import LimiterCore
+import MillraceGRPCMessages
+package import MillraceLimiterCore
 import SwiftProtobuf
 
 /// A request of Envoy, from its descriptors to the answer. Either it is admitted and uses the tokens of all its limits,

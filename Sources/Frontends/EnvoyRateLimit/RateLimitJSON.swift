@@ -1,5 +1,5 @@
-import GRPCMessages
-public import LimiterCore
+import MillraceGRPCMessages
+public import MillraceLimiterCore
 import SwiftProtobuf
 
 /// A request of Envoy's rate limit service as JSON, which envoyproxy/ratelimit answers over HTTP.

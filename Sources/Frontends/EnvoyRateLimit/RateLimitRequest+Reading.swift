@@ -1,4 +1,4 @@
-import GRPCMessages
+import MillraceGRPCMessages
 import SwiftProtobuf
 
 extension RateLimitRequest {

@@ -1,5 +1,5 @@
-import GRPCMessages
-package import LimiterCore
+import MillraceGRPCMessages
+package import MillraceLimiterCore
 package import SwiftProtobuf
 
 /// `RateLimitService/ShouldRateLimit` and `millrace.v1.Reservations` for the calls of one connection.

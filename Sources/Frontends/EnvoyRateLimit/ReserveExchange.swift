@@ -1,5 +1,5 @@
-import GRPCMessages
-import LimiterCore
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 
 /// `Reservations/Reserve`: a ``RateLimitCheck`` that holds its tokens instead of spending them.

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 extension RuleDirectory {
     /// A visitor's key within ``Rule/maximumKeyBytes``. The tail of an overlong key is replaced by a hash with the

@@ -1,15 +1,15 @@
-import AccessTokens
-import EnvoyRateLimit
-import Connections
-import GRPCMessages
-import Gubernator
-import LimiterCore
 import Logging
+import MillraceAccessTokens
+import MillraceConnections
+import MillraceEnvoyRateLimit
+import MillraceGRPCMessages
+import MillraceGubernator
+import MillraceLimiterCore
+import MillraceWire
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
 import SwiftProtobuf
-import Wire
 
 /// Answers the calls of one connection, from HTTP/2 frames to HTTP/2 frames.
 ///

@@ -1,4 +1,4 @@
-import Connections
+import MillraceConnections
 import NIOCore
 
 /// Cuts the input of an HTTP/2 connection into portions of whole frames, and notices floods of expensive frames.

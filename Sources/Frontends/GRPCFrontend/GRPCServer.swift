@@ -1,6 +1,6 @@
-import Connections
-public import LimiterCore
 public import Logging
+import MillraceConnections
+public import MillraceLimiterCore
 public import NIOCore
 import NIOHTTP2
 public import NIOPosix

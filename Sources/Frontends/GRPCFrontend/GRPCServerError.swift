@@ -1,4 +1,4 @@
-import Connections
+import MillraceConnections
 
 /// Why the server is not running. The description says what to do.
 public struct GRPCServerError: Error, CustomStringConvertible {

@@ -1,8 +1,8 @@
-import EnvoyRateLimit
-import Connections
-import Gubernator
-import LimiterCore
 import Logging
+import MillraceConnections
+import MillraceEnvoyRateLimit
+import MillraceGubernator
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP2
 import Synchronization

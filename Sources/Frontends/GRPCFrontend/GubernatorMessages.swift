@@ -1,6 +1,6 @@
-import EnvoyRateLimit
-import GRPCMessages
-import Gubernator
+import MillraceEnvoyRateLimit
+import MillraceGRPCMessages
+import MillraceGubernator
 import SwiftProtobuf
 
 // The messages of `pb.gubernator.V1`, and what they mean.

@@ -1,5 +1,5 @@
-import LimiterCore
-import GRPCMessages
+import MillraceGRPCMessages
+import MillraceLimiterCore
 
 /// `Health`: whether the node can decide requests.
 struct HealthService: Sendable {

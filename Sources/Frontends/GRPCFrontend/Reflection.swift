@@ -1,6 +1,6 @@
-import EnvoyRateLimit
-import LimiterCore
-import GRPCMessages
+import MillraceEnvoyRateLimit
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 
 /// `ServerReflection`: tells tools which services there are, and what their messages look like.

@@ -1,6 +1,6 @@
-import EnvoyRateLimit
-import Connections
-import LimiterCore
+import MillraceConnections
+import MillraceEnvoyRateLimit
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP2
 import Synchronization
@@ -71,7 +71,7 @@ final class WaitingCalls: LoopMailbox, @unchecked Sendable {
         var touched: [ObjectIdentifier: ConnectionHandler] = [:]
         for ((number, decision), joint) in zip(decisions, answers) {
             guard let (call, own) = waiting.removeValue(forKey: number) else { continue }
-            call.exchange.take(LimiterCore.Call.Answer(decision, joint: joint), to: own)
+            call.exchange.take(MillraceLimiterCore.Call.Answer(decision, joint: joint), to: own)
             call.missing -= 1
             guard call.missing == 0 else { continue }
             if call.caller == nil { call.exchange.abandon() }

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// A call of `GetRateLimits`, from its requests to their answers. The requests for one key act in the call's order.
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The steps that lead from a valid ``GubernatorRequest`` to its answer.
 struct GubernatorCheck: Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // The limits that requests bring. The errors are for the answer's field `error`, in gubernator's words where it has
 // any.

@@ -1,6 +1,6 @@
-package import LimiterCore
+package import MillraceLimiterCore
+import MillraceSystemTime
 import Synchronization
-import SystemTime
 
 /// Answers gubernator's `GetRateLimits` for a front end. Safe to use from any thread.
 package final class GubernatorService: Sendable {

@@ -1,9 +1,9 @@
-import Accounts
-import Connections
-import LimiterCore
 import Logging
+import MillraceAccounts
+import MillraceConnections
+import MillraceLimiterCore
+import MillraceSlots
 import NIOCore
-import Slots
 
 /// Connects a ``Session`` to its socket. All commands of one read are decided together, and their replies are flushed
 /// once.

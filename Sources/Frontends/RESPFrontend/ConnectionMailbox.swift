@@ -1,7 +1,7 @@
-import Accounts
-import Basics
-import Connections
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 
 /// The connections of one event loop, and the mailbox that they share.

@@ -1,8 +1,8 @@
-import Connections
-import LimiterCore
 import Logging
+import MillraceConnections
+import MillraceLimiterCore
+import MillraceSlots
 import NIOCore
-import Slots
 import Synchronization
 
 /// Sets up new connections, or refuses them if there are too many.

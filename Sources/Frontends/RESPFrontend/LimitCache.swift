@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The limits that a connection used recently. Computing one takes two 128-bit divisions, and clients use few of them.
 struct LimitCache {

@@ -1,5 +1,5 @@
-public import AccessTokens
-public import Connections
+public import MillraceAccessTokens
+public import MillraceConnections
 public import NIOCore
 
 extension RESPServer {

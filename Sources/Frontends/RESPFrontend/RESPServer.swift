@@ -1,11 +1,11 @@
-package import Accounts
-import Connections
-package import LimiterCore
 package import Logging
+package import MillraceAccounts
+import MillraceConnections
+package import MillraceLimiterCore
+package import MillraceSlots
 package import NIOCore
 import NIOPosix
 public import ServiceLifecycle
-package import Slots
 import Synchronization
 
 #if canImport(Glibc)

@@ -1,4 +1,4 @@
-package import Slots
+package import MillraceSlots
 
 /// The replies of one connection that cannot be sent yet, in the order of its commands.
 ///

@@ -1,4 +1,4 @@
-import AccessTokens
+import MillraceAccessTokens
 
 /// The commands that Redis clients send when they connect. The replies are those of Redis 7.
 extension Session {

@@ -1,5 +1,5 @@
-import Connections
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
 
 /// The commands that describe the server.
 extension Session {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Synchronization
 
 /// The errors for commands that Millrace does not have. Each begins as in Redis, and then names the way that works.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The requests for tokens.
 extension Session {

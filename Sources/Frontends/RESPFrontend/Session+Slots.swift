@@ -1,5 +1,5 @@
-import LimiterCore
-package import Slots
+import MillraceLimiterCore
+package import MillraceSlots
 
 /// The commands for slots, which limit concurrency.
 extension Session {

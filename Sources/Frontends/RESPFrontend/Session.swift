@@ -1,7 +1,7 @@
-import AccessTokens
-import Basics
-package import LimiterCore
-package import Slots
+import MillraceAccessTokens
+import MillraceBasics
+package import MillraceLimiterCore
+package import MillraceSlots
 
 /// The state of one client's connection. It consumes bytes, and produces replies and requests for the runtime.
 ///

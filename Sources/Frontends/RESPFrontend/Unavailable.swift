@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension Decision.Cause {
     /// The error for a request without a decision: the reason, and what to do.

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// Counts a connection's requests that are at the runtime, so that later ones do not overtake them.
 ///

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// What clients have sent that Millrace does not have. Some libraries hide the error and admit everybody, so operators
 /// must hear of it.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Writes quotas, plans and lock-outs.
 extension RuleFile {

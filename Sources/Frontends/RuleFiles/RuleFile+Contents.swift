@@ -1,5 +1,5 @@
-public import Descriptors
-public import LimiterCore
+public import MillraceDescriptors
+public import MillraceLimiterCore
 
 extension RuleFile {
     /// What a document contains: Millrace's own rules, or a domain of Envoy's rate limit service.

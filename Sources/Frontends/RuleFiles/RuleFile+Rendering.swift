@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 extension RuleFile {
     /// The rules as a YAML file. Fields with default values are omitted.

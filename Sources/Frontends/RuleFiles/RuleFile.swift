@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// Reads rules from YAML or JSON, and writes them. Errors name the line and column of every problem.
 ///

@@ -1,5 +1,5 @@
-public import Descriptors
-public import LimiterCore
+public import MillraceDescriptors
+public import MillraceLimiterCore
 
 /// The rules and domains of any number of files, to be applied as one change.
 ///

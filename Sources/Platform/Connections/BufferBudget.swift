@@ -1,6 +1,6 @@
+import MillraceWire
 public import NIOCore
 import Synchronization
-import Wire
 
 /// The connections and the memory that all front ends of a node share.
 ///

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 public import NIOCore
 import Synchronization
 

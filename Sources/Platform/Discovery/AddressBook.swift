@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The last known addresses of each node name.
 struct AddressBook {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 #if canImport(Darwin)
     import Darwin

@@ -1,6 +1,6 @@
-package import Basics
 import Dispatch
 package import Logging
+package import MillraceBasics
 package import NIOCore
 
 /// Finds the nodes' addresses. It reads files and looks names up on threads that may block, so the event loop keeps

@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// Where to discover nodes.
 package enum NodeSource: Equatable, Sendable, CustomStringConvertible {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Reads the SRV records in a name server's answer (RFC 1035, section 4, and RFC 2782).
 ///

@@ -1,5 +1,5 @@
-import Basics
-import CResolver
+import CMillraceResolver
+import MillraceBasics
 
 /// The SRV records of a name.
 enum ServiceLookup {
@@ -10,7 +10,7 @@ enum ServiceLookup {
     static func addresses(of name: String) throws(DiscoveryError) -> [Address] {
         var answer = [UInt8](repeating: 0, count: maximumBytes)
         var why: UnsafePointer<CChar>?
-        let length = Int(resolver_services(name, &answer, CInt(answer.count), &why))
+        let length = Int(millrace_resolver_services(name, &answer, CInt(answer.count), &why))
         guard length >= 0 else {
             throw DiscoveryError(
                 "the service '\(name)' cannot be looked up: \(why.map { String(cString: $0) } ?? "no answer")")

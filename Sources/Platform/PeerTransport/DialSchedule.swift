@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Decides when to dial a peer again, by exponential backoff with full jitter. A node waits longer if the other one
 /// should dial.

@@ -1,6 +1,6 @@
+package import MillraceBasics
+import MillraceWire
 package import NIOCore
-package import Basics
-import Wire
 
 /// Frames that wait for a slow connection, oldest first. Frames that have waited too long are dropped.
 ///

@@ -1,6 +1,6 @@
+import MillraceBasics
+import MillraceWire
 import NIOCore
-import Basics
-import Wire
 
 /// The transport's state for one other member, or for a seed (``PeerTransport/Configuration/seeds``). Like everything
 /// here, it is confined to the event loop.

@@ -1,8 +1,8 @@
 import Logging
+import MillraceBasics
+import MillraceConnections
+import MillraceWire
 import NIOCore
-import Basics
-import Connections
-import Wire
 
 /// One TCP connection to a peer: the handshake, then frames.
 final class PeerConnection: ChannelInboundHandler {

@@ -1,7 +1,7 @@
-public import Connections
+public import MillraceBasics
+public import MillraceConnections
+import MillraceWire
 public import NIOCore
-public import Basics
-import Wire
 
 extension PeerTransport {
     /// This node's identity, its peers, and all limits.

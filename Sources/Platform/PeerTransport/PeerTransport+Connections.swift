@@ -1,8 +1,8 @@
 import Logging
+import MillraceBasics
+import MillraceWire
 package import NIOCore
 import NIOPosix
-import Basics
-import Wire
 
 extension PeerTransport {
     /// Adds a connection's handlers. This is the only place that does.

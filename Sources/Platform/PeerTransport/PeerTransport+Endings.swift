@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 import NIOCore
 import NIOPosix
 

@@ -1,8 +1,8 @@
-import Connections
 import Logging
+public import MillraceBasics
+import MillraceConnections
 import NIOCore
 import NIOPosix
-public import Basics
 
 extension PeerTransport {
     /// Who connects to a port. Nodes and embedded clients have separate ports, so applications need no access to the

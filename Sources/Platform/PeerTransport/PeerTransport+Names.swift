@@ -1,5 +1,5 @@
-import Basics
 import Dispatch
+import MillraceBasics
 import NIOCore
 import NIOPosix
 

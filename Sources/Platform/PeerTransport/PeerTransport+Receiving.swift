@@ -1,6 +1,6 @@
+import MillraceBasics
+import MillraceWire
 import NIOCore
-import Basics
-import Wire
 
 extension PeerTransport {
     func heard(_ peer: Peer) { routes.heard(peer.id, at: loop.now) }

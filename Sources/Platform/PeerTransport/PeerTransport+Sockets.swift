@@ -1,5 +1,5 @@
+import MillraceBasics
 import NIOCore
-import Basics
 
 #if canImport(Glibc)
     import Glibc

@@ -1,8 +1,8 @@
 public import Logging
+public import MillraceBasics
+import MillraceConnections
+import MillraceWire
 public import NIOCore
-public import Basics
-import Connections
-import Wire
 
 /// Carries messages between the nodes of a cluster, over one TCP connection for each pair of nodes.
 ///

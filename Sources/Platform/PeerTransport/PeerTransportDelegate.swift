@@ -1,5 +1,5 @@
-public import Basics
-import Wire
+public import MillraceBasics
+import MillraceWire
 
 /// Receives messages and events. All methods are called on the transport's event loop.
 ///

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// Counters since the transport was created.
 public struct PeerTransportStatistics: Equatable, Sendable {

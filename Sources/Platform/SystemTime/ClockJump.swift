@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// Notices when the difference between the wall clock and ``SystemClock`` jumps. One of them may have stopped, so
 /// nothing that was computed with ours may be used any more (design, section 4).

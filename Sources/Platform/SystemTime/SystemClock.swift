@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 import Synchronization
 
 #if canImport(Darwin)

@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// The first frame of an embedded client.
 ///

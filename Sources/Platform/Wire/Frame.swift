@@ -1,5 +1,5 @@
+package import MillraceBasics
 package import NIOCore
-package import Basics
 
 /// A frame on a connection: a length, a kind and a body.
 ///

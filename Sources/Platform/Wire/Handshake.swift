@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// The first frame of each side. It says who the sender is, and which node it wants to reach.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Raft
 
 /// Turns records into the bytes that continue a log.

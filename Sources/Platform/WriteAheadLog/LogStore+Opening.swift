@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 public import Raft
 
 extension LogStore {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Raft
 
 /// Writes a snapshot to its file piece by piece, so that log writes do not have to wait for all of it.

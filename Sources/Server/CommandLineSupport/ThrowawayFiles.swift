@@ -1,5 +1,5 @@
 public import Foundation
-public import PeerSecurity
+public import MillracePeerSecurity
 
 /// A certificate for this machine, in files that are removed with the folder.
 public struct ThrowawayFiles {

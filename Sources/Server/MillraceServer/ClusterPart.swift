@@ -1,10 +1,10 @@
-import Basics
 import Logging
+import MillraceBasics
+import MillraceNodeRuntime
+import MillraceSystemTime
 import NIOCore
-import NodeRuntime
 import ServiceLifecycle
 import Synchronization
-import SystemTime
 
 /// A node's part in its cluster, as a service: it joins, and hands its key ranges over when it is shut down.
 struct ClusterPart: Service {

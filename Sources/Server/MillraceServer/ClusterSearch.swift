@@ -1,5 +1,5 @@
-import Discovery
 import Logging
+import MillraceDiscovery
 import NIOCore
 import ServiceLifecycle
 

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Decides whether a node without a log can rule out that its cluster exists already (design, section 3).
 ///

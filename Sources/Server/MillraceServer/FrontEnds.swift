@@ -1,12 +1,12 @@
-import AccessTokens
-import AdminAPI
-import Basics
-import GRPCFrontend
-import HTTPFrontend
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceBasics
+import MillraceGRPCFrontend
+import MillraceHTTPFrontend
+import MillraceLimiterCore
+import MillracePeerSecurity
+import MillraceRESPFrontend
 import NIOCore
-import PeerSecurity
-import RESPFrontend
 import ServiceLifecycle
 import Synchronization
 

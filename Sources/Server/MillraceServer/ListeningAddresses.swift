@@ -1,6 +1,6 @@
-import Basics
 import Glibc
 import Logging
+import MillraceBasics
 import NIOCore
 
 /// Where a node binds its ports.

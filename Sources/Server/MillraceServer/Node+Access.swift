@@ -1,4 +1,4 @@
-import AccessTokens
+import MillraceAccessTokens
 
 /// Who may use the node's ports.
 extension Node {

@@ -1,7 +1,7 @@
-public import AdminAPI
-public import HTTPFrontend
-import NodeRuntime
-import SystemTime
+public import MillraceAdminAPI
+public import MillraceHTTPFrontend
+import MillraceNodeRuntime
+import MillraceSystemTime
 
 /// What an operator does with the cluster's clock.
 extension Node {

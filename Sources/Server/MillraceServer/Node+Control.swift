@@ -1,17 +1,17 @@
-public import AdminAPI
-import Basics
-import ClusterState
-public import Descriptors
-public import HTTPFrontend
-import Holders
-public import LimiterCore
-import NodeRuntime
-public import Observations
-import Owners
-import PeerTransport
+public import MillraceAdminAPI
+import MillraceBasics
+import MillraceClusterState
+public import MillraceDescriptors
+public import MillraceHTTPFrontend
+import MillraceHolders
+public import MillraceLimiterCore
+import MillraceNodeRuntime
+public import MillraceObservations
+import MillraceOwners
+import MillracePeerTransport
+public import MillraceRuleFiles
+public import MillraceSlots
 import Raft
-public import RuleFiles
-public import Slots
 import WriteAheadLog
 
 /// The HTTP front end's access to the node, except for decisions.

@@ -1,8 +1,8 @@
-public import AdminAPI
-public import Basics
-import ClusterState
-public import HTTPFrontend
-import NodeRuntime
+public import MillraceAdminAPI
+public import MillraceBasics
+import MillraceClusterState
+public import MillraceHTTPFrontend
+import MillraceNodeRuntime
 import Raft
 
 /// The HTTP front end's access to the members.

@@ -1,19 +1,19 @@
-import Basics
-import ClusterState
-import Discovery
 import Dispatch
-import Connections
-import LimiterCore
 public import Logging
+import MillraceBasics
+import MillraceClusterState
+import MillraceConnections
+import MillraceDiscovery
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillracePeerSecurity
+import MillracePeerTransport
+import MillraceSystemTime
 public import NIOCore
 import NIOPosix
-import NodeRuntime
-import PeerSecurity
-import PeerTransport
 import Raft
 public import ServiceLifecycle
 import Synchronization
-import SystemTime
 import WriteAheadLog
 
 /// One node of a cluster, as a service.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Decides how long a stopping node goes on answering after it has begun to report that it is not ready.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import NIOCore
 import NIOHTTP1
 import NIOPosix

@@ -1,6 +1,6 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceCommandLineSupport
 import MillraceServer
 
 /// A command of `millrace-lab`, the program for measurements and studies. It is in the same folder as this program, and

@@ -1,6 +1,6 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceCommandLineSupport
 import MillraceServer
 
 /// The command line; `millrace help` explains it.

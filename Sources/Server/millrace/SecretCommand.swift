@@ -1,5 +1,5 @@
 import ArgumentParser
-import PeerSecurity
+import MillracePeerSecurity
 
 /// `millrace secret`: the secret that the nodes of a cluster share.
 struct SecretCommand: ParsableCommand {

@@ -1,9 +1,9 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceCommandLineSupport
 import MillraceServer
-import TerminalOutput
+import MillraceTerminalOutput
 
 /// `millrace status`: members, leader, ranges and health, as one node sees them.
 struct StatusCommand: AsyncParsableCommand {

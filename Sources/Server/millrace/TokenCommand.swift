@@ -1,7 +1,7 @@
-import AccessTokens
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceAccessTokens
+import MillraceCommandLineSupport
 import MillraceServer
 
 /// `millrace token`: the tokens of the callers of a cluster.

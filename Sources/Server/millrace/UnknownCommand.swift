@@ -1,6 +1,6 @@
 import ArgumentParser
-import RuleFiles
-import TerminalOutput
+import MillraceRuleFiles
+import MillraceTerminalOutput
 
 /// A word on the command line that should be a command and is not. ArgumentParser would blame a later option instead.
 struct UnknownCommand: CustomStringConvertible {

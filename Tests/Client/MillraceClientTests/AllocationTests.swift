@@ -1,5 +1,5 @@
 import CAllocationCount
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 @testable import MillraceClient

@@ -1,10 +1,10 @@
 import Foundation
-import LimiterCore
 import MillraceClient
+import MillraceLimiterCore
+import MillracePeerSecurity
 import MillraceServer
 import NIOCore
 import NIOSSL
-import PeerSecurity
 import TestSupport
 import Testing
 

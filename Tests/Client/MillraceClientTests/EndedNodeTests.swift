@@ -1,7 +1,7 @@
-import Basics
 import Foundation
-import HTTPFrontend
-import LimiterCore
+import MillraceBasics
+import MillraceHTTPFrontend
+import MillraceLimiterCore
 import MillraceServer
 import NIOCore
 import NIOPosix

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Synchronization
 import Testing
 

@@ -1,6 +1,6 @@
-import AccessTokens
 import Foundation
-import LimiterCore
+import MillraceAccessTokens
+import MillraceLimiterCore
 import Testing
 
 @testable import MillraceClient

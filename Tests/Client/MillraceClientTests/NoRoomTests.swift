@@ -1,5 +1,5 @@
 import InMemoryTracing
-import LimiterCore
+import MillraceLimiterCore
 import MillraceServer
 import Testing
 import Tracing

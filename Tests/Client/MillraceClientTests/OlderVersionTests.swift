@@ -1,15 +1,15 @@
-import Basics
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceObservations
+import MillracePeerTransport
 import MillraceServer
+import MillraceWire
 import NIOCore
 import NIOPosix
-import PeerTransport
 import Synchronization
 import TestSupport
-import Observations
 import Testing
-import Wire
 
 @testable import MillraceClient
 

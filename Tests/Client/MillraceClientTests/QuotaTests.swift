@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 @testable import MillraceClient
@@ -42,7 +42,7 @@ func admissions(of request: @escaping @Sendable () async throws -> Bool) async t
 
 extension Node {
     /// Takes a token, as its front ends do.
-    fileprivate func decide(_ rule: String, key: String) async throws -> LimiterCore.Decision {
+    fileprivate func decide(_ rule: String, key: String) async throws -> MillraceLimiterCore.Decision {
         let bytes: [UInt8] = Array(key.utf8)
         let directory: RuleDirectory = try #require(path.directory)
         let found: RequestedBucket? = directory.bucket(rule: Array(rule.utf8).span.bytes, key: bytes.span.bytes)
@@ -56,11 +56,13 @@ extension Node {
     }
 
     private final class Sink: DecisionSink {
-        private let continuation: CheckedContinuation<LimiterCore.Decision, Never>
+        private let continuation: CheckedContinuation<MillraceLimiterCore.Decision, Never>
 
-        init(_ continuation: CheckedContinuation<LimiterCore.Decision, Never>) { self.continuation = continuation }
+        init(_ continuation: CheckedContinuation<MillraceLimiterCore.Decision, Never>) {
+            self.continuation = continuation
+        }
 
-        func deliver(_ decisions: [(number: UInt64, decision: LimiterCore.Decision)]) {
+        func deliver(_ decisions: [(number: UInt64, decision: MillraceLimiterCore.Decision)]) {
             continuation.resume(returning: decisions[0].decision)
         }
     }
@@ -88,7 +90,7 @@ extension SystemTests {
                             }
                             let node: Node = cluster.nodes[1]
                             admitted += try await admissions { try await node.decide(name, key: "k").isAllowed }
-                            let last: LimiterCore.Decision = try await node.decide(name, key: "k")
+                            let last: MillraceLimiterCore.Decision = try await node.decide(name, key: "k")
                             if last.isAllowed { admitted += 1 }
                             return last.retryAfter > 3_600 * second
                         }

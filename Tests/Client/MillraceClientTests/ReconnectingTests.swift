@@ -1,14 +1,14 @@
-import Holders
-import LimiterCore
 @testable import MillraceClient
+import MillraceHolders
+import MillraceLimiterCore
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOPosix
-import PeerTransport
 import Raft
 import Synchronization
 import TestSupport
 import Testing
-import Wire
 
 /// Clients find nodes, leave them and return.
 @Suite(.serialized, .inRealTime, .timeLimit(.minutes(5)))

@@ -1,14 +1,14 @@
-import Basics
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceObservations
+import MillracePeerTransport
 import MillraceServer
+import MillraceWire
 import NIOCore
 import NIOPosix
-import Observations
-import PeerTransport
 import TestSupport
 import Testing
-import Wire
 
 @testable import MillraceClient
 

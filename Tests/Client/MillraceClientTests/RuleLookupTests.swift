@@ -1,5 +1,5 @@
 import Foundation
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 @testable import MillraceClient

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 

@@ -1,7 +1,7 @@
-import Basics
-import Holders
-import LimiterCore
-import Slots
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSlots
 import Synchronization
 import TestSupport
 import Testing

@@ -1,6 +1,6 @@
 import Foundation
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 import MillraceServer
 import NIOCore
 import Raft

@@ -1,8 +1,8 @@
-import Basics
 import Foundation
-import HTTPFrontend
-import LimiterCore
 import Logging
+import MillraceBasics
+import MillraceHTTPFrontend
+import MillraceLimiterCore
 import MillraceServer
 import NIOCore
 import NIOPosix

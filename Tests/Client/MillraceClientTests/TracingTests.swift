@@ -1,5 +1,5 @@
 import InMemoryTracing
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 import Tracing
 
@@ -52,7 +52,7 @@ extension SystemTests {
     func unansweredSpansAreErrors() async {
         let tracer = InMemoryTracer()
         await withTracer(tracer) {
-            ClientSpan(slotOf: "api").end(LimiterCore.Decision.unavailable(.timeout, limit: 1))
+            ClientSpan(slotOf: "api").end(MillraceLimiterCore.Decision.unavailable(.timeout, limit: 1))
             _ = try? await ClientSpan(slotOf: "api").endingIfThrown { () throws -> Int in throw CancellationError() }
         }
         #expect(tracer.finishedSpans.map(\.status?.code) == [.error, .error])

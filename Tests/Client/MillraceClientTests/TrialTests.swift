@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import MillraceServer
 import TestSupport
 import Testing

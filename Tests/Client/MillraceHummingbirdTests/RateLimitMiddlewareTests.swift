@@ -1,7 +1,7 @@
 import HTTPTypes
 import Hummingbird
-import LimiterCore
 import Logging
+import MillraceLimiterCore
 import NIOCore
 import NIOEmbedded
 import Synchronization

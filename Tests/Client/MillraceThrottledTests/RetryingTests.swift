@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import MillraceThrottled
 import Synchronization
 import Testing

@@ -1,9 +1,9 @@
-import Accounts
-import Basics
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import ClusterState
+@testable import MillraceClusterState
 
 /// What log format 12 adds to the accounts.
 struct AccountStateTests {

@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Raft
 import Testing
 
-@testable import ClusterState
+@testable import MillraceClusterState
 
 /// A backup has the rules and what was spent, and begins another cluster.
 struct BackupTests {

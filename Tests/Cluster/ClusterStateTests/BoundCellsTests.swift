@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import ClusterState
+@testable import MillraceClusterState
 
 struct BoundCellsTests {
     private func id(_ number: UInt64) -> BucketID { BucketID(high: SplitMix64.mix(number) | 1, low: number << 6) }

@@ -1,8 +1,8 @@
-import Basics
-@testable import ClusterState
-import LimiterCore
-import Testing
+import MillraceBasics
+@testable import MillraceClusterState
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 /// The table of replicated bounds, which has a fixed size.
 struct BoundTableTests {

@@ -1,7 +1,7 @@
-import Basics
+import MillraceBasics
 import Testing
 
-@testable import ClusterState
+@testable import MillraceClusterState
 
 /// Who should belong to the cluster, and in which format the log says it.
 struct ClusterMembersTests {

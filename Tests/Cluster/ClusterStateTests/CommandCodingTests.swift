@@ -1,9 +1,9 @@
-import Basics
-@testable import ClusterState
-import LimiterCore
+import MillraceBasics
+@testable import MillraceClusterState
+import MillraceLimiterCore
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 /// Log entries as bytes.
 struct CommandCodingTests {

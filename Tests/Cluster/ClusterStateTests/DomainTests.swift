@@ -1,6 +1,6 @@
-@testable import ClusterState
-import Descriptors
-import LimiterCore
+@testable import MillraceClusterState
+import MillraceDescriptors
+import MillraceLimiterCore
 import Raft
 import Testing
 

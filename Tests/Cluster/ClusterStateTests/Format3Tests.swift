@@ -1,6 +1,6 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import ClusterState
+@testable import MillraceClusterState
 
 /// What the log does from format 11 on: bounds that fall, outages, and rules without a chain of versions.
 struct KeyRecordTests {

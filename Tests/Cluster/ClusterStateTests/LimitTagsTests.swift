@@ -1,5 +1,5 @@
-import Basics
-import ClusterState
+import MillraceBasics
+import MillraceClusterState
 import TestSupport
 import Testing
 

@@ -1,6 +1,6 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
 /// The layout of a snapshot in version 0.1, written out. Nodes of that version are upgraded with such files on their

@@ -1,9 +1,9 @@
-import Basics
-@testable import ClusterState
-import Descriptors
-import LimiterCore
+import MillraceBasics
+@testable import MillraceClusterState
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceSlots
 import Raft
-import Slots
 import TestSupport
 
 /// Writes random log entries. Most are as a real cluster would write them. Some are late, repeated, or have a wrong

@@ -1,5 +1,5 @@
-@testable import ClusterState
-import LimiterCore
+@testable import MillraceClusterState
+import MillraceLimiterCore
 import Raft
 import TestSupport
 import Testing

@@ -1,6 +1,6 @@
-import Basics
-@testable import ClusterState
-import LimiterCore
+import MillraceBasics
+@testable import MillraceClusterState
+import MillraceLimiterCore
 import Raft
 import TestSupport
 import Testing

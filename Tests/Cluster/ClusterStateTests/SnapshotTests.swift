@@ -1,9 +1,9 @@
-import Basics
-@testable import ClusterState
-import LimiterCore
+import MillraceBasics
+@testable import MillraceClusterState
+import MillraceLimiterCore
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 /// A node that starts from a snapshot behaves like all others from then on.
 struct SnapshotTests {

@@ -1,5 +1,5 @@
-@testable import ClusterState
-import LimiterCore
+@testable import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
 /// Rules that are tried beside others, in the log.

@@ -1,6 +1,6 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
 /// `addressFrom`, `ipv6Prefix` and `methods` reach only those who can read them.

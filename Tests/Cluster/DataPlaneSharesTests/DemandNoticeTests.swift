@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceLimiterCore
 import TestSupport
 import Testing
 

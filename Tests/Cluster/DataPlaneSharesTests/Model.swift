@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceLimiterCore
 import TestSupport
 
 /// Data planes that behave like Envoy, nodes that divide a bucket among them, and the bucket.

@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceLimiterCore
 import Testing
 
 /// Scripts of what happens to one bucket, step by step.

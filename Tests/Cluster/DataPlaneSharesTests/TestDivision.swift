@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceLimiterCore
 
 /// A division whose steps can stand in expectations.
 final class TestDivision {

@@ -1,5 +1,5 @@
-import Basics
-import Descriptors
+import MillraceBasics
+import MillraceDescriptors
 import TestSupport
 import Testing
 

@@ -1,4 +1,4 @@
-import Descriptors
+import MillraceDescriptors
 import Testing
 
 /// How a request finds its limit: the rules of envoyproxy/ratelimit, one test for each.

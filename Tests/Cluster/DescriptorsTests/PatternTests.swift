@@ -1,8 +1,8 @@
-import Basics
+import MillraceBasics
 import TestSupport
 import Testing
 
-@testable import Descriptors
+@testable import MillraceDescriptors
 
 @Suite struct PatternTests {
     @Test(arguments: [

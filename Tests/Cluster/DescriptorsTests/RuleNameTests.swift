@@ -1,4 +1,4 @@
-import Descriptors
+import MillraceDescriptors
 import Testing
 
 @Suite struct RuleNameTests {

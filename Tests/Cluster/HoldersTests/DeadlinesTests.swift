@@ -1,8 +1,8 @@
-import Basics
-@testable import Holders
-import LimiterCore
-import Testing
+import MillraceBasics
+@testable import MillraceHolders
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 struct DeadlinesTests {
     @Test("Tickets are due in the order of their deadlines, and then of their numbers")

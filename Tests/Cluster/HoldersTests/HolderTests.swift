@@ -1,10 +1,10 @@
-import Basics
-@testable import Holders
-import LimiterCore
-@testable import Owners
+import MillraceBasics
+@testable import MillraceHolders
+import MillraceLimiterCore
+@testable import MillraceOwners
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 /// A node's conversations with owners, event by event.
 struct HolderTests {

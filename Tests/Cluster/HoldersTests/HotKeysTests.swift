@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Holders
+@testable import MillraceHolders
 
 @Suite struct HotKeysTests {
     @Test("Two busy keys with the same place are both known, and a third replaces the one that has been idle longer")

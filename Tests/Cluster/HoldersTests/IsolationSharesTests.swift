@@ -1,8 +1,8 @@
-import Basics
-@testable import Holders
-import LimiterCore
-import Testing
+import MillraceBasics
+@testable import MillraceHolders
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 /// Admissions of a node that is cut off, under `onIsolation: share`.
 struct IsolationSharesTests {

@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Holders
+@testable import MillraceHolders
 
 /// What a process records of its requests.
 @Suite struct RecorderTests {

@@ -1,7 +1,7 @@
-@testable import ClusterState
-@testable import Holders
-import LimiterCore
-import Owners
+@testable import MillraceClusterState
+@testable import MillraceHolders
+import MillraceLimiterCore
+import MillraceOwners
 import Raft
 
 /// A store with one table.

@@ -1,6 +1,6 @@
-import LimiterCore
-import NodeRuntime
-import Simulator
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import Testing
 
 @Suite struct BracketWidthTests {

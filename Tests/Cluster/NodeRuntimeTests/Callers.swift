@@ -1,7 +1,7 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
-import Simulator
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import Testing
 
 let day = 86_400 * second

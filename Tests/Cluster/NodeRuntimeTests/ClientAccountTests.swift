@@ -1,8 +1,8 @@
-import Accounts
-import Holders
-import LimiterCore
+import MillraceAccounts
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSimulator
 import Raft
-import Simulator
 import Testing
 
 /// What an embedded client does with requests to accounts when its node is slow or gone.

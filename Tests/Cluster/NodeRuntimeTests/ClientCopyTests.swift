@@ -1,7 +1,7 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSimulator
 import Raft
-import Simulator
 import Testing
 
 /// Copies of a running client, such as two virtual machines that are restored from one snapshot.

@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSimulator
+import MillraceSlots
 import Raft
-import Simulator
-import Slots
 import Testing
 
 /// The conditions under which an embedded client changes to another node.

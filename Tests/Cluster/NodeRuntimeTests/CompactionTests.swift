@@ -1,10 +1,10 @@
-import LimiterCore
+import MillraceLimiterCore
+import MillraceSimulator
 import Raft
-import Simulator
 import TestSupport
 import Testing
 
-@testable import NodeRuntime
+@testable import MillraceNodeRuntime
 
 struct CompactionTests {
     /// A cluster whose log has 1,000 bounds, which take more than the bytes after which it is compacted.

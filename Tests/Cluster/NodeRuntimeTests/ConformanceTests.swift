@@ -1,6 +1,6 @@
-import LimiterCore
+import MillraceLimiterCore
+import MillraceSimulator
 import Testing
-import Simulator
 
 /// Compares answers with those of redis-cell, to the nanosecond (its test `it_rate_limits`: burst 4, one token per
 /// second).

@@ -1,12 +1,12 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceSimulator
 import Raft
-import Simulator
 import TestSupport
 import Testing
 
-@testable import NodeRuntime
+@testable import MillraceNodeRuntime
 
 /// Whom a node talks to while members change.
 struct ContactsTests {

@@ -1,8 +1,8 @@
-import Basics
-import ClusterState
-import LimiterCore
-import NodeRuntime
-import Simulator
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import TestSupport
 import Testing
 

@@ -1,9 +1,9 @@
-import Basics
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import Raft
-import Simulator
 import TestSupport
 import Testing
 

@@ -1,9 +1,9 @@
-import Basics
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import Raft
-import Simulator
 import TestSupport
 import Testing
 

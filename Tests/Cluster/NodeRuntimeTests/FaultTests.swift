@@ -1,4 +1,4 @@
-import Simulator
+import MillraceSimulator
 import TestSupport
 import Testing
 

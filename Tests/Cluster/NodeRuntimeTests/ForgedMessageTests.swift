@@ -1,8 +1,8 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import Raft
-import Simulator
 import Testing
 
 /// Things that a single faulty node cannot do to the others.

@@ -1,12 +1,12 @@
-import Basics
-import ClusterState
-import LimiterCore
-import Owners
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceOwners
+import MillraceSimulator
 import Raft
-import Simulator
 import Testing
 
-@testable import NodeRuntime
+@testable import MillraceNodeRuntime
 
 /// The log switches to the newest format only if every node that gets it can read it.
 struct FormatSwitchTests {

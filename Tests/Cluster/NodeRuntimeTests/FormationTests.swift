@@ -1,11 +1,11 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceSimulator
 import Raft
-import Simulator
 import Testing
 
-@testable import NodeRuntime
+@testable import MillraceNodeRuntime
 
 /// When a new cluster is formed, and when it must not be.
 struct FormationTests {

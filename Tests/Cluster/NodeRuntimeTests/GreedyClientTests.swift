@@ -1,11 +1,11 @@
-import Holders
-import LimiterCore
-import Simulator
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSimulator
 import TestSupport
 import Testing
 
-@testable import NodeRuntime
-@testable import Owners
+@testable import MillraceNodeRuntime
+@testable import MillraceOwners
 
 /// Embedded clients whose valid reports would cost a node too much time or memory.
 @Suite struct GreedyClientTests {

@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import Raft
-import Simulator
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import LimiterCore
-import Simulator
+import MillraceLimiterCore
+import MillraceSimulator
 import Testing
 
-@testable import NodeRuntime
+@testable import MillraceNodeRuntime
 
 /// What a node tells operators about a key that another node owns.
 @Suite struct KeyFiguresTests {

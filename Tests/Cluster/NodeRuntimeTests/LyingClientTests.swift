@@ -1,7 +1,7 @@
-import Holders
-import LimiterCore
-import NodeRuntime
-import Simulator
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import TestSupport
 import Testing
 

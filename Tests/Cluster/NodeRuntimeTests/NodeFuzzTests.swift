@@ -1,13 +1,13 @@
-import Basics
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
+import MillraceSimulator
+import MillraceSlots
 import Raft
-import Simulator
-import Slots
-import Testing
 import TestSupport
+import Testing
 
 /// Whole nodes that also get changed copies of the messages of their own cluster, while an owner dies and comes back.
 @Suite struct NodeFuzzTests {

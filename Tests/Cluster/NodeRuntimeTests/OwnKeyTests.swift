@@ -1,8 +1,8 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
-import Simulator
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import Accounts
-import Basics
-import Holders
-import LimiterCore
-import Simulator
+import MillraceAccounts
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSimulator
 import TestSupport
 import Testing
 

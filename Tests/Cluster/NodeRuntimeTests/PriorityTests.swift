@@ -1,6 +1,6 @@
-import ClusterState
-import LimiterCore
-import Simulator
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceSimulator
 import TestSupport
 import Testing
 

@@ -1,10 +1,10 @@
-import Accounts
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
-@testable import NodeRuntime
+@testable import MillraceNodeRuntime
 
 struct SavedAxesTests {
     private let saved = SavedAxes(

@@ -1,9 +1,9 @@
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
-import Simulator
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
+import MillraceSimulator
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import ClusterState
-import LimiterCore
-import NodeRuntime
-import Simulator
-import Slots
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
+import MillraceSlots
 import TestSupport
 import Testing
 

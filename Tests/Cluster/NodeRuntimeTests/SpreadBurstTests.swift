@@ -1,5 +1,5 @@
-import LimiterCore
-import Simulator
+import MillraceLimiterCore
+import MillraceSimulator
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
-import Simulator
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
+import MillraceSimulator
 import Testing
 
 @Suite struct WaitingLimitTests {

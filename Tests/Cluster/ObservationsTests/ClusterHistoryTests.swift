@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Observations
+@testable import MillraceObservations
 
 @Suite struct ClusterHistoryTests {
     private func at(_ seconds: Int) -> ClockTime { ClockTime(ns: 1_000_000_000 * Int64(seconds)) }

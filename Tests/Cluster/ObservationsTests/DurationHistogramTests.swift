@@ -1,8 +1,8 @@
-import Basics
+import MillraceBasics
 import TestSupport
 import Testing
 
-@testable import Observations
+@testable import MillraceObservations
 
 @Suite struct DurationHistogramTests {
     @Test("Each duration falls into the bucket that ends after it")

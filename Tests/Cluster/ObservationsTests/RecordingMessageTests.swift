@@ -1,5 +1,5 @@
-import Basics
-import Observations
+import MillraceBasics
+import MillraceObservations
 import TestSupport
 import Testing
 

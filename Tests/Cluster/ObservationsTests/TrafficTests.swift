@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Observations
+@testable import MillraceObservations
 
 private let second: Int64 = 1_000_000_000
 

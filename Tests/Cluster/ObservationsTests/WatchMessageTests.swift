@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Observations
+@testable import MillraceObservations
 
 @Suite struct WatchMessageTests {
     private static func example() throws -> [WatchMessage] {

@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Observations
+@testable import MillraceObservations
 
 private func at(_ milliseconds: Int64) -> ClockTime { ClockTime(ns: 1_000_000 * milliseconds) }
 

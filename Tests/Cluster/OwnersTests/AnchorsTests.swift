@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
-@testable import Owners
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+@testable import MillraceOwners
 import TestSupport
+import Testing
 
 /// The point from which a new owner continues the axis (design, section 4): never ahead of where the old one surely
 /// was.

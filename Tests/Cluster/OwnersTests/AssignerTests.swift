@@ -1,6 +1,6 @@
-@testable import ClusterState
-import LimiterCore
-@testable import Owners
+@testable import MillraceClusterState
+import MillraceLimiterCore
+@testable import MillraceOwners
 import Raft
 import Testing
 

@@ -1,7 +1,7 @@
-import Basics
-import Holders
-import LimiterCore
-@testable import Owners
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+@testable import MillraceOwners
 import TestSupport
 import Testing
 

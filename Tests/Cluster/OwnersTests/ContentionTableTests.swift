@@ -1,6 +1,6 @@
-@testable import Holders
-import LimiterCore
-@testable import Owners
+@testable import MillraceHolders
+import MillraceLimiterCore
+@testable import MillraceOwners
 import Testing
 
 /// Several holders want one bucket.

@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 struct FairShareTests {
     private let terms = BucketTerms(emissionInterval: 1_000_000, tolerance: 100_000_000, unit: 1, isExact: false)

@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 /// Tokens that a caller gives back without a reservation.
 @Suite struct GiveBackTests {

@@ -1,9 +1,9 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import ClusterState
-@testable import Holders
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceHolders
+@testable import MillraceOwners
 
 /// What a tenure makes of the usage from earlier ones.
 struct InheritanceTests {

@@ -1,8 +1,8 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import ClusterState
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceOwners
 
 /// Turns that a tenure has inherited, and the gaps below them. Times are in milliseconds.
 struct InheritedTurnTests {

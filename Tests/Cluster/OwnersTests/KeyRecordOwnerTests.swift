@@ -1,11 +1,11 @@
-import Basics
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import ClusterState
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceOwners
 
 /// An owner whose proposals reach the log only when a test says so.
 struct KeyRecordOwnerTests {

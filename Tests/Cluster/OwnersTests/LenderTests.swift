@@ -1,7 +1,7 @@
-@testable import ClusterState
-@testable import Holders
-import LimiterCore
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceHolders
+import MillraceLimiterCore
+@testable import MillraceOwners
 import Raft
 import Testing
 

@@ -1,9 +1,9 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 @Suite struct LentSpansTests {
     private static let id = BucketID(high: 1, low: 7)

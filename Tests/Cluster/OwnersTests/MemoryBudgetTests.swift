@@ -1,9 +1,9 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import ClusterState
-@testable import Holders
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceHolders
+@testable import MillraceOwners
 
 /// Floods of a range that has 144 KiB.
 struct MemoryBudgetTests {

@@ -1,7 +1,7 @@
-import Basics
-@testable import Holders
-import LimiterCore
-@testable import Owners
+import MillraceBasics
+@testable import MillraceHolders
+import MillraceLimiterCore
+@testable import MillraceOwners
 import Testing
 
 /// Messages that no correct node sends are refused before anything is computed with them.

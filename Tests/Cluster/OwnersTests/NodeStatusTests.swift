@@ -1,10 +1,10 @@
-import Basics
-import ClusterState
+import MillraceBasics
+import MillraceClusterState
 import Raft
-import Testing
 import TestSupport
+import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 /// The status that each node sends to the leader.
 @Suite struct NodeStatusTests {

@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
-@testable import ClusterState
-@testable import Holders
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceHolders
+@testable import MillraceOwners
 
 /// An owner of one range, whose proposals are committed at once.
 final class OwnerBench {

@@ -1,5 +1,5 @@
-@testable import Holders
-import LimiterCore
+@testable import MillraceHolders
+import MillraceLimiterCore
 import Testing
 
 /// The owner keeps twenty of a hundred tokens for critical requests. One token comes back every 10 ms.

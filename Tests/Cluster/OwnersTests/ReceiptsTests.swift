@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 /// Reservations that consist of several spans.
 @Suite struct ReceiptsTests {

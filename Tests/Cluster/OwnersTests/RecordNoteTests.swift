@@ -1,11 +1,11 @@
-import Basics
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import ClusterState
-@testable import Owners
+@testable import MillraceClusterState
+@testable import MillraceOwners
 
 /// A note beside a bound takes the place of a quiet key's record, and no caller can tell.
 struct RecordNoteTests {

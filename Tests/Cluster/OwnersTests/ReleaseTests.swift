@@ -1,7 +1,7 @@
-import Basics
-@testable import ClusterState
-import LimiterCore
-@testable import Owners
+import MillraceBasics
+@testable import MillraceClusterState
+import MillraceLimiterCore
+@testable import MillraceOwners
 import Raft
 import TestSupport
 import Testing

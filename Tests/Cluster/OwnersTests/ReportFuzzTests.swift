@@ -1,11 +1,11 @@
-import Basics
-import ClusterState
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Holders
-@testable import Owners
+@testable import MillraceHolders
+@testable import MillraceOwners
 
 /// Valid reports with extreme numbers, which refer to what the owner has handed out, while their key's limit changes.
 /// The owner must not trap, and holders must accept its answers.

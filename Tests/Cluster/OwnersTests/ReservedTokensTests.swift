@@ -1,8 +1,8 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 struct ReservedTokensTests {
     private let hour: Int64 = JointCall.maximumLife

@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 /// Time that came back: stories with numbers, and random ones beside a table with one place for each instant.
 @Suite struct ReturnedSpansTests {

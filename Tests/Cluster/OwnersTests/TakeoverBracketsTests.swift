@@ -1,8 +1,8 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 struct TakeoverBracketsTests {
     private final class Node {

@@ -1,9 +1,9 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 import Testing
 
-@testable import Owners
+@testable import MillraceOwners
 
 /// A reservation of one second behind a permit's short span of one second.
 struct UndecidedSpanTests {

@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 struct AccountBatcherTests {
     /// A node with its batcher. Callers are numbers.

@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 struct ExportTests {
     private let api = rule(quota(100), plans: [try! Plan(name: "pro", quotas: [quota(1_000)])])

@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 struct KeyChangeTests {
     private let plans = [

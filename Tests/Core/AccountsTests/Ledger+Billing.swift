@@ -1,6 +1,6 @@
-import LimiterCore
+import MillraceLimiterCore
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 extension Ledger {
     /// A request as nodes of this version make it: with its key, and perhaps an id.

@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 /// Plain keys beside snapshots, the clock and the budget. The tests of the Redis port have their commands.
 struct PlainKeyTests {

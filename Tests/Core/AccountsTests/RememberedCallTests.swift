@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 struct RememberedCallTests {
     @Test func anIdOutlivesItsWindowAndASnapshotButNotItsHour() throws {

@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 /// Who gets a place when many reservations are open.
 struct ReservationTableTests {

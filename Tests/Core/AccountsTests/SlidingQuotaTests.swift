@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 struct SlidingQuotaTests {
     @Test(arguments: [(5, 0), (64, 0), (129, 0), (400, hour / 64)] as [(Int64, Int64)])

@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Testing
 
-@testable import Accounts
+@testable import MillraceAccounts
 
 /// A window that a request brings in place of its rule's limits.
 struct WindowInRuleTests {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Testing
 
 @Suite struct FNV1aTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import LimiterCore
+@testable import MillraceLimiterCore
 
 struct AccountAllowanceTests {
     @Test func anAllowanceAdmitsItsTokensUntilItEnds() throws {

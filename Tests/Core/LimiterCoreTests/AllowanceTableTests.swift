@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 private let bucketA = BucketID(high: 1, low: 64)

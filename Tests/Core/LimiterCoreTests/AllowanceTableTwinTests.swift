@@ -1,7 +1,7 @@
-import Basics
-import LimiterCore
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 /// The true axes of one range's epochs, and everything that the owners' answers have said.
 ///

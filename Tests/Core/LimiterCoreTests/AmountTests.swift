@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 /// Sums and products that stop at the edge of `Int64`.

@@ -1,7 +1,7 @@
-import Basics
-import LimiterCore
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 private let second: Int64 = 1_000_000_000
 

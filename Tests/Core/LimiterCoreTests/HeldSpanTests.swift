@@ -1,8 +1,8 @@
-import Basics
-import Testing
+import MillraceBasics
 import TestSupport
+import Testing
 
-@testable import LimiterCore
+@testable import MillraceLimiterCore
 
 /// Spans that are taken out of a table, put back and spent. No instant is ever in two places.
 struct HeldSpanTests {

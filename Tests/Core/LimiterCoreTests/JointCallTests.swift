@@ -1,6 +1,6 @@
 import Testing
 
-@testable import LimiterCore
+@testable import MillraceLimiterCore
 
 /// Several permits, by allowances alone. The clock and the axis start together and do not drift.
 @Suite struct JointCallTests {

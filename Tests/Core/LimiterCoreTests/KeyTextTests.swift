@@ -1,6 +1,6 @@
 import Testing
 
-@testable import LimiterCore
+@testable import MillraceLimiterCore
 
 @Suite struct KeyTextTests {
     @Test func textStaysAndOtherBytesAreEscaped() {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 /// The key of the published SipHash vectors: the bytes 0 to 15.

@@ -1,7 +1,7 @@
-import Basics
-import LimiterCore
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 /// An identity whose home slot is `home` in every table of up to 2^20 slots.
 private func id(home: Int, serial: Int) -> BucketID {

@@ -1,6 +1,6 @@
-import Basics
 import Foundation
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
 import Testing
 

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 /// A part of a bucket is kept for critical requests: what each kind of request sees of it.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
 /// What is asked of an owner when the table cannot decide, and what callers hear of its decision.

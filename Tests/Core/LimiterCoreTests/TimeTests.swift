@@ -1,7 +1,7 @@
-import Basics
-import LimiterCore
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
+import Testing
 
 /// `ns * (1 + rho + rho^2)` as an exact fraction: the whole part, and what is left over in 10^18ths.
 private func stretched(_ ns: Int64, partsPerBillion p: Int64) -> (whole: Int64, rest: UInt64) {

@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import LimiterCore
+@testable import MillraceLimiterCore
 
 /// A rule that is tried beside another one. The clock and the axis start together and do not drift.
 @Suite struct TrialTests {

@@ -1,7 +1,7 @@
-import Basics
+import MillraceBasics
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 /// A network that changes messages. No node may trap, and the cluster must be able to elect a leader afterwards.
 ///

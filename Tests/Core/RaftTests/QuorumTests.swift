@@ -1,7 +1,7 @@
-import Basics
+import MillraceBasics
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 struct QuorumTests {
     /// The definition: there is a majority whose members have all reached the value.

@@ -1,7 +1,7 @@
-import Basics
+import MillraceBasics
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 struct RaftLogTests {
     /// A simple twin of the log: all entries ever, and the number of compacted ones.

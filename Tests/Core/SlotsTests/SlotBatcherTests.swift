@@ -1,8 +1,8 @@
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Slots
+@testable import MillraceSlots
 
 /// What a node does with its callers while the log answers nothing.
 @Suite struct SlotBatcherTests {

@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Slots
+@testable import MillraceSlots
 
 /// The slots that an embedded client keeps.
 @Suite struct SlotCacheTests {

@@ -1,5 +1,5 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
 import Testing
 
 /// What a node answers when two things happen to the same slot at once.

@@ -1,9 +1,9 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Slots
+@testable import MillraceSlots
 
 /// The slots as the log has them.
 @Suite struct SlotTableTests {

@@ -1,4 +1,4 @@
-import AccessTokens
+import MillraceAccessTokens
 import Testing
 
 @Suite struct PortAccessTests {

@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import Simulator
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceSimulator
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import Accounts
-import Basics
-import LimiterCore
-import NodeRuntime
-import Simulator
+import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSimulator
 import TestSupport
 import Testing
 

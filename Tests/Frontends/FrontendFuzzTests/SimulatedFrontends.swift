@@ -1,10 +1,10 @@
 import HTTPTypes
-import LimiterCore
+import MillraceLimiterCore
+import MillraceRESPFrontend
+import MillraceSimulator
 import NIOCore
-import RESPFrontend
-import Simulator
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// The front ends of one node of a simulated cluster. What clients send goes in as bytes, and the node decides.
 ///

@@ -1,7 +1,7 @@
-import NIOHTTP2
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
+import MillraceGRPCMessages
+import MillraceLimiterCore
+import NIOHTTP2
 import SwiftProtobuf
 import TestSupport
 import Testing

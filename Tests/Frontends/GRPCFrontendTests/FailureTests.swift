@@ -1,8 +1,8 @@
 import FrontendTestSupport
-import AccessTokens
-import Connections
-import GRPCMessages
-import LimiterCore
+import MillraceAccessTokens
+import MillraceConnections
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
@@ -10,8 +10,8 @@ import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 /// Everything that can go wrong has an error that Envoy takes as one. It never gets the code UNKNOWN.
 @Suite(.inRealTime) struct FailureTests {

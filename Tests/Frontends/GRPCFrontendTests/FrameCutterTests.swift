@@ -1,10 +1,10 @@
-import Basics
-import Connections
+import MillraceBasics
+import MillraceConnections
 import NIOCore
 import TestSupport
 import Testing
 
-@testable import GRPCFrontend
+@testable import MillraceGRPCFrontend
 
 @Suite struct FrameCutterTests {
     private let preface = [UInt8](repeating: 0, count: 24)

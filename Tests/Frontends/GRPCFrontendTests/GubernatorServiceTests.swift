@@ -1,7 +1,7 @@
-import AccessTokens
 import FrontendTestSupport
-import GRPCFrontend
-import GRPCMessages
+import MillraceAccessTokens
+import MillraceGRPCFrontend
+import MillraceGRPCMessages
 import SwiftProtobuf
 import Synchronization
 import TestSupport

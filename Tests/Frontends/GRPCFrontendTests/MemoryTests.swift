@@ -1,5 +1,5 @@
-import Connections
-import GRPCMessages
+import MillraceConnections
+import MillraceGRPCMessages
 import NIOCore
 import NIOHPACK
 import NIOHTTP2
@@ -7,8 +7,8 @@ import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 /// Everything that a caller makes the node hold counts against the budget. Health checks need no token.
 @Suite(.inRealTime, .timeLimit(.minutes(10))) struct MemoryTests {

@@ -1,7 +1,7 @@
-import Descriptors
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
+import MillraceDescriptors
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 import TestSupport
 import Testing

@@ -1,14 +1,14 @@
-import Descriptors
-import Basics
-import GRPCMessages
-import LimiterCore
+import MillraceBasics
+import MillraceDescriptors
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import NIOCore
 import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 @Suite struct ParserTests {
     @Test func timeoutsHaveEightDigitsAndAUnit() throws {

@@ -1,16 +1,16 @@
-import AccessTokens
-import Connections
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
+import MillraceAccessTokens
+import MillraceConnections
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP2
 import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 /// The stream between a data plane and the quota service.
 @Suite(.inRealTime) struct QuotaStreamTests {

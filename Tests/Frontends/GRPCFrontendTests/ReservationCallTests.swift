@@ -1,13 +1,13 @@
-import Basics
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
+import MillraceBasics
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 /// `millrace.v1.Reservations`.
 @Suite(.inRealTime) struct ReservationCallTests {

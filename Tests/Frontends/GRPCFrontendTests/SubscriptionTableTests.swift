@@ -1,14 +1,14 @@
-import Basics
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 /// Which data planes get what when rules and streams change, and how many there can be.
 @Suite struct SubscriptionTableTests {

@@ -1,5 +1,5 @@
-import Basics
-import GRPCMessages
+import MillraceBasics
+import MillraceGRPCMessages
 import NIOCore
 import NIOHPACK
 import NIOHTTP2

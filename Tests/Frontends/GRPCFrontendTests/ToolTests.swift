@@ -1,7 +1,7 @@
+import MillraceGRPCFrontend
+import MillraceGRPCMessages
 import NIOCore
 import NIOHTTP2
-import GRPCFrontend
-import GRPCMessages
 import SwiftProtobuf
 import Synchronization
 import TestSupport

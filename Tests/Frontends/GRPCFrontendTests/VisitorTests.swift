@@ -1,14 +1,14 @@
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP2
 import SwiftProtobuf
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import GRPCFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceGRPCFrontend
 
 /// Envoy lets a request pass if its call fails. So nothing that a visitor can cause is an error.
 @Suite(.inRealTime, .timeLimit(.minutes(2))) struct VisitorTests {

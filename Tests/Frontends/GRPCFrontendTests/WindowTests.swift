@@ -1,7 +1,7 @@
 import FrontendTestSupport
-import GRPCMessages
-import LimiterCore
-import RuleFiles
+import MillraceGRPCMessages
+import MillraceLimiterCore
+import MillraceRuleFiles
 import SwiftProtobuf
 import TestSupport
 import Testing

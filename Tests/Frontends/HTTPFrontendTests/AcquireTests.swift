@@ -1,10 +1,10 @@
 import FrontendTestSupport
-import LimiterCore
+import MillraceLimiterCore
 import NIOCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `POST /v1/acquire` as a client sees it.
 @Suite(.inRealTime) struct AcquireTests {

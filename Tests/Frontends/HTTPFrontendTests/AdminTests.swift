@@ -1,13 +1,13 @@
-import AccessTokens
-import AdminAPI
-import Basics
 import Foundation
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceBasics
+import MillraceLimiterCore
 import Synchronization
-import Testing
 import TestSupport
+import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite(.inRealTime) struct AdminTests {
     @Test func health() async throws {

@@ -1,7 +1,7 @@
 import FrontendTestSupport
-@testable import HTTPFrontend
-import LimiterCore
 import Logging
+@testable import MillraceHTTPFrontend
+import MillraceLimiterCore
 import NIOPosix
 import ServiceLifecycle
 import Synchronization

@@ -1,10 +1,10 @@
 import FrontendTestSupport
-import AccessTokens
 import HTTPTypes
+import MillraceAccessTokens
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Any web page can make a browser on the node's machine send requests to the node.
 @Suite(.inRealTime) struct BrowserCheckTests {

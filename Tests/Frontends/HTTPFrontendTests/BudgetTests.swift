@@ -1,12 +1,12 @@
-import Connections
 import FrontendTestSupport
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 import NIOPosix
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite(.inRealTime, .timeLimit(.minutes(10))) struct BudgetTests {
     static func beginning(_ kilobytes: Int) -> [UInt8] {

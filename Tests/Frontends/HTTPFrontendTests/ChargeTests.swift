@@ -1,9 +1,9 @@
 import FrontendTestSupport
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `POST /v1/charge`. The rule `api` has a burst of 4, and two tokens come back every second.
 @Suite(.inRealTime) struct ChargeTests {

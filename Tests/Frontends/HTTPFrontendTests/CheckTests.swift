@@ -1,10 +1,10 @@
-import AccessTokens
 import FrontendTestSupport
-import LimiterCore
+import MillraceAccessTokens
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `/v1/check` and `/v1/auth-request`, as reverse proxies call them.
 @Suite(.inRealTime, .timeLimit(.minutes(2))) struct CheckTests {

@@ -1,12 +1,12 @@
-import Connections
 import FrontendTestSupport
-import EnvoyRateLimit
-import LimiterCore
+import MillraceConnections
+import MillraceEnvoyRateLimit
+import MillraceLimiterCore
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `POST /json`, as envoyproxy/ratelimit takes it.
 @Suite(.inRealTime) struct DescriptorTests {

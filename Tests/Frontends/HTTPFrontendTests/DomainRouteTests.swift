@@ -1,6 +1,6 @@
-import AccessTokens
 import FrontendTestSupport
-import HTTPFrontend
+import MillraceAccessTokens
+import MillraceHTTPFrontend
 import TestSupport
 import Testing
 

@@ -1,11 +1,11 @@
-import AccessTokens
 import Foundation
-import Observations
+import MillraceAccessTokens
+import MillraceObservations
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `GET /v1/events`, and the page that reads it.
 @Suite(.inRealTime) struct EventTests {

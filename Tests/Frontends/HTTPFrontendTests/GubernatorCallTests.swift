@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Gubernator
+@testable import MillraceGubernator
 
 struct GubernatorCallTests {
     @Test(arguments: [(0, 100), (50, 100), (60, 200)] as [(Int64, Int64)])

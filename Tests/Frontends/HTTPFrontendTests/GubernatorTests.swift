@@ -1,12 +1,12 @@
-import FrontendTestSupport
 import Foundation
-import Gubernator
-import LimiterCore
+import FrontendTestSupport
+import MillraceGubernator
+import MillraceLimiterCore
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `/v1/GetRateLimits` as gubernator's clients see it.
 @Suite(.inRealTime) struct GubernatorTests {

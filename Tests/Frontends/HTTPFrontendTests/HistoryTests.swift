@@ -1,10 +1,10 @@
-import AccessTokens
 import Foundation
+import MillraceAccessTokens
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite(.inRealTime) struct HistoryTests {
     @Test("The history has the author of each change, newest first")

@@ -1,9 +1,9 @@
 import FrontendTestSupport
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Calls with `Idempotency-Key`, on the event loop and through Hummingbird.
 @Suite(.inRealTime) struct IdempotencyTests {

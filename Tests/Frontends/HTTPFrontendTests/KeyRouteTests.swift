@@ -1,13 +1,13 @@
-import AccessTokens
-import AdminAPI
-import Basics
 import Foundation
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceBasics
+import MillraceLimiterCore
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// The routes that show and change single keys.
 @Suite(.inRealTime) struct KeyRouteTests {

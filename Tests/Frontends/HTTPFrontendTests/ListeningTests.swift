@@ -1,11 +1,11 @@
 import FrontendTestSupport
-import LimiterCore
 import Logging
+import MillraceLimiterCore
 import NIOPosix
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite(.inRealTime) struct ListeningTests {
     func server(host: String = "127.0.0.1", port: Int) -> HTTPServer {

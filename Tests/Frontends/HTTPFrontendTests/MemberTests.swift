@@ -2,7 +2,7 @@ import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite(.inRealTime) struct MemberTests {
     @Test("Members are added, replaced and removed, and the answer is the new list")

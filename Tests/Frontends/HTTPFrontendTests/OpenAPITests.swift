@@ -1,14 +1,14 @@
-import AccessTokens
 import Foundation
-import Connections
 import HTTPTypes
-import LimiterCore
-import RuleFiles
+import MillraceAccessTokens
+import MillraceConnections
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
 import Testing
 
-@testable import EnvoyRateLimit
-@testable import HTTPFrontend
+@testable import MillraceEnvoyRateLimit
+@testable import MillraceHTTPFrontend
 
 /// `/openapi.json` describes what the server does.
 @Suite(.inRealTime) struct OpenAPITests {

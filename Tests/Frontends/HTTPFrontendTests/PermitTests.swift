@@ -1,12 +1,12 @@
 import FrontendTestSupport
 import HTTPTypes
-import LimiterCore
+import MillraceLimiterCore
 import NIOCore
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Requests for several permits, and reservations. The rules are those of ``Bench``.
 @Suite(.inRealTime) struct PermitTests {

@@ -1,12 +1,12 @@
 import FrontendTestSupport
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
 import NIOCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Requests that name a plan, and the answers about keys with several limits.
 @Suite(.inRealTime) struct PlanTests {

@@ -1,8 +1,8 @@
 import FrontendTestSupport
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Requests with priorities. The rule has a burst of ten tokens, and keeps five for critical requests.
 @Suite struct PriorityTests {

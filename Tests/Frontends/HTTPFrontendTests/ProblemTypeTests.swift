@@ -1,10 +1,10 @@
 import FrontendTestSupport
 import HTTPTypes
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// The problem types of draft-ietf-httpapi-ratelimit-headers.
 @Suite(.inRealTime) struct ProblemTypeTests {

@@ -1,14 +1,14 @@
-import AccessTokens
-import Connections
 import FrontendTestSupport
-import LimiterCore
+import MillraceAccessTokens
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Event loops answer plain requests for tokens, and Hummingbird the others. Clients must not see a difference.
 @Suite(.inRealTime) struct QuickPathTests {

@@ -1,9 +1,9 @@
-import Basics
 import Foundation
-import Testing
+import MillraceBasics
 import TestSupport
+import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite struct ScannerTests {
     /// The position of the error in a body; nil if the body is valid.

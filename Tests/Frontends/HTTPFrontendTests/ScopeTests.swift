@@ -1,9 +1,9 @@
-import AccessTokens
-import LimiterCore
+import MillraceAccessTokens
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Each path needs one scope.
 @Suite(.inRealTime) struct ScopeTests {

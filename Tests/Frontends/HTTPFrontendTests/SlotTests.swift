@@ -1,10 +1,10 @@
 import FrontendTestSupport
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
 import TestSupport
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// `/v1/slots`. The rule `render` has two slots.
 @Suite(.inRealTime, .timeLimit(.minutes(2))) struct SlotTests {

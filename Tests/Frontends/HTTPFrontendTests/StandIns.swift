@@ -1,13 +1,13 @@
-import AdminAPI
-import Basics
-import ClusterState
-import Descriptors
 import FrontendTestSupport
-import HTTPFrontend
-import LimiterCore
-import Observations
-import RuleFiles
-import Slots
+import MillraceAdminAPI
+import MillraceBasics
+import MillraceClusterState
+import MillraceDescriptors
+import MillraceHTTPFrontend
+import MillraceLimiterCore
+import MillraceObservations
+import MillraceRuleFiles
+import MillraceSlots
 import Synchronization
 
 /// Gives scripted answers to an operator's questions. Rules and requests for slots go on to a real runtime.

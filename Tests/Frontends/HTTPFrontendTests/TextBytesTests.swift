@@ -1,7 +1,7 @@
 import NIOCore
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite struct TextBytesTests {
     @Test("A text keeps all its pieces, whether they fit its first capacity or not", arguments: 0...40)

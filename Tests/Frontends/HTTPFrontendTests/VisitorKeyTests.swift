@@ -1,10 +1,10 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP1
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 /// Where the key of a proxy's visitor comes from.
 struct VisitorKeyTests {

@@ -2,7 +2,7 @@ import Dispatch
 import HTTPTypes
 import Testing
 
-@testable import HTTPFrontend
+@testable import MillraceHTTPFrontend
 
 @Suite(.timeLimit(.minutes(10))) struct WorkQueueTests {
     /// There are more jobs than Swift has threads, and none of them ends.

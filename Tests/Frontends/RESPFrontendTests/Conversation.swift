@@ -1,6 +1,6 @@
 import FrontendTestSupport
-import LimiterCore
-import RESPFrontend
+import MillraceLimiterCore
+import MillraceRESPFrontend
 
 /// A session without a socket: text in, text out.
 struct Conversation: ~Copyable {

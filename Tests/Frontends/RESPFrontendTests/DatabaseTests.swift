@@ -1,6 +1,6 @@
 import FrontendTestSupport
-import LimiterCore
-import RESPFrontend
+import MillraceLimiterCore
+import MillraceRESPFrontend
 import Testing
 
 @Suite struct DatabaseTests {

@@ -1,5 +1,5 @@
-import AccessTokens
-import RESPFrontend
+import MillraceAccessTokens
+import MillraceRESPFrontend
 import Testing
 
 /// The commands that Redis clients send when they connect. The replies are those of Redis 7.

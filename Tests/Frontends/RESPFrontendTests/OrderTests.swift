@@ -1,9 +1,9 @@
-import Basics
 import FrontendTestSupport
-import LimiterCore
-import RESPFrontend
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRESPFrontend
 import TestSupport
+import Testing
 
 @Suite struct OrderTests {
     @Test func aDelayedReplyCountsItsTimesFromItsTurn() throws {

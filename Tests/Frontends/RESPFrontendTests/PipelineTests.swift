@@ -1,9 +1,9 @@
-import Connections
+import MillraceConnections
 import NIOCore
 import NIOEmbedded
 import Testing
 
-@testable import RESPFrontend
+@testable import MillraceRESPFrontend
 
 /// When the replies to a pipeline leave, if their decisions come one by one.
 struct PipelineTests {

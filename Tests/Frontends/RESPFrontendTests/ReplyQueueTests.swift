@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
-import RESPFrontend
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRESPFrontend
 import TestSupport
+import Testing
 
 @Suite struct ReplyQueueTests {
     /// Compares the queue with an array.

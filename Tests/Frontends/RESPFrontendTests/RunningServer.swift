@@ -1,9 +1,9 @@
-import Connections
 import FrontendTestSupport
 import Logging
+import MillraceConnections
+import MillraceRESPFrontend
 import NIOCore
 import NIOPosix
-import RESPFrontend
 import ServiceLifecycle
 
 /// A server with real sockets, which runs until the test stops it.

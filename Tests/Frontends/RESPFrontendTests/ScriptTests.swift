@@ -1,4 +1,4 @@
-import RESPFrontend
+import MillraceRESPFrontend
 import Testing
 
 @Suite struct ScriptTests {

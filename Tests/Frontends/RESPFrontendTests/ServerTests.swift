@@ -1,8 +1,8 @@
-import Connections
 import FrontendTestSupport
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
+import MillraceRESPFrontend
 import NIOCore
-import RESPFrontend
 import TestSupport
 import Testing
 

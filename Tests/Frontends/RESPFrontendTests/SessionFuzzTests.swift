@@ -1,10 +1,10 @@
-import Basics
 import FrontendTestSupport
-import LimiterCore
-import RESPFrontend
-import Slots
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRESPFrontend
+import MillraceSlots
 import TestSupport
+import Testing
 
 /// Neither malformed input nor impossible decisions can end the node.
 @Suite struct SessionFuzzTests {

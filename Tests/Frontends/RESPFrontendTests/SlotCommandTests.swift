@@ -1,5 +1,5 @@
 import FrontendTestSupport
-import Slots
+import MillraceSlots
 import TestSupport
 import Testing
 

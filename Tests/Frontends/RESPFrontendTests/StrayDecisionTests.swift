@@ -1,9 +1,9 @@
-import Basics
 import FrontendTestSupport
-import LimiterCore
-import RESPFrontend
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRESPFrontend
 import TestSupport
+import Testing
 
 /// A client gets one reply for each command, even if the runtime repeats decisions or mixes them up.
 @Suite struct StrayDecisionTests {

@@ -1,5 +1,5 @@
 import FrontendTestSupport
-import LimiterCore
+import MillraceLimiterCore
 
 /// A node with a few rules. The rule `render` has two slots.
 struct TestNode {

@@ -1,5 +1,5 @@
-import AccessTokens
-import RESPFrontend
+import MillraceAccessTokens
+import MillraceRESPFrontend
 import TestSupport
 import Testing
 

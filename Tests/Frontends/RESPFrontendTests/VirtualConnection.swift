@@ -1,11 +1,11 @@
-import Connections
 import FrontendTestSupport
-import LimiterCore
 import Logging
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 import NIOEmbedded
 
-@testable import RESPFrontend
+@testable import MillraceRESPFrontend
 
 /// A connection whose loop has a virtual clock. Its requests are decided only when a test says so.
 struct VirtualConnection {

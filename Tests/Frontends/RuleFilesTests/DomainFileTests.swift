@@ -1,7 +1,7 @@
-import Basics
-import Descriptors
-import LimiterCore
-import RuleFiles
+import MillraceBasics
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
 import Testing
 

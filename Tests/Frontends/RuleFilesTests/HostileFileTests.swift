@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
-import RuleFiles
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
+import Testing
 
 /// Malicious files are refused quickly, and never trap.
 @Suite struct HostileFileTests {

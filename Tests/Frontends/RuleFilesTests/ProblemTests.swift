@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 import Testing
 
 /// Errors name the position, the field, what was found, and what is allowed.

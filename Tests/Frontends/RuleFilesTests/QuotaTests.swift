@@ -1,6 +1,6 @@
 import Foundation
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 import Testing
 
 private let second: Int64 = 1_000_000_000

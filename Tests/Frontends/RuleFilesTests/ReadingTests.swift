@@ -1,8 +1,8 @@
-import Basics
-import LimiterCore
-import RuleFiles
-import Testing
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
+import Testing
 
 @Suite struct ReadingTests {
     static let second: Int64 = 1_000_000_000

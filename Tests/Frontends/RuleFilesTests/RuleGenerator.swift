@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import RuleFiles
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
 
 extension SplitMix64 {

@@ -1,7 +1,7 @@
-import Descriptors
 import Foundation
-import LimiterCore
-import RuleFiles
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
 import Testing
 

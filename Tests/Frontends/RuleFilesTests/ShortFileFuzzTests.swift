@@ -1,4 +1,4 @@
-import RuleFiles
+import MillraceRuleFiles
 import TestSupport
 import Testing
 

@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 import Testing
 
 /// Values as people and generators write them.

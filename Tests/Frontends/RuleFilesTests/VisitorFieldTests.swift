@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 import Testing
 
 /// The fields for reverse proxies, and warnings about what is probably not meant.

@@ -1,8 +1,8 @@
 import Foundation
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import RuleFiles
+@testable import MillraceRuleFiles
 
 /// The machine's own table of time zones.
 struct ZoneFileTests {

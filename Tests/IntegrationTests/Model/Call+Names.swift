@@ -1,4 +1,4 @@
-import LimiterModel
+import MillraceLimiterModel
 
 extension Model.Call {
     var permits: [Model.Permit] {

@@ -1,7 +1,7 @@
 import Foundation
-import LimiterModel
 import Logging
 import MillraceClient
+import MillraceLimiterModel
 import Synchronization
 
 /// The model's calls through an embedded client, which chooses its node. Do not call it from a task, since it blocks.

@@ -1,6 +1,6 @@
 import Foundation
-import GRPCMessages
-import LimiterModel
+import MillraceGRPCMessages
+import MillraceLimiterModel
 import SwiftProtobuf
 import Synchronization
 

@@ -1,6 +1,6 @@
-import AdminAPI
 import Foundation
-import LimiterModel
+import MillraceAdminAPI
+import MillraceLimiterModel
 import Synchronization
 
 /// The model's calls over HTTP.

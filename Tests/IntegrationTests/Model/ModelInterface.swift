@@ -1,4 +1,4 @@
-import LimiterModel
+import MillraceLimiterModel
 
 /// One way to make the model's calls at real nodes. Several threads may use it at once.
 protocol ModelInterface: Sendable {

@@ -1,5 +1,5 @@
 import Foundation
-import LimiterModel
+import MillraceLimiterModel
 
 /// The model's calls over the Redis protocol.
 struct RESPInterface: ModelInterface {

@@ -1,6 +1,6 @@
-import Basics
 import Foundation
-import LimiterModel
+import MillraceBasics
+import MillraceLimiterModel
 
 /// One seed's script on real nodes, with its judge.
 final class ScriptPlayer {

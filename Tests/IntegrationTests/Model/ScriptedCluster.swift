@@ -1,5 +1,5 @@
 import Foundation
-import LimiterModel
+import MillraceLimiterModel
 
 /// Three real nodes that many scripts share. A script mostly waits for its keys to be quiet, so they take turns.
 struct ScriptedCluster {

@@ -1,5 +1,5 @@
-import Basics
 import Foundation
+import MillraceBasics
 import Synchronization
 import TestSupport
 

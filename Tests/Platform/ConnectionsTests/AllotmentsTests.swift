@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import Connections
+@testable import MillraceConnections
 
 @Suite struct AllotmentsTests {
     @Test func sharesUpToTheLimit() {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Connections
+@testable import MillraceConnections
 
 @Suite struct ConnectionTableTests {
     /// A full table, with one connection for each letter, numbered from 0. Capital letters are known, the others

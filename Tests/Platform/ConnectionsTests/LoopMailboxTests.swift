@@ -1,5 +1,5 @@
-import Connections
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
 import NIOEmbedded
 import Synchronization
 import Testing

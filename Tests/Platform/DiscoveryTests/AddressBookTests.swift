@@ -1,7 +1,7 @@
-import Basics
+import MillraceBasics
 import Testing
 
-@testable import Discovery
+@testable import MillraceDiscovery
 
 /// A list of addresses, while host names appear and disappear.
 @Suite struct AddressBookTests {

@@ -1,11 +1,11 @@
-import Basics
 import Foundation
 import Logging
+import MillraceBasics
 import NIOCore
 import NIOPosix
 import Testing
 
-@testable import Discovery
+@testable import MillraceDiscovery
 
 @Suite("Finding nodes again and again")
 struct NodeFinderTests {

@@ -1,8 +1,8 @@
-import Basics
 import Foundation
+import MillraceBasics
 import Testing
 
-@testable import Discovery
+@testable import MillraceDiscovery
 
 @Suite("Where to find nodes, as a setting")
 struct NodeSourceTests {

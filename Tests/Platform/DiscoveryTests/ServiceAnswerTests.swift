@@ -1,8 +1,8 @@
-import Basics
+import MillraceBasics
 import TestSupport
 import Testing
 
-@testable import Discovery
+@testable import MillraceDiscovery
 
 /// Answers of name servers, byte by byte as RFC 1035 has them.
 @Suite("SRV records")

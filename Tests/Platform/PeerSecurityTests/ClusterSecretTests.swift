@@ -1,4 +1,4 @@
-import PeerSecurity
+import MillracePeerSecurity
 import Testing
 
 @Suite("Secret files")

@@ -1,9 +1,9 @@
-import Basics
 import Crypto
+import MillraceBasics
+import MillracePeerSecurity
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerSecurity
-import PeerTransport
-import Wire
 
 /// Two nodes with a secret, and every byte that travels between them.
 struct Conversation {

@@ -1,6 +1,6 @@
 import Crypto
 import Foundation
-import PeerSecurity
+import MillracePeerSecurity
 import Testing
 
 @Suite("The Noise handshake")

@@ -1,13 +1,13 @@
-import Basics
 import Crypto
 import Foundation
+import MillraceBasics
 import NIOSSL
 import SwiftASN1
 import Testing
 import X509
 import _CryptoExtras
 
-@testable import PeerSecurity
+@testable import MillracePeerSecurity
 
 @Suite("Credentials for relayed messages")
 struct RelayCredentialTests {

@@ -1,12 +1,12 @@
-import Basics
 import Foundation
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOPosix
-import PeerTransport
 import Synchronization
-import Wire
 
-@testable import PeerSecurity
+@testable import MillracePeerSecurity
 
 /// One process of a node, with its signed messages to and from one other node.
 ///

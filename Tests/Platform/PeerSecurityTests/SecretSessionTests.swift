@@ -1,11 +1,11 @@
-import Basics
 import Crypto
+import MillraceBasics
+import MillracePeerSecurity
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerSecurity
-import PeerTransport
 import TestSupport
 import Testing
-import Wire
 
 @Suite("Nodes that share a secret, and somebody between them")
 struct SecretSessionTests {

@@ -1,9 +1,9 @@
-import Basics
 import Foundation
-import PeerTransport
+import MillraceBasics
+import MillracePeerTransport
 import Testing
 
-@testable import PeerSecurity
+@testable import MillracePeerSecurity
 
 /// Node 2 and node 3 talk through node 1, which may do with their messages what it likes.
 @Suite("Signed messages through a third node")

@@ -4,7 +4,7 @@ import NIOEmbedded
 import NIOSSL
 import Testing
 
-@testable import PeerSecurity
+@testable import MillracePeerSecurity
 
 @Suite("A node's certificate")
 final class TLSIdentityTests {

@@ -1,7 +1,7 @@
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
 import Testing
-import Wire
 
 @Suite("Output for embedded clients")
 struct ClientOutputTests {

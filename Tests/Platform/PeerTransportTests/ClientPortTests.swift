@@ -1,10 +1,10 @@
-import Basics
-import Connections
+import MillraceBasics
+import MillraceConnections
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
 import TestSupport
 import Testing
-import Wire
 
 @Suite("Embedded clients have a port of their own", .inRealTime)
 struct ClientPortTests {

@@ -1,8 +1,8 @@
-import Basics
-import PeerTransport
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import TestSupport
 import Testing
-import Wire
 
 @Suite("A node learns to which cluster it belongs", .inRealTime)
 struct ClusterTests {

@@ -1,10 +1,10 @@
-import Basics
+import MillraceBasics
+import MillracePeerSecurity
 import NIOCore
-import PeerSecurity
 import TestSupport
 import Testing
 
-@testable import PeerTransport
+@testable import MillracePeerTransport
 
 @Suite("Datagrams between nodes", .inRealTime) struct DatagramTests {
     @Test("Each number counts once, and not if it is far behind")

@@ -1,4 +1,4 @@
-import PeerTransport
+import MillracePeerTransport
 import Testing
 
 @Suite("When to dial again")

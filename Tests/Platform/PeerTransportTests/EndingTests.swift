@@ -1,5 +1,5 @@
-import Basics
-import PeerTransport
+import MillraceBasics
+import MillracePeerTransport
 import TestSupport
 import Testing
 

@@ -1,9 +1,9 @@
-import Basics
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
-import Testing
 import TestSupport
-import Wire
+import Testing
 
 @Suite("Frames")
 struct FrameDecoderTests {

@@ -1,12 +1,12 @@
-import Connections
+import MillraceBasics
+import MillraceConnections
+import MillracePeerSecurity
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOEmbedded
-import PeerSecurity
-import PeerTransport
-import Basics
 import TestSupport
 import Testing
-import Wire
 
 @Suite("Strangers and misconfigured nodes", .inRealTime)
 struct HandshakeOnTheWireTests {

@@ -1,7 +1,7 @@
-import PeerTransport
-import Basics
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import Testing
-import Wire
 
 @Suite("Handshake")
 struct HandshakeTests {

@@ -1,11 +1,11 @@
-import Basics
+import MillraceBasics
+import MillracePeerSecurity
+import MillraceWire
 import NIOCore
-import PeerSecurity
 import TestSupport
 import Testing
-import Wire
 
-@testable import PeerTransport
+@testable import MillracePeerTransport
 
 @Suite("Changed frames")
 struct HostileFrameTests {

@@ -1,6 +1,6 @@
-import Basics
 import Foundation
-import PeerTransport
+import MillraceBasics
+import MillracePeerTransport
 import Synchronization
 import TestSupport
 import Testing

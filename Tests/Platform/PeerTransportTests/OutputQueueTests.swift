@@ -1,7 +1,7 @@
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
 import Testing
-import Wire
 
 @Suite("Frames that wait for a slow connection")
 struct OutputQueueTests {

@@ -1,7 +1,7 @@
-import Basics
-import PeerTransport
-import Testing
+import MillraceBasics
+import MillracePeerTransport
 import TestSupport
+import Testing
 
 @Suite("Which connection of a pair is kept")
 struct PairStateTests {

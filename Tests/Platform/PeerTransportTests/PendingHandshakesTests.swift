@@ -1,4 +1,4 @@
-import PeerTransport
+import MillracePeerTransport
 import Testing
 
 @Suite("Which handshake gives way when there are too many")

@@ -1,5 +1,5 @@
+import MillracePeerTransport
 import NIOCore
-import PeerTransport
 import Testing
 
 @Suite("When a node pulses")

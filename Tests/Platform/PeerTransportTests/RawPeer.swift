@@ -1,8 +1,8 @@
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOPosix
-import PeerTransport
-import Basics
-import Wire
 
 /// A bare socket that speaks frames by hand, for peers that are broken, hostile, foreign or slow.
 ///

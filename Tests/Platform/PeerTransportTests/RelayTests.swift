@@ -1,9 +1,9 @@
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
-import Basics
 import TestSupport
 import Testing
-import Wire
 
 @Suite("Messages through a third node", .inRealTime)
 struct RelayTests {

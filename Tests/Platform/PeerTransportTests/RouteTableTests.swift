@@ -1,8 +1,8 @@
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
-import Basics
 import Testing
-import Wire
 
 /// Each story is told at node 1 of a cluster; times are in milliseconds.
 @Suite("Which way messages take")

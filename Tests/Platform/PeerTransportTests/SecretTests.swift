@@ -1,12 +1,12 @@
-import Basics
 import Crypto
+import MillraceBasics
+import MillracePeerSecurity
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOEmbedded
-import PeerSecurity
-import PeerTransport
 import TestSupport
 import Testing
-import Wire
 
 @Suite("Nodes with a shared secret", .inRealTime)
 struct SecretTests {

@@ -1,8 +1,8 @@
-import Basics
+import MillraceBasics
 import TestSupport
 import Testing
 
-@testable import PeerSecurity
+@testable import MillracePeerSecurity
 
 /// A node reads a relayed message and its credential before it can check the signature.
 @Suite struct SignedMessageFuzzTests {

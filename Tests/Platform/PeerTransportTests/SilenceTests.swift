@@ -1,10 +1,10 @@
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOEmbedded
-import PeerTransport
-import Basics
 import TestSupport
 import Testing
-import Wire
 
 @Suite("Connections that fall silent", .inRealTime)
 struct SilenceTests {

@@ -1,12 +1,12 @@
-import Basics
 import Foundation
+import MillraceBasics
+import MillraceWire
 import NIOCore
 import TestSupport
 import Testing
-import Wire
 
-@testable import PeerSecurity
-@testable import PeerTransport
+@testable import MillracePeerSecurity
+@testable import MillracePeerTransport
 
 @Suite("Nodes with certificates", .inRealTime)
 final class TLSTests {

@@ -1,14 +1,14 @@
 import Foundation
 import Logging
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOEmbedded
 import NIOPosix
-import PeerTransport
-import Basics
 import Synchronization
 import TestSupport
 import Testing
-import Wire
 
 /// One thread runs all nodes of all tests.
 let testLoop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()

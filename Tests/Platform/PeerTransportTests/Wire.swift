@@ -1,8 +1,8 @@
-import Basics
+import MillraceBasics
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
 import NIOPosix
-import PeerTransport
-import Wire
 
 /// A network that can be broken: passes on what arrives at its address, and can hold back what travels one way on the
 /// connections that exist now. (A network loses packets; to the two ends of a TCP connection that looks the same.)

@@ -1,5 +1,5 @@
-import LimiterCore
-import SystemTime
+import MillraceLimiterCore
+import MillraceSystemTime
 import Testing
 
 @Suite struct ClockJumpTests {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Synchronization
 import TestSupport
 import WriteAheadLog

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Raft
 import Testing
 import WriteAheadLog

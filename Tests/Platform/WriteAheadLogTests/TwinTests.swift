@@ -1,7 +1,7 @@
-import Basics
+import MillraceBasics
 import Raft
-import Testing
 import TestSupport
+import Testing
 import WriteAheadLog
 
 /// A simple log in an array. It remembers every state that may come back after a crash.

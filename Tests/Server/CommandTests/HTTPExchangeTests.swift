@@ -1,9 +1,9 @@
-import Basics
+import MillraceBasics
+import MillracePeerSecurity
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
-import PeerSecurity
 import TestSupport
 import Testing
 

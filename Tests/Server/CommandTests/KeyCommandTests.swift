@@ -1,8 +1,8 @@
-import AdminAPI
 import ArgumentParser
 import Foundation
-import LimiterCore
-import RuleFiles
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 import Testing
 
 @testable import millrace

@@ -1,7 +1,7 @@
-import AdminAPI
 import Foundation
-import LimiterCore
-import RuleFiles
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 import Testing
 
 @testable import millrace

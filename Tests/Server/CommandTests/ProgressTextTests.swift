@@ -1,6 +1,6 @@
 import Testing
 
-@testable import TerminalOutput
+@testable import MillraceTerminalOutput
 
 @Suite struct ProgressTextTests {
     @Test("A file gets a line every ten seconds, and one when a step begins")

@@ -1,6 +1,6 @@
-import AdminAPI
-import LimiterCore
-import TerminalOutput
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceTerminalOutput
 import Testing
 
 @testable import millrace

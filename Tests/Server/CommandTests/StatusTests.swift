@@ -1,4 +1,4 @@
-import AdminAPI
+import MillraceAdminAPI
 import Testing
 
 @testable import millrace

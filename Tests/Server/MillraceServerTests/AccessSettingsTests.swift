@@ -1,5 +1,5 @@
 import Foundation
-import PeerSecurity
+import MillracePeerSecurity
 import Testing
 
 @testable import MillraceServer

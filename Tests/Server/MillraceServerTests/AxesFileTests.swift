@@ -1,11 +1,11 @@
-import ClusterState
 import Foundation
-import LimiterCore
 import Logging
+import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
+@testable import MillraceNodeRuntime
 @testable import MillraceServer
-@testable import NodeRuntime
 
 final class AxesFileTests {
     private let folder: URL = FileManager.default.temporaryDirectory.appending(path: "millrace-axes-\(UUID())")

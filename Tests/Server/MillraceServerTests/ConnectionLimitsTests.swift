@@ -1,5 +1,5 @@
-import Basics
 import Glibc
+import MillraceBasics
 import Testing
 
 @testable import MillraceServer

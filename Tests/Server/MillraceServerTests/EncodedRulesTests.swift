@@ -1,6 +1,6 @@
-import Basics
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
 import NIOCore
 import Testing
 

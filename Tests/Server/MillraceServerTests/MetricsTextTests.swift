@@ -1,5 +1,5 @@
-import LimiterCore
-import Observations
+import MillraceLimiterCore
+import MillraceObservations
 import Testing
 
 @testable import MillraceServer

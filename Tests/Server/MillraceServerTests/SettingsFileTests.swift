@@ -1,9 +1,9 @@
-import Basics
 import Foundation
-import HTTPFrontend
 import Logging
-import PeerSecurity
-import RuleFiles
+import MillraceBasics
+import MillraceHTTPFrontend
+import MillracePeerSecurity
+import MillraceRuleFiles
 import Testing
 
 @testable import MillraceServer

@@ -1,5 +1,5 @@
-import LimiterModel
-import ModelRuns
+import MillraceLimiterModel
+import MillraceModelRuns
 import Testing
 
 struct BillingTests {

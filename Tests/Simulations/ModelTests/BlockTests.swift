@@ -1,13 +1,13 @@
-import Accounts
-import ClusterState
-import LimiterCore
+import MillraceAccounts
+import MillraceClusterState
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import LimiterModel
-@testable import ModelRuns
-@testable import NodeRuntime
-@testable import Simulator
+@testable import MillraceLimiterModel
+@testable import MillraceModelRuns
+@testable import MillraceNodeRuntime
+@testable import MillraceSimulator
 
 /// Only a caller that is over its limit is blocked, and a refusal names the longest wait.
 struct BlockTests {

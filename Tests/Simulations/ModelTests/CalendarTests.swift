@@ -1,5 +1,5 @@
-import LimiterModel
-import ModelRuns
+import MillraceLimiterModel
+import MillraceModelRuns
 import Testing
 
 /// The end of an open window never moves, so no order of plans gains anything.

@@ -1,11 +1,11 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
 import TestSupport
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// What an embedded client has borrowed or reserved comes back.
 struct ClientReturnTests {

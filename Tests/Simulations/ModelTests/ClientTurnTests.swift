@@ -1,10 +1,10 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Calls of an embedded client that may wait. One token takes 100 seconds.
 struct ClientTurnTests {

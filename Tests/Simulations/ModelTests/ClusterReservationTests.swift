@@ -1,7 +1,7 @@
-import LimiterCore
-import LimiterModel
-import ModelRuns
-import Simulator
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceModelRuns
+import MillraceSimulator
 import TestSupport
 import Testing
 

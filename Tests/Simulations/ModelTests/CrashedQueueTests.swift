@@ -1,9 +1,9 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Tokens that come back to a key with a queue after its owner has crashed. One token takes 100 seconds.
 struct CrashedQueueTests {

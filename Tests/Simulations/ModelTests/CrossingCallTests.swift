@@ -1,9 +1,9 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Calls at several nodes at once that each need the last tokens of the same two rates.
 struct CrossingCallTests {

@@ -1,12 +1,12 @@
-import Basics
-import LimiterCore
-import LimiterModel
-import ModelRuns
-import NodeRuntime
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceModelRuns
+import MillraceNodeRuntime
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// Callers repeat their calls until they succeed, through kills, pauses, cuts and the end of February 2027.
 struct ExactBillTests {

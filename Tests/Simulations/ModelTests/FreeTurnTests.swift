@@ -1,9 +1,9 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// A key has used its burst of five, and three calls wait for 100, 200 and 300 seconds. The second one disconnects.
 struct FreeTurnTests {

@@ -1,12 +1,12 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
-import RuleFiles
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
+import MillraceRuleFiles
 import TestSupport
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 struct GeneratedScriptTests {
     @Test(arguments: Tier.sample(1...500 as ClosedRange<UInt64>, first: Tier.current == .quick ? 2 : 5))

@@ -1,12 +1,12 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
-import Owners
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
+import MillraceOwners
 import TestSupport
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Requests that wait for their turn at a node that stops, or whose callers disconnect.
 struct GivenUpTurnTests {

@@ -1,9 +1,9 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Three turns of two tokens come after 200, 400 and 600 seconds, behind a reservation that was cancelled. So the key
 /// has used six tokens of its five, and none of them drains during the first 200 seconds.

@@ -1,12 +1,12 @@
-import ClusterState
-import LimiterModel
-import ModelRuns
-import NodeRuntime
+import MillraceClusterState
+import MillraceLimiterModel
+import MillraceModelRuns
+import MillraceNodeRuntime
 import Raft
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// A call that has got 503 does not come back later.
 struct LateCallTests {

@@ -1,5 +1,5 @@
-import LimiterModel
-import ModelRuns
+import MillraceLimiterModel
+import MillraceModelRuns
 import Testing
 
 /// Of 50 reserved tokens, 10 are committed. The window began ten seconds before, and is final after 80 more.

@@ -1,5 +1,5 @@
-import LimiterModel
-import ModelRuns
+import MillraceLimiterModel
+import MillraceModelRuns
 import Testing
 
 /// A refusal has the longest wait, also right after another refusal.

@@ -1,9 +1,9 @@
-import LimiterModel
+import MillraceLimiterModel
 import TestSupport
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Usage drains at the rate in force, and a plan that a key does not have never affects it.
 struct PlanRateTests {

@@ -1,5 +1,5 @@
-import LimiterModel
-import ModelRuns
+import MillraceLimiterModel
+import MillraceModelRuns
 import Testing
 
 /// A call that is refused before it reaches its rate does not put that rate in force.

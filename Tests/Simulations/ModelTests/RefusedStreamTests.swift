@@ -1,10 +1,10 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import TestSupport
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// A stream of calls that each take a token of a site, and return it because their users have none.
 struct RefusedStreamTests {

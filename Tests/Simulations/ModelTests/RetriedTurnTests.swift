@@ -1,10 +1,10 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// Callers that leave their turns and ask again before the cluster knows that. One token takes 100 seconds.
 struct RetriedTurnTests {

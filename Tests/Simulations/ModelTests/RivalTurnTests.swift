@@ -1,8 +1,8 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
+@testable import MillraceModelRuns
 
 /// Calls that may wait race for the last tokens of a quota. One token takes 100 seconds.
 struct RivalTurnTests {

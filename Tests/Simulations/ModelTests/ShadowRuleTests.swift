@@ -1,8 +1,8 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
+@testable import MillraceModelRuns
 
 /// A shadow rule refuses nobody, and counts as exactly as any other.
 struct ShadowRuleTests {

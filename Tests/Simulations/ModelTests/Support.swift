@@ -1,12 +1,12 @@
-import LimiterCore
-import LimiterModel
-import NodeRuntime
-import Owners
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceNodeRuntime
+import MillraceOwners
 import Raft
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 let (hour, day) = (3_600.0, 86_400.0)
 /// 20 February 2027 and 29 December 2026, at 12:00:10 UTC.

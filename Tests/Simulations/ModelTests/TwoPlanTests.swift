@@ -1,9 +1,9 @@
-import LimiterCore
-import LimiterModel
+import MillraceLimiterCore
+import MillraceLimiterModel
 import Testing
 
-@testable import ModelRuns
-@testable import Simulator
+@testable import MillraceModelRuns
+@testable import MillraceSimulator
 
 /// One call's permits for a key under two plans pass if they would pass one after the other.
 struct TwoPlanTests {

@@ -1,8 +1,8 @@
-import LimiterCore
-import LimiterModel
-import ModelRuns
-import NodeRuntime
-import Simulator
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceModelRuns
+import MillraceNodeRuntime
+import MillraceSimulator
 import Testing
 
 /// A wrong clock is noticed, and can be repaired.

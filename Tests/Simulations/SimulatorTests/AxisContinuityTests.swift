@@ -1,9 +1,9 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 import Testing
 
-@testable import NodeRuntime
-@testable import Simulator
+@testable import MillraceNodeRuntime
+@testable import MillraceSimulator
 
 /// Which tenure's axis the next one continues after an outage.
 @Suite struct AxisContinuityTests {

@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// The invariant about charges. The bucket holds ten tokens, and one comes back every second.
 @Suite struct DebtsTests {

@@ -1,7 +1,7 @@
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// Requests for several permits, and reservations, during faults.
 @Suite struct GatheringTests {

@@ -1,9 +1,9 @@
-import LimiterCore
-import ClusterState
+import MillraceClusterState
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 struct OutageTests {
     enum Move: CaseIterable { case stop, crash, rejoin }

@@ -1,8 +1,8 @@
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// Compares the shadow bucket with a simple check of every window.
 @Suite struct PromiseTests {

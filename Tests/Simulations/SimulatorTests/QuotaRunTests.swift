@@ -1,8 +1,8 @@
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// Runs with quotas keep both promises, and the invariants for quotas notice what they should.
 @Suite struct QuotaRunTests {

@@ -1,5 +1,5 @@
 import Foundation
-import Simulator
+import MillraceSimulator
 import TestSupport
 import Testing
 

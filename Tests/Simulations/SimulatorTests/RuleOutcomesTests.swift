@@ -1,7 +1,7 @@
-import LimiterCore
-import RuleFiles
-import RunReports
-import Simulator
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceRunReports
+import MillraceSimulator
 import TestSupport
 import Testing
 

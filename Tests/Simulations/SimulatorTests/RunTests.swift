@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// Runs are repeatable, schedules can be saved and changed, and broken clusters are noticed.
 @Suite struct RunTests {

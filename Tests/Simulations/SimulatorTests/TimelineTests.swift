@@ -1,9 +1,9 @@
-import Basics
 import Foundation
+import MillraceBasics
+import MillraceRunReports
 import Raft
-import RunReports
-import Testing
 import TestSupport
+import Testing
 
 #if canImport(FoundationXML)
     import FoundationXML

@@ -1,6 +1,6 @@
 import Foundation
-import Simulator
-import RunReports
+import MillraceRunReports
+import MillraceSimulator
 import TestSupport
 import Testing
 

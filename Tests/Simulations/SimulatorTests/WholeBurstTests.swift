@@ -1,8 +1,8 @@
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import Simulator
+@testable import MillraceSimulator
 
 /// Allowances and crashes must not cost a caller within its rate the burst, let alone lock it out.
 struct WholeBurstTests {

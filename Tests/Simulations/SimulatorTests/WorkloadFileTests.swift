@@ -1,7 +1,7 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceWorkloadFiles
 import Testing
-import WorkloadFiles
 
 /// Workload files of users, and the errors for invalid ones.
 @Suite struct WorkloadFileTests {

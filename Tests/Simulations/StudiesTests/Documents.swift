@@ -1,5 +1,5 @@
 import Foundation
-import StudyTools
+import MillraceStudyTools
 import TestSupport
 import Testing
 

@@ -1,8 +1,8 @@
-import StudyTools
+import MillraceStudyTools
 import TestSupport
 import Testing
 
-@testable import Elections
+@testable import MillraceElections
 
 @Suite struct ElectionStudyTests {
     /// The stored files are what `simulate elections --small --out docs/internals/studies` writes, and that is the same

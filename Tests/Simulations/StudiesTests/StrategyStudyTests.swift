@@ -1,9 +1,9 @@
-import LimiterCore
-import StudyTools
+import MillraceLimiterCore
+import MillraceStudyTools
 import TestSupport
 import Testing
 
-@testable import Strategies
+@testable import MillraceStrategies
 
 @Suite struct StrategyStudyTests {
     /// The stored files are what `simulate strategies --small --out docs/internals/studies` writes, and that is the

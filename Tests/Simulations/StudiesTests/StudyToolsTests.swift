@@ -1,4 +1,4 @@
-import StudyTools
+import MillraceStudyTools
 import Testing
 
 @Suite struct EstimateTests {

@@ -1,9 +1,9 @@
 import Foundation
-import LimiterCore
+import MillraceLimiterCore
 import TestSupport
 import Testing
 
-@testable import TrafficReplay
+@testable import MillraceTrafficReplay
 
 #if canImport(FoundationXML)
     import FoundationXML

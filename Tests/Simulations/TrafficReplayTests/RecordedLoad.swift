@@ -1,7 +1,7 @@
-import Basics
-import LimiterCore
-import RuleFiles
-import TrafficReplay
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceTrafficReplay
 
 /// Makes recordings of known composition, as text.
 struct RecordedLoad {

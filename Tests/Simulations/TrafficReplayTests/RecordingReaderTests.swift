@@ -1,10 +1,10 @@
-import Basics
-import LimiterCore
-import RuleFiles
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceRuleFiles
 import TestSupport
 import Testing
 
-@testable import TrafficReplay
+@testable import MillraceTrafficReplay
 
 /// Recordings come from other machines: nothing in them may reach a trap, and errors name the line.
 @Suite struct RecordingReaderTests {

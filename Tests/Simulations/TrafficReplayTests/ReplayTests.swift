@@ -1,10 +1,10 @@
-import LimiterCore
-import RunReports
-import Simulator
+import MillraceLimiterCore
+import MillraceRunReports
+import MillraceSimulator
 import TestSupport
 import Testing
 
-@testable import TrafficReplay
+@testable import MillraceTrafficReplay
 
 /// Recorded traffic in a simulated cluster.
 @Suite struct ReplayTests {

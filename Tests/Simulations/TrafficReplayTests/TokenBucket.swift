@@ -1,5 +1,5 @@
-import LimiterCore
-import TrafficReplay
+import MillraceLimiterCore
+import MillraceTrafficReplay
 
 /// The simplest limiter: one bucket, one clock, no cluster.
 struct TokenBucket {

@@ -1,11 +1,11 @@
-import Accounts
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSlots
 import Raft
-import Slots
 
 /// The runtime of a cluster with one node, whose disk takes no time. Its clock also counts as the time since 1970.
 struct LoneNode: ~Copyable {

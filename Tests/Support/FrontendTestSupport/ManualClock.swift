@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 import Synchronization
 
 /// A clock that only the test moves.

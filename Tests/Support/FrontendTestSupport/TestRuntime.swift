@@ -1,9 +1,9 @@
-package import Accounts
-import Basics
-package import ClusterState
-import Holders
-package import LimiterCore
-import NodeRuntime
+package import MillraceAccounts
+import MillraceBasics
+package import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
+import MillraceNodeRuntime
 import Synchronization
 
 /// A real runtime for the tests of front ends. A test can see its requests, hold them, or let them fail.

@@ -1,7 +1,7 @@
-package import Accounts
-package import LimiterCore
-import NodeRuntime
-package import Slots
+package import MillraceAccounts
+package import MillraceLimiterCore
+import MillraceNodeRuntime
+package import MillraceSlots
 import Synchronization
 
 /// The slots of a ``TestRuntime``, for a front end that takes one handler for slots and tokens.

@@ -1,4 +1,4 @@
-internal import Basics
+internal import MillraceBasics
 
 /// Changes valid inputs a little, so that they are wrong but pass the first checks.
 public struct Mutator {

@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 extension SplitMix64 {
     /// Changes one to three places of an encoded message. Most changes put an extreme number where a field could be.

@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// What tests draw. A seed gives the same test with every version of Swift.
 extension SplitMix64 {

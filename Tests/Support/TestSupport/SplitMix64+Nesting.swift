@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 extension SplitMix64 {
     /// Repeats the text from one opening bracket to a later one, so that values stand within values. A parser that

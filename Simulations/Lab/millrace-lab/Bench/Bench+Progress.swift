@@ -1,4 +1,4 @@
-import TerminalOutput
+import MillraceTerminalOutput
 
 extension Bench {
     static let progress = CommandProgress("bench")

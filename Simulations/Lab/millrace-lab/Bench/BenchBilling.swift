@@ -1,12 +1,12 @@
-import AdminAPI
 import ArgumentParser
-import Basics
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceBasics
+import MillraceCommandLineSupport
 import MillraceServer
+import MillraceTerminalOutput
 import NIOPosix
 import Synchronization
-import TerminalOutput
 
 extension Bench {
     /// `millrace bench billing`: what idempotency keys and exports cost.

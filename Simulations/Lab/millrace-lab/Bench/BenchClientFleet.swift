@@ -1,10 +1,10 @@
-import CommandLineSupport
 import Foundation
-import LimiterCore
 import Logging
 import MillraceClient
+import MillraceCommandLineSupport
+import MillraceLimiterCore
 import MillraceServer
-import SystemTime
+import MillraceSystemTime
 import Synchronization
 
 /// Many embedded clients in this process, and three nodes in processes of their own. Clients die and pause at random.

@@ -1,13 +1,13 @@
-import Basics
-import CTableWalk
+import CMillraceTableWalk
 import Foundation
 import Glibc
-import LimiterCore
 import Logging
+import MillraceBasics
 import MillraceClient
+import MillraceLimiterCore
 import MillraceServer
+import MillraceSystemTime
 import Synchronization
-import SystemTime
 
 /// Measures decisions of the embedded client with one and two threads, and references in the same run.
 ///

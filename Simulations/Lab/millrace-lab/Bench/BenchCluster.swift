@@ -1,8 +1,8 @@
-import Basics
-import CommandLineSupport
 import Crypto
 import Foundation
 import Logging
+import MillraceBasics
+import MillraceCommandLineSupport
 import MillraceServer
 import NIOCore
 import NIOPosix

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Basics
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceBasics
+import MillraceCommandLineSupport
+import MillraceLimiterCore
 import MillraceServer
 import NIOCore
 import NIOPosix

@@ -1,7 +1,7 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceCommandLineSupport
 import MillraceServer
 import NIOCore
 import NIOPosix

@@ -1,7 +1,7 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
-import GRPCMessages
+import MillraceCommandLineSupport
+import MillraceGRPCMessages
 import MillraceServer
 import NIOCore
 import SwiftProtobuf

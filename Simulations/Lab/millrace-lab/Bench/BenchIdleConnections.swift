@@ -1,5 +1,5 @@
-import CommandLineSupport
 import Foundation
+import MillraceCommandLineSupport
 import MillraceServer
 import NIOCore
 import NIOPosix

@@ -1,11 +1,11 @@
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceCommandLineSupport
+import MillraceLimiterCore
+import MillracePeerSecurity
 import MillraceServer
 import NIOCore
 import NIOPosix
 import NIOSSL
-import PeerSecurity
 
 /// `millrace bench resp --tls`: the same load with and without TLS, in turn.
 ///

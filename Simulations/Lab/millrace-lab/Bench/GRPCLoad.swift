@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Calls of `ShouldRateLimit` that differ in six digits, as the bytes of HTTP/2. `h2load` cannot do this: it sends the
 /// same message over and over.

@@ -1,5 +1,5 @@
 import Foundation
-import Basics
+import MillraceBasics
 import MillraceServer
 import NIOCore
 

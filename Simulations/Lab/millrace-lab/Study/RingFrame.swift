@@ -1,5 +1,5 @@
+import MillraceRingElection
 import NIOCore
-import RingElection
 
 /// A message between members of the ring: 21 bytes, with integers in network byte order.
 ///

@@ -1,6 +1,6 @@
+import MillraceRingElection
 import NIOCore
 import NIOPosix
-import RingElection
 
 /// One member of a ring of sockets. Its task passes arriving messages to a value of `RingElection`, and sends the
 /// messages that it returns.

@@ -1,6 +1,6 @@
+import MillraceRingElection
 import NIOCore
 import NIOPosix
-import RingElection
 
 /// An election between members in one process. They talk over TCP on loopback, and each has a listener and a task.
 struct SocketRing {

@@ -1,7 +1,7 @@
 import ArgumentParser
-import Basics
-import CommandLineSupport
 import Foundation
+import MillraceBasics
+import MillraceCommandLineSupport
 
 /// `millrace study`: algorithms that the cluster does not use.
 struct StudyCommand: AsyncParsableCommand {

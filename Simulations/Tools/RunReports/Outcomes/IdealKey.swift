@@ -1,5 +1,5 @@
-import LimiterCore
-import Simulator
+import MillraceLimiterCore
+import MillraceSimulator
 
 /// One key in a limiter without faults, which sees the same requests as the cluster. It finds wrong refusals.
 ///

@@ -1,5 +1,5 @@
-import LimiterCore
-import Simulator
+import MillraceLimiterCore
+import MillraceSimulator
 
 /// Finds the admissions of one key that were certainly over its limit, from what callers have seen.
 struct KeyExcess {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// What weighs on a key beside its requests: charges, and what it had before a recording began. Times are true time.
 package struct OtherUsage: Sendable {

@@ -1,5 +1,5 @@
-package import LimiterCore
-package import Simulator
+package import MillraceLimiterCore
+package import MillraceSimulator
 
 /// What became of the requests of a run, for each rule of its workload.
 package struct RuleOutcomes: Sendable {

@@ -1,5 +1,5 @@
-import LimiterCore
-import Simulator
+import MillraceLimiterCore
+import MillraceSimulator
 
 /// What one key has used in the windows of its quotas.
 struct WindowCounts {

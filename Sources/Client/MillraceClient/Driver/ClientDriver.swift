@@ -1,14 +1,14 @@
-import Discovery
-import Basics
-import Holders
-import LimiterCore
 import Logging
+import MillraceBasics
+import MillraceDiscovery
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSlots
+import MillraceSystemTime
+import MillraceWire
 import NIOCore
 import NIOPosix
-import Slots
 import Synchronization
-import SystemTime
-import Wire
 
 /// Drives one ``ClientRuntime`` on one event loop: brings it messages, requests and ticks, carries out its outputs, and
 /// keeps a connection to a node. It decides nothing itself.

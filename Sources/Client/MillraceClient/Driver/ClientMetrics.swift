@@ -1,5 +1,5 @@
-import LimiterCore
 import Metrics
+import MillraceLimiterCore
 
 /// The client's counters, for the metrics system that the process has chosen.
 ///

@@ -1,5 +1,5 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
 import Tracing
 
 /// The tracing span around one request to the cluster, for the tracer that the application has chosen.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 extension Duration {
     /// Over seventy years. A few such times can be added to a clock's reading without an overflow.

@@ -1,6 +1,6 @@
+import MillraceBasics
+import MillraceWire
 import NIOCore
-import Basics
-import Wire
 
 /// The connection to one node: a handshake, and then messages. Used only on the client's loop.
 final class NodeLink: ChannelInboundHandler {

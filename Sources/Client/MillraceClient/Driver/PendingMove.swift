@@ -1,5 +1,5 @@
-import LimiterCore
-import Wire
+import MillraceLimiterCore
+import MillraceWire
 
 /// A move to a node that has welcomed the client, while the old node still owes answers.
 struct PendingMove {

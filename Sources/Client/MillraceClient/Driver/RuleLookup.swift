@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Synchronization
 
 /// The rules in force, readable from any thread without a contended lock and without counting references.

@@ -1,7 +1,7 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
+import MillraceSystemTime
 import Synchronization
-import SystemTime
 
 /// Keeps one slot for a caller: it renews the lease while the caller works.
 final class SlotKeeper: Sendable {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 extension ByteWriter {
     mutating func write(axisLag: AxisLag?) {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 public import Raft
 
 /// A copy of a cluster's rules and of what was spent, in one file. A new cluster can begin with it.

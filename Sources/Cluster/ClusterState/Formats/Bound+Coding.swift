@@ -1,5 +1,5 @@
-package import Basics
-import LimiterCore
+package import MillraceBasics
+import MillraceLimiterCore
 
 // A list of bounds has each one's identity and time. From format 11 on, the tags follow: those that occur, in the order
 // of their first bounds, and then each bound's index among them, unless there is only one.

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 extension ClusterParameters {
     func encode(into writer: inout ByteWriter) {

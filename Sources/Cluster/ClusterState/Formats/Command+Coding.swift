@@ -1,8 +1,8 @@
-import Accounts
-public import Basics
-import Descriptors
-import LimiterCore
-import Slots
+import MillraceAccounts
+public import MillraceBasics
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceSlots
 
 // The bytes of a log entry: a format version, a kind, the fields in the order of their declaration.
 

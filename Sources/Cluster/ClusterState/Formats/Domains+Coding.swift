@@ -1,6 +1,6 @@
-import Basics
-import Descriptors
-import LimiterCore
+import MillraceBasics
+import MillraceDescriptors
+import MillraceLimiterCore
 
 extension ByteWriter {
     mutating func write(_ domains: Domains, as format: Format) {

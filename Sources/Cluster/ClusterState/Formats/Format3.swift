@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// Log format 3 and its snapshots, which release d699631 wrote. Nodes read it, and never propose entries in it.
 ///

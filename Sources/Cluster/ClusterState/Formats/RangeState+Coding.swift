@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 extension RangeState {
     /// Reads a range of a snapshot, as ``StateImage`` has written it.

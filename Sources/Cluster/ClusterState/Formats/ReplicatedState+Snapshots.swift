@@ -1,7 +1,7 @@
-import Accounts
-public import Basics
-import LimiterCore
-import Slots
+import MillraceAccounts
+public import MillraceBasics
+import MillraceLimiterCore
+import MillraceSlots
 
 extension ReplicatedState {
     /// A copy of the whole state, to be encoded.

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 extension ByteWriter {
     mutating func write(_ rule: VersionedRule, as format: Format) {

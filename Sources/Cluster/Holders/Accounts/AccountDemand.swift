@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What a holder's callers have asked of one account lately. It sizes the account's allowances.
 struct AccountDemand {

@@ -1,6 +1,6 @@
-import Accounts
-import Basics
-package import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+package import MillraceLimiterCore
 
 // The allowances of busy accounts: when they begin, when they are renewed, and how the rest goes back.
 

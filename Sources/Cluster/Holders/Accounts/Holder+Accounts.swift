@@ -1,6 +1,6 @@
-package import Accounts
-import Basics
-package import LimiterCore
+package import MillraceAccounts
+import MillraceBasics
+package import MillraceLimiterCore
 
 // Requests to accounts that the table could not decide, on their way to the log and back (design, section 10).
 

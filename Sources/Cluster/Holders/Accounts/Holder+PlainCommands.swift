@@ -1,5 +1,5 @@
-package import Accounts
-package import LimiterCore
+package import MillraceAccounts
+package import MillraceLimiterCore
 
 extension Holder {
     /// Returns the allowances of the commands' keys, so that the log knows their counts. Returns false if an answer

@@ -1,6 +1,6 @@
-import Accounts
-import Basics
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The accounts that a holder is asking about or has an allowance of, and its operations on their way to the log.
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// An embedded client's requests about keys that have no answer yet. None is sent twice: a grant would count twice.
 struct PendingKeyRequests {

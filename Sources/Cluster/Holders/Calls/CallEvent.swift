@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// What a call has done with the tokens of a rate, for the simulator's books.
 package enum CallEvent: Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // What a call notes of the answers to its actions.
 

@@ -1,6 +1,6 @@
-import Accounts
-import Basics
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
 
 // The end of a call: what it has taken is spent or goes back, and its caller is told.
 

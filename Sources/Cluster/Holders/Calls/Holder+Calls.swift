@@ -1,6 +1,6 @@
-import Accounts
-import Basics
-import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
 
 // Carries out the steps of calls, and tells their callers. ``CallSteps`` has the order.
 

@@ -1,6 +1,6 @@
-package import Accounts
-import Basics
-package import LimiterCore
+package import MillraceAccounts
+import MillraceBasics
+package import MillraceLimiterCore
 
 // The log ends a reservation, and a message brings its rest back to the key's owner. While a cluster stops, the log
 // outlives the owners. So a refund that may not have arrived is repeated, also by the node's next process

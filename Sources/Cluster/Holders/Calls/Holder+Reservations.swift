@@ -1,6 +1,6 @@
-package import Accounts
-import Basics
-package import LimiterCore
+package import MillraceAccounts
+import MillraceBasics
+package import MillraceLimiterCore
 
 // A reservation is in the log, so any node can end it. The log returns its rest to the quotas, and the node that has
 // ended it tells the owners of its rates.

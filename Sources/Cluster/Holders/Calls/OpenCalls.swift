@@ -1,5 +1,5 @@
-import Accounts
-import LimiterCore
+import MillraceAccounts
+import MillraceLimiterCore
 
 /// A holder's calls that take several steps, and the reservations that the log cannot keep.
 struct OpenCalls {

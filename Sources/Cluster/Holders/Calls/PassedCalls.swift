@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The calls that an embedded client passes to its node whole, until the node has replied.
 ///

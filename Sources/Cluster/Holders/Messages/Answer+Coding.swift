@@ -1,5 +1,5 @@
-package import Basics
-import LimiterCore
+package import MillraceBasics
+import MillraceLimiterCore
 
 // Answers and verdicts. A range takes six bits of its byte, an outcome five: the highest bits say what follows.
 

@@ -1,6 +1,6 @@
-import Accounts
-import Basics
-public import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+public import MillraceLimiterCore
 
 /// What a node says to a ``NamedCall``.
 public enum CallReply: Hashable, Sendable {

@@ -1,7 +1,7 @@
-import Accounts
-public import Basics
-public import LimiterCore
-import Slots
+import MillraceAccounts
+public import MillraceBasics
+public import MillraceLimiterCore
+import MillraceSlots
 
 /// Encodes and decodes the messages between embedded clients and their node. They follow the same rules as messages
 /// between nodes, and their kinds start at 64.

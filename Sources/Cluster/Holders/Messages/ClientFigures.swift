@@ -1,5 +1,5 @@
-import Basics
-public import LimiterCore
+import MillraceBasics
+public import MillraceLimiterCore
 
 /// An embedded client's decisions since it last sent figures. Only metrics and watchers use them.
 public struct ClientFigures: Hashable, Sendable {

@@ -1,7 +1,7 @@
-public import Accounts
-public import Basics
-public import LimiterCore
-public import Slots
+public import MillraceAccounts
+public import MillraceBasics
+public import MillraceLimiterCore
+public import MillraceSlots
 
 /// The number that a node gives to the connection of an embedded client. A new connection has a new number.
 public struct ClientID: RawRepresentable, Hashable, Comparable, Sendable, BitwiseCopyable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 /// A call on its way from an embedded client to its node. It names rules, since the two may know different
 /// versions of them.

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// Where a key with quotas, a plan or a block stood before a recorded request.
 public struct RecordedAccount: Hashable, Sendable {

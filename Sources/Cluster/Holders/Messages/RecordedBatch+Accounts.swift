@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 // The accounts of a batch travel in the names of further keys, which no request has. Nodes and commands of earlier
 // releases ignore such keys. A new field would make them refuse the batch, and a node would disconnect its client.

@@ -1,5 +1,5 @@
-public import Basics
-public import LimiterCore
+public import MillraceBasics
+public import MillraceLimiterCore
 
 /// The recent decisions of a node or an embedded client, for a recording of the cluster's traffic.
 public struct RecordedBatch: Hashable, Sendable {

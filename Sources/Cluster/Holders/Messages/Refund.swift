@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 /// Tokens that a key's owner has admitted, and that were not used: the rest of a reservation, those of a call that
 /// the log has refused afterwards, or a turn that was given up.

@@ -1,5 +1,5 @@
-package import Basics
-import LimiterCore
+package import MillraceBasics
+import MillraceLimiterCore
 
 // Reports are most of what nodes send. An item's flags say which of its fields differ from their defaults:
 //

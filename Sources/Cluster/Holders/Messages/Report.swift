@@ -1,5 +1,5 @@
-package import Basics
-public import LimiterCore
+package import MillraceBasics
+public import MillraceLimiterCore
 
 /// Equal requests for one bucket that wait for the owner's verdict. There are `count` of them, with consecutive
 /// tickets.

@@ -1,9 +1,9 @@
-import ClusterState
-package import Holders
-package import LimiterCore
-package import Owners
+import MillraceClusterState
+package import MillraceHolders
+package import MillraceLimiterCore
+package import MillraceOwners
+package import MillraceSlots
 package import Raft
-package import Slots
 
 /// The figures that most of the simulator's invariants depend on. If they have not changed, those invariants need no
 /// check.

@@ -1,10 +1,10 @@
-import Accounts
-import Basics
-import ClusterState
-import Holders
-public import LimiterCore
-import Owners
-import Slots
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+public import MillraceLimiterCore
+import MillraceOwners
+import MillraceSlots
 
 // What a node knows of busy keys, for operators.
 

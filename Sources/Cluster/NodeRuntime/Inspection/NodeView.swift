@@ -1,9 +1,9 @@
-import Accounts
-public import ClusterState
-public import Descriptors
-public import Holders
-public import LimiterCore
-public import Owners
+import MillraceAccounts
+public import MillraceClusterState
+public import MillraceDescriptors
+public import MillraceHolders
+public import MillraceLimiterCore
+public import MillraceOwners
 public import Raft
 
 /// What a node knows about its cluster at one moment, for operators.

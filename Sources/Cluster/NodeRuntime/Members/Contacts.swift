@@ -1,4 +1,4 @@
-import ClusterState
+import MillraceClusterState
 public import Raft
 
 /// A node to connect to.

@@ -1,4 +1,4 @@
-import ClusterState
+import MillraceClusterState
 public import Raft
 
 /// What a node without a log tells the other nodes on its list.

@@ -1,6 +1,6 @@
-public import ClusterState
-import LimiterCore
-import Owners
+public import MillraceClusterState
+import MillraceLimiterCore
+import MillraceOwners
 public import Raft
 
 // The cluster's members, and the format of its log (design, section 3).

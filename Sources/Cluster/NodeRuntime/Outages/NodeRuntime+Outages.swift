@@ -1,8 +1,8 @@
-import Accounts
-import ClusterState
-import Basics
-import LimiterCore
-import Owners
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceOwners
 import Raft
 
 // An outage refills buckets. A node stores how far the axes have come, and its next process tells the log how far they

@@ -1,7 +1,7 @@
-import Accounts
-public import Basics
-import ClusterState
-public import LimiterCore
+import MillraceAccounts
+public import MillraceBasics
+import MillraceClusterState
+public import MillraceLimiterCore
 
 /// A machine's clocks at one moment.
 public struct MachineTime: Equatable, Sendable {

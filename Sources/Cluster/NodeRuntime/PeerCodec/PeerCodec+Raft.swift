@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Raft
 
 // Raft's messages: from, to, the sender's disk and the term, then the fields in the order of their declaration.

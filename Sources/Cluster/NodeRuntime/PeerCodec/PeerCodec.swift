@@ -1,8 +1,8 @@
-public import Basics
-import ClusterState
-import Holders
-import LimiterCore
-import Owners
+public import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceOwners
 
 /// Encodes and decodes the messages between nodes.
 ///

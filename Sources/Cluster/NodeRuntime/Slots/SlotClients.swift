@@ -1,6 +1,6 @@
-import Holders
-import LimiterCore
-import Slots
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceSlots
 
 /// The requests of embedded clients for slots. The node's batcher knows them by numbers of its own.
 struct SlotClients {

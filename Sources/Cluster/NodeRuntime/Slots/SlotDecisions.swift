@@ -1,5 +1,5 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
 
 /// Counts requests for slots as decisions of their rules, so that operators see them.
 struct SlotDecisions: Sendable {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The keys whose slots have been asked for recently, for operators.
 struct SlotKeys: Sendable {

@@ -1,6 +1,6 @@
-public import Basics
-public import ClusterState
-public import LimiterCore
+public import MillraceBasics
+public import MillraceClusterState
+public import MillraceLimiterCore
 
 /// Runs on the leader. It tracks which nodes are alive and gives every range an owner, moving as few ranges as possible
 /// (design, section 3).

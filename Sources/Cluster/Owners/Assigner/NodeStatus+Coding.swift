@@ -1,5 +1,5 @@
-import Basics
-import ClusterState
+import MillraceBasics
+import MillraceClusterState
 
 extension NodeStatus {
     /// The status as bytes, which travel with a heartbeat's answer.

@@ -1,5 +1,5 @@
-public import Basics
-public import ClusterState
+public import MillraceBasics
+public import MillraceClusterState
 
 /// What a node says about itself with every answer to a heartbeat.
 public struct NodeStatus: Hashable, Sendable {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Chooses a node that should own all ranges, because nearly all misses happen there (decision 24).
 ///

@@ -1,7 +1,7 @@
-public import Basics
-public import ClusterState
-public import Holders
-public import LimiterCore
+public import MillraceBasics
+public import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
 
 extension ClientRules {
     /// All rules for a client, in parts of moderate size.

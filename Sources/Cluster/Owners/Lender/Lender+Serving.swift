@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 // One item of a client's report: what the node decides itself, what it forwards, and what it lends.
 

@@ -1,6 +1,6 @@
-package import Accounts
-public import Holders
-public import LimiterCore
+package import MillraceAccounts
+public import MillraceHolders
+public import MillraceLimiterCore
 
 // The decisions about forwarded requests, on their way back to the clients.
 

@@ -1,5 +1,5 @@
-public import Holders
-public import LimiterCore
+public import MillraceHolders
+public import MillraceLimiterCore
 
 /// The conversations of a node with its embedded clients. The node decides their requests from its own allowances, or
 /// asks the owner for them, and lends them parts of its allowances (design, section 5; docs/internals/proof.md, "Two

@@ -1,5 +1,5 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 
 /// The stamp of each range, with the local clock time at which this process learnt it. A new owner continues the axis
 /// from there (design, section 4).

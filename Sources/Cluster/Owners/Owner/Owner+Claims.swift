@@ -1,7 +1,7 @@
-import Accounts
-package import ClusterState
-import Holders
-package import LimiterCore
+import MillraceAccounts
+package import MillraceClusterState
+import MillraceHolders
+package import MillraceLimiterCore
 
 // Copies of one call may reach several nodes at once. Only the first takes the rate, and the others wait for the log
 // (design, section 10). No promise rests on this: a copy that takes tokens all the same gives them back.

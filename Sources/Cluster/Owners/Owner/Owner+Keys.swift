@@ -1,8 +1,8 @@
-import Accounts
-import Basics
-public import ClusterState
-import Holders
-public import LimiterCore
+import MillraceAccounts
+import MillraceBasics
+public import MillraceClusterState
+import MillraceHolders
+public import MillraceLimiterCore
 
 // Finds the record of a key, and keeps the records at the rates that the rules have now.
 

@@ -1,8 +1,8 @@
-import Accounts
-public import Basics
-public import ClusterState
-import Holders
-public import LimiterCore
+import MillraceAccounts
+public import MillraceBasics
+public import MillraceClusterState
+import MillraceHolders
+public import MillraceLimiterCore
 
 // What the owner proposes to the log: releases, and covers ahead of need, in one batch for all its ranges.
 

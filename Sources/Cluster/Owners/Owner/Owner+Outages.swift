@@ -1,6 +1,6 @@
-package import Basics
-package import ClusterState
-package import LimiterCore
+package import MillraceBasics
+package import MillraceClusterState
+package import MillraceLimiterCore
 
 // What a process knows of the axes, so that an outage can be measured (design, section 4).
 

@@ -1,6 +1,6 @@
-package import ClusterState
-package import Holders
-package import LimiterCore
+package import MillraceClusterState
+package import MillraceHolders
+package import MillraceLimiterCore
 
 // Requests of this process's own holder that need no report (decision 24).
 

@@ -1,7 +1,7 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A refund is confirmed when the log has its key's lowered bound, so that no crash undoes it.
 

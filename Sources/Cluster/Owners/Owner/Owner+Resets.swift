@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A reset makes a key's bucket full. It is confirmed when the log has the lowered bound, so that no crash undoes it.
 

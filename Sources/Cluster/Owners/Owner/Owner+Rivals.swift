@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A turn keeps its time once it is given. So nobody gets one behind a call that the log may yet refuse
 // (design, section 10).

@@ -1,8 +1,8 @@
-import Accounts
-public import Basics
-public import ClusterState
-public import Holders
-public import LimiterCore
+import MillraceAccounts
+public import MillraceBasics
+public import MillraceClusterState
+public import MillraceHolders
+public import MillraceLimiterCore
 
 // Reports and answers. The tenures decide, and this file turns their rulings into verdicts, allowances and bounds for
 // the log.

@@ -1,5 +1,5 @@
-public import ClusterState
-public import LimiterCore
+public import MillraceClusterState
+public import MillraceLimiterCore
 
 extension Owner {
     /// The cells of each range that a tick looks at, and how many more for each of ``Tenure/addedRecords``.

@@ -1,7 +1,7 @@
-public import Basics
-public import ClusterState
-package import Holders
-public import LimiterCore
+public import MillraceBasics
+public import MillraceClusterState
+package import MillraceHolders
+public import MillraceLimiterCore
 
 /// The owner of some ranges: their tenures, and the conversations with holders (design, sections 3 to 5).
 ///

@@ -1,5 +1,5 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 
 /// The rules as an owner needs them. It knows keys only by their identities.
 struct RulesInForce: Sendable {

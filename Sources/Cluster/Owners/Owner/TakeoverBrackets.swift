@@ -1,5 +1,5 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 
 /// An upper limit of each range's axis, from which a new owner computes its ``AxisLag`` (design, section 4).
 ///

@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 /// What a crash has cost keys, as far as that matters under a slower rate (docs/internals/proof.md, "Rules that
 /// change") or for a block.

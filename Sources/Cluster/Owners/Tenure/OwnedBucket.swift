@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 /// An owner's record of one key. It takes 72 bytes, including the key's identity.
 struct BucketRecord: BitwiseCopyable, Sendable {

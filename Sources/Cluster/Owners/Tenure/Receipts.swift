@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// The open reservations of a tenure that consist of several spans. Their holders have only a receipt
 /// (docs/internals/proof.md, "Tokens that come back").

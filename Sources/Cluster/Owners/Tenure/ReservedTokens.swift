@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 /// When the tokens of a tenure's open reservations will have drained. A key's tokens drain in the order in which they
 /// were taken.

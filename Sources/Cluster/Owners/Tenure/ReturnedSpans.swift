@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// The virtual time that was returned to a tenure's buckets. It can be handed out again, until the axis has passed it
 /// (docs/internals/proof.md, "Tokens that come back").

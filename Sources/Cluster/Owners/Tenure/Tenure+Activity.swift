@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // What a crash costs a key is measured by its traffic: the log covers a busy key ahead by part of what it has spent
 // lately, and that is taken back when the key goes quiet (design, section 3).

@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // The allowances that are out when a key's rate changes. They count as used, since their holders may still spend
 // them, and what they leave comes back at the rate in force (docs/internals/proof.md, "Rules that change").

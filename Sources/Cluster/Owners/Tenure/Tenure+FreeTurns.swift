@@ -1,7 +1,7 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A request that waits gets the first turn that is free. Its place is a gap, or one that later turns leave by moving
 // up again (docs/internals/proof.md, "Waiting").

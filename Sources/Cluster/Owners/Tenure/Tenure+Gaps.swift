@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // Time that comes back below requests that wait. They move down into it (docs/internals/proof.md, "Waiting").
 

@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // What may be handed out. A span of a bucket that ends at b needs both inequalities of docs/internals/proof.md:
 //

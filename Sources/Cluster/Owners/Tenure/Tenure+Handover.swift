@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A release says which parts of each key's usage are spent, free or still with a holder. So tokens come back to the
 // next owner as they would have to this one (docs/internals/proof.md, "Tokens that come back").

@@ -1,5 +1,5 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 
 // The log's bound of a quiet key says nearly all that its record does. So the owner keeps only the difference, as a
 // note beside the bound, and makes the record again when the key returns (decision 27).

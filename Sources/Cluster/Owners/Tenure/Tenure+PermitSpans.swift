@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A permit holds a span until its call is decided. If the key's rate changes meanwhile, the conversion counts the span
 // as spent. So what its holder returns comes back as a refund does (docs/internals/proof.md, "Rules that change").

@@ -1,5 +1,5 @@
-import ClusterState
-import LimiterCore
+import MillraceClusterState
+import MillraceLimiterCore
 
 extension Tenure {
     /// Carries the usage in the legacy records of a rule's earlier versions over to this bucket, once (decision 13).

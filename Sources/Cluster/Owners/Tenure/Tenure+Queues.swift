@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // Tokens that wait for their turn must not drain before it, so the next owner must know of them even after a crash. The
 // log has a key's queue as open while it changes, and lists its turns once it is quiet (docs/internals/proof.md,

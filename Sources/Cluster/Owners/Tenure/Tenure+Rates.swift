@@ -1,7 +1,7 @@
-import Accounts
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceAccounts
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // Usage belongs to the key. When its rate changes, the same tokens are written down in the new rate's virtual time
 // (design, section 7).

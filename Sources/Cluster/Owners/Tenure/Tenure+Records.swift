@@ -1,7 +1,7 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // The records of keys: where they start, how many there may be, and when they end (design, sections 2 and 3).
 

@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // Reserved tokens are spent like any others, and come back as a number (docs/internals/proof.md, "Tokens that come
 // back"). So they leave no gaps, and survive changes of the rate and of the owner.

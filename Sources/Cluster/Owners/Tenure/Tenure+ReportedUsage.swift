@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // A short allowance is not settled, so its bucket counts it as used until it expires. Under a slower rate, that could
 // take days. So the owner also follows what holders report as spent, and a conversion goes by that

@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 // The span of a request that waits may move down until it is due, and come back if it is given up
 // (docs/internals/proof.md, "Waiting").

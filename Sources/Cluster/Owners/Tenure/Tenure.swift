@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 /// One range while this process owns it: its epoch, its axis and its buckets.
 ///

@@ -1,6 +1,6 @@
-import ClusterState
-import Holders
-import LimiterCore
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
 
 /// The spans of permits whose calls may yet be refused. Requests that lack them wait (design, section 10).
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // Keeps the names and bills of a rule's keys in step with their counters.
 

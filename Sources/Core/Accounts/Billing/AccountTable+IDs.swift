@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 // A call with an idempotency key counts once: the operation that counts it also remembers its key.
 

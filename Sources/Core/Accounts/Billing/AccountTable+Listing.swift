@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 // The pages of a rule's keys, and their usage, as of the last batch.
 

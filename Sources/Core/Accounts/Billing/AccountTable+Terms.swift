@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // The changes of a key's own terms, its credits and its usage.
 

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // A call that waits for its turn is undone once all its callers have left without it
 // (docs/internals/proof.md, "Waiting").

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What an export needs beside a rule's ``Counter``. It changes only with a window, a limit or credits.
 struct Bill: Sendable, BitwiseCopyable {

@@ -1,5 +1,5 @@
-import Basics
-package import LimiterCore
+import MillraceBasics
+package import MillraceLimiterCore
 
 /// The idempotency key of a call, as an operation carries it to the log.
 public struct CallID: Hashable, Sendable, BitwiseCopyable {

@@ -1,5 +1,5 @@
-package import Basics
-package import LimiterCore
+package import MillraceBasics
+package import MillraceLimiterCore
 
 /// Says that one caller no longer waits for the turn of a call.
 public struct GivenUpTurn: Hashable, Sendable {

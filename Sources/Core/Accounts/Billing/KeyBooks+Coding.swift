@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 extension KeyBooks {
     func encode(into writer: inout ByteWriter, at clock: ClusterClock) {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What the keys of rules have beside their counters, blocks and plans.
 struct KeyBooks: Sendable {

@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The calls that have succeeded with an idempotency key. They age by steady time, in whole seconds.
 struct RememberedCalls: Sendable {

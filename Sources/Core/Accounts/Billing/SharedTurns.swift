@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The turns that have had several callers, because a call was repeated. Any other turn has one caller.
 struct SharedTurns: Sendable {

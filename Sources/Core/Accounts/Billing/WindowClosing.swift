@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Says when a window takes no more tokens back. Otherwise no bill would ever be final.
 struct WindowClosing: Sendable {

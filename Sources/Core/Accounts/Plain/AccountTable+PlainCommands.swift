@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // Redis's plain commands for counters.
 

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // The operations of libraries' scripts that keep more than one counter.
 

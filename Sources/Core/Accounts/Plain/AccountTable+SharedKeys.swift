@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 // Plain commands and INCREX share their keys. A key is a window among the counters until a plain command writes it.
 // That command waits until the window's allowances are back, so that it sees the true count. From then on the key is

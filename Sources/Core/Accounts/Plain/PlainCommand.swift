@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// What one of Redis's plain commands, or a library's script, does to one key. Lengths of time are in milliseconds.
 package struct PlainCommand: Hashable, Sendable {

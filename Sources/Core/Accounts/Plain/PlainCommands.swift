@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Commands that the log executes in one step: a connection's pipeline, with its transactions and scripts.
 public struct PlainCommands: Hashable, Sendable {

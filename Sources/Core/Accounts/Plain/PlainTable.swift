@@ -1,5 +1,5 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The keys that plain commands and libraries' scripts have written. A copy shares its memory.
 struct PlainTable: Sendable {

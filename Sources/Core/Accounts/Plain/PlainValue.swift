@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// What plain commands and libraries' scripts keep for one key.
 struct PlainValue: Sendable, BitwiseCopyable {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// A request to the counters of two windows, of which the previous one counts by the part that still overlaps.
 package struct SlidingCounters: Hashable, Sendable {

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// A caller's time for each token that a moving window has admitted, in the order of arrival.
 struct StampLog: Sendable {

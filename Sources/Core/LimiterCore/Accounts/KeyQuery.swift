@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// A question for one page of a rule's keys.
 ///

@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// When the used tokens of a sliding quota come back, by the cluster's clock.
 ///

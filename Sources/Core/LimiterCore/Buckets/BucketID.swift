@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The identity of a bucket: a keyed 128-bit hash of everything its arithmetic depends on (design, section 2).
 ///

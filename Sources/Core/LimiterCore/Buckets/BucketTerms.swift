@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// What a bucket's arithmetic depends on: the same numbers in the allowance table, in messages and at the owner.
 public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {

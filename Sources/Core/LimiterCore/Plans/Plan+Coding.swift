@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 // The encoding of a rule's quotas and plans, shared by log entries, snapshots and messages.
 

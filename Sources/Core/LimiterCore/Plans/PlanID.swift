@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The number by which messages and the log name a plan. It follows from the name, so it survives changes of the rule.
 public struct PlanID: Hashable, Sendable, BitwiseCopyable {

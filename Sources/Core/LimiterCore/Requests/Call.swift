@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// What a caller asks of the limiter. Front ends, the embedded client and the simulator make a call, submit it, and
 /// render its answer (design, section 8).

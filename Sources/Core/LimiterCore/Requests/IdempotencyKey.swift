@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 /// The id under which a call counts once, however often and wherever it is repeated. Only its hash is kept.
 public struct IdempotencyKey: Hashable, Sendable, BitwiseCopyable {

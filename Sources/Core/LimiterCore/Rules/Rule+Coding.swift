@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 
 // The encoding of rules, limits and buckets, shared by log entries, snapshots and messages.
 

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// An array in chunks. If it has a copy, the first change copies one chunk and not all elements.
 @usableFromInline

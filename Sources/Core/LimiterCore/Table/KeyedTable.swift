@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// A hash table of bounded capacity from bucket identities to small plain values.
 ///

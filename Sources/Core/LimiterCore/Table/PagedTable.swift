@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// What a look-up in a ``PagedTable`` reads. Each has the address of the next.
 @frozen public enum LookUpStep: Sendable { case list, chunk, page }

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// The members of a cluster, as an entry of the log or a snapshot states them.
 ///

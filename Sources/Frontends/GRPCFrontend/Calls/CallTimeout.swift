@@ -1,5 +1,5 @@
-import EnvoyRateLimit
-import LimiterCore
+import MillraceEnvoyRateLimit
+import MillraceLimiterCore
 import NIOCore
 
 /// The header field `grpc-timeout`: up to eight digits and a unit, such as `20m` for 20 milliseconds.

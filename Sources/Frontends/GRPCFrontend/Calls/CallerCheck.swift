@@ -1,5 +1,5 @@
-import AccessTokens
-import EnvoyRateLimit
+import MillraceAccessTokens
+import MillraceEnvoyRateLimit
 
 /// Checks the tokens of one connection's calls. Clients send the same one with each call, so the last valid one is
 /// remembered.

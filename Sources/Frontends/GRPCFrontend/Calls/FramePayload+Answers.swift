@@ -1,4 +1,4 @@
-import EnvoyRateLimit
+import MillraceEnvoyRateLimit
 import NIOCore
 import NIOHPACK
 import NIOHTTP2

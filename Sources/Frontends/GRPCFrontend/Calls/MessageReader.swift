@@ -1,4 +1,4 @@
-import EnvoyRateLimit
+import MillraceEnvoyRateLimit
 import NIOCore
 
 /// Takes the messages out of the data of a call. Each has a prefix of five bytes: whether it is compressed, and its

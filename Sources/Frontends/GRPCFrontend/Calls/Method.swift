@@ -1,5 +1,5 @@
-import EnvoyRateLimit
-import Gubernator
+import MillraceEnvoyRateLimit
+import MillraceGubernator
 
 /// The methods that the server knows.
 enum Method: CaseIterable {

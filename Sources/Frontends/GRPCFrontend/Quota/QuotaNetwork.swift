@@ -1,5 +1,5 @@
-public import Basics
-public import DataPlaneShares
+public import MillraceBasics
+public import MillraceDataPlaneShares
 
 /// The node that hosts the quota service. It carries notices to the other nodes and keeps the metrics.
 public protocol QuotaNetwork: Sendable {

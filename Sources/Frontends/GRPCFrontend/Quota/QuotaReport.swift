@@ -1,7 +1,7 @@
-import EnvoyRateLimit
-import GRPCMessages
-import LimiterCore
-import DataPlaneShares
+import MillraceDataPlaneShares
+import MillraceEnvoyRateLimit
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import SwiftProtobuf
 
 /// A data plane's report on one bucket, with the bucket's limit.

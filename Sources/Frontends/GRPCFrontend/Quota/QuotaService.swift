@@ -1,11 +1,11 @@
-import Basics
-import Descriptors
-import EnvoyRateLimit
-import GRPCMessages
-import LimiterCore
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceDescriptors
+import MillraceEnvoyRateLimit
+import MillraceGRPCMessages
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP2
-import DataPlaneShares
 import Synchronization
 
 /// `RateLimitQuotaService` for all connections of the server: takes the data planes' reports, and sends them

@@ -1,5 +1,5 @@
-import GRPCMessages
-import DataPlaneShares
+import MillraceDataPlaneShares
+import MillraceGRPCMessages
 import SwiftProtobuf
 
 extension RateLimitQuotaResponse {

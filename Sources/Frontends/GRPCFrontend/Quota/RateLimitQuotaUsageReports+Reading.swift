@@ -1,5 +1,5 @@
-import EnvoyRateLimit
-import GRPCMessages
+import MillraceEnvoyRateLimit
+import MillraceGRPCMessages
 import SwiftProtobuf
 
 #if canImport(FoundationEssentials)

@@ -1,7 +1,7 @@
-import Basics
-import EnvoyRateLimit
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceEnvoyRateLimit
+import MillraceLimiterCore
 
 /// The buckets to which data planes have subscribed at this node, and what has to be sent and bought for them.
 ///

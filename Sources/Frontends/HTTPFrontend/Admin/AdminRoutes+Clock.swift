@@ -1,5 +1,5 @@
-import AdminAPI
 import HummingbirdCore
+import MillraceAdminAPI
 
 /// The routes for the cluster's clock.
 extension AdminRoutes {

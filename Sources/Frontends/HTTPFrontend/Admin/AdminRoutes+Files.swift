@@ -1,10 +1,10 @@
-import AccessTokens
-import Descriptors
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAccessTokens
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// The routes that apply files, and show the domains that came from them.
 extension AdminRoutes {

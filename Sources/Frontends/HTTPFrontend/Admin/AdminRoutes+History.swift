@@ -1,9 +1,9 @@
-import AccessTokens
-import Descriptors
 import HummingbirdCore
-import LimiterCore
+import MillraceAccessTokens
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// The routes for the rules' history and for rollbacks.
 extension AdminRoutes {

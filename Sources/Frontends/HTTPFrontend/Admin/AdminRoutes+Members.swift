@@ -1,7 +1,7 @@
-import AccessTokens
-import AdminAPI
-import Basics
 import HummingbirdCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceBasics
 import NIOCore
 
 /// The routes for the cluster's members and its leadership.

@@ -1,10 +1,10 @@
-import AccessTokens
-import AdminAPI
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// Answers everything except requests for tokens: rules, the cluster, busy keys, health and metrics.
 struct AdminRoutes: Sendable {

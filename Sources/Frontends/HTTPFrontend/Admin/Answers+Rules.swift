@@ -1,7 +1,7 @@
-import AdminAPI
-import Descriptors
-import LimiterCore
-import RuleFiles
+import MillraceAdminAPI
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// The answers of the routes for files, domains and the history. Rules themselves are written by `RuleFile`.
 extension Answers {

@@ -1,6 +1,6 @@
-import AdminAPI
-import LimiterCore
-import Observations
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceObservations
 
 /// The bodies of admin answers and events that only the server writes. `AdminAPI` has those that commands read too.
 enum Answers {

@@ -1,7 +1,7 @@
-import AdminAPI
-import LimiterCore
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceObservations
 import NIOCore
-import Observations
 
 /// A snapshot of the cluster, built once and shared by all readers of `GET /v1/events` on this node.
 actor EventFeed {

@@ -1,8 +1,8 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
+import MillraceObservations
 import NIOCore
-import Observations
 import ServiceLifecycle
 import Synchronization
 

@@ -1,10 +1,10 @@
-public import AdminAPI
-public import Basics
-public import Descriptors
-public import LimiterCore
-public import Observations
-public import RuleFiles
-public import Slots
+public import MillraceAdminAPI
+public import MillraceBasics
+public import MillraceDescriptors
+public import MillraceLimiterCore
+public import MillraceObservations
+public import MillraceRuleFiles
+public import MillraceSlots
 
 /// What the HTTP server needs from its node besides decisions: health, rules and statistics.
 ///

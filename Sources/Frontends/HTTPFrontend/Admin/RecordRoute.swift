@@ -1,8 +1,8 @@
-import Basics
 import HTTPTypes
 import HummingbirdCore
+import MillraceBasics
+import MillraceObservations
 import NIOCore
-import Observations
 import ServiceLifecycle
 import Synchronization
 

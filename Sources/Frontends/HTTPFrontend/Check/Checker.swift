@@ -1,13 +1,13 @@
-import AccessTokens
-import EnvoyRateLimit
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
 import Logging
+import MillraceAccessTokens
+import MillraceEnvoyRateLimit
+import MillraceLimiterCore
+import MillraceWire
 import NIOCore
 import NIOHTTP1
 import Synchronization
-import Wire
 
 /// Answers reverse proxies: takes one token for the visitor of a ``CheckRequest``.
 ///

@@ -1,7 +1,7 @@
-public import Basics
-import LimiterCore
+public import MillraceBasics
+import MillraceLimiterCore
+import MillraceWire
 import NIOCore
-import Wire
 
 /// The networks of the reverse proxies whose `X-Forwarded-For` a node believes.
 public struct TrustedProxies: Equatable, Sendable, CustomStringConvertible {

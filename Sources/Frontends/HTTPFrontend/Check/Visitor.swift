@@ -1,7 +1,7 @@
-import LimiterCore
+import MillraceLimiterCore
+import MillraceWire
 import NIOCore
 import NIOHTTP1
-import Wire
 
 /// Whom a reverse proxy asks about. It finds the visitor's key, and treats all header fields as the visitor's work.
 struct Visitor {

@@ -1,7 +1,7 @@
-import EnvoyRateLimit
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceEnvoyRateLimit
+import MillraceLimiterCore
 import NIOCore
 
 extension Acquirer {

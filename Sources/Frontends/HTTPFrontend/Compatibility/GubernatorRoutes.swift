@@ -1,10 +1,10 @@
-import AdminAPI
-import Gubernator
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAdminAPI
+import MillraceGubernator
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// Answers gubernator's HTTP calls, so that its users can move without changing their services.
 struct GubernatorRoutes: Sendable {

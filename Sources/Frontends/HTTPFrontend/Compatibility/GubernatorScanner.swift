@@ -1,4 +1,4 @@
-import Gubernator
+import MillraceGubernator
 
 /// Parses the body of `POST /v1/GetRateLimits`: protobuf's JSON, in which whole numbers may have quotes. Unknown fields
 /// are ignored, as gubernator does.

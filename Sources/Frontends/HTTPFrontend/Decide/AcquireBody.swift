@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// The parsed body of `POST /v1/acquire`. Strings are ranges of the body, so that nothing is copied unless one has
 /// escapes.

@@ -1,5 +1,5 @@
-import Connections
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP1
 

@@ -1,5 +1,5 @@
-import Connections
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 
 /// The requests of one event loop that wait for a decision of the runtime: at most one for each connection. It also

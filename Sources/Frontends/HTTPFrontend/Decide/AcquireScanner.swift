@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// Parses the body of `POST /v1/acquire` in one pass. It accepts strict JSON (RFC 8259) without unknown or repeated
 /// fields.

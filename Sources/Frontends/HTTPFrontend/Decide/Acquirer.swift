@@ -1,8 +1,8 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// Answers `POST /v1/acquire`, from this node's table if possible, otherwise through the runtime.
 struct Acquirer: Sendable {

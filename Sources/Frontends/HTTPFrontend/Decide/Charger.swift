@@ -1,6 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
 import NIOCore
 
 /// Answers `POST /v1/charge`: a bucket pays for tokens that were used without asking.

@@ -1,7 +1,7 @@
-import AdminAPI
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAdminAPI
+import MillraceLimiterCore
 import NIOCore
 
 /// Encodes a decision as an HTTP response: a JSON body, and header fields with the same content.

@@ -1,5 +1,5 @@
 import HTTPTypes
-import LimiterCore
+import MillraceLimiterCore
 
 extension IdempotencyKey {
     static let fieldName = HTTPField.Name("Idempotency-Key")!

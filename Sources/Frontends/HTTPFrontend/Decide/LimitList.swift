@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The limits of a key with an account, as the items of `RateLimit-Policy` and `RateLimit`.
 ///

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 import Synchronization
 
 /// The HTTP requests that wait for a decision of the runtime.

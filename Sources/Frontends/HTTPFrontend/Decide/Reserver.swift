@@ -1,6 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
 import NIOCore
 
 /// Makes, commits and cancels reservations. The cluster holds the tokens until it learns how many were used.

@@ -1,6 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
 
 extension Response {
     /// The same response, which says so if an earlier call with its idempotency key has done the work.

@@ -1,8 +1,8 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
+import MillraceSlots
 import NIOCore
-import Slots
 
 /// Takes, renews and gives back slots.
 struct SlotRoutes: Sendable {

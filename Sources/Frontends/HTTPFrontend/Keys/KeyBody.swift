@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// Parses the bodies of requests that change keys. It accepts strict JSON without unknown or repeated fields.
 enum KeyBody {

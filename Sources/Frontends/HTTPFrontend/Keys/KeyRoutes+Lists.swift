@@ -1,10 +1,10 @@
-import AccessTokens
-import AdminAPI
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// The routes that list a rule's keys, their usage and its plans.
 extension KeyRoutes {

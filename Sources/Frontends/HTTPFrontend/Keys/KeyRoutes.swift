@@ -1,10 +1,10 @@
-import AccessTokens
-import AdminAPI
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// Shows and changes the state of single keys: their usage, plan, block and terms.
 struct KeyRoutes: Sendable {

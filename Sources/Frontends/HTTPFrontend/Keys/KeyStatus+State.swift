@@ -1,6 +1,6 @@
-import AdminAPI
-import LimiterCore
-import RuleFiles
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials

@@ -1,4 +1,4 @@
-import CServedFiles
+import CMillraceServedFiles
 import HummingbirdCore
 import NIOCore
 

@@ -1,4 +1,4 @@
-import CServedFiles
+import CMillraceServedFiles
 import HTTPTypes
 import HummingbirdCore
 import NIOCore

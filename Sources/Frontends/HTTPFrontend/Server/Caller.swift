@@ -1,5 +1,5 @@
-import AccessTokens
 import HTTPTypes
+import MillraceAccessTokens
 
 /// The sender of a request, with its permissions.
 struct Caller: Sendable {

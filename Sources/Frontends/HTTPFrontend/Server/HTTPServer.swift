@@ -1,10 +1,10 @@
-public import AccessTokens
-import Basics
-public import Connections
 import HTTPTypes
 import HummingbirdCore
-public import LimiterCore
 public import Logging
+public import MillraceAccessTokens
+import MillraceBasics
+public import MillraceConnections
+public import MillraceLimiterCore
 public import NIOCore
 public import NIOPosix
 public import ServiceLifecycle

@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// Scans strict JSON (RFC 8259) in a body. The request parsers are built on it.
 ///

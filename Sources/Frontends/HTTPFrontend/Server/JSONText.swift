@@ -1,5 +1,5 @@
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// Writes JSON into a buffer. Fields appear in the order in which they are added.
 struct JSONText {

@@ -1,6 +1,6 @@
-import Connections
 import HTTPTypes
-import LimiterCore
+import MillraceConnections
+import MillraceLimiterCore
 import NIOCore
 import NIOHTTP1
 

@@ -1,6 +1,6 @@
-import Connections
 import HummingbirdCore
 import Logging
+import MillraceConnections
 import NIOCore
 import NIOHTTP1
 

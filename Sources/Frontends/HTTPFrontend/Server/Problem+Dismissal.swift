@@ -1,4 +1,4 @@
-import Connections
+import MillraceConnections
 
 extension Problem {
     /// The answer for a client that has lost its part of the node's budget.

@@ -1,8 +1,8 @@
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
-import RuleFiles
 
 /// An error response that says what is wrong and what to do (RFC 9457, "Problem Details for HTTP APIs").
 struct Problem: Error, Equatable {

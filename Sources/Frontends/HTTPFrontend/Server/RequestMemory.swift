@@ -1,4 +1,4 @@
-import Connections
+import MillraceConnections
 import NIOCore
 import Synchronization
 

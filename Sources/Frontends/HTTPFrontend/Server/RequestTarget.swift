@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// The path and the query of a request, split and percent-decoded.
 struct RequestTarget: Equatable {

@@ -1,13 +1,13 @@
-import AccessTokens
-import AdminAPI
-import Descriptors
-import Connections
 import HTTPTypes
 import HummingbirdCore
-import LimiterCore
+import MillraceAccessTokens
+import MillraceAdminAPI
+import MillraceConnections
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceWire
 import NIOCore
 import NIOHTTP1
-import Wire
 
 /// Checks the token of a request, and passes the request on to the function that answers it.
 struct Router: Sendable {

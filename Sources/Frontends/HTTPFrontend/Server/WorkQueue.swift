@@ -1,5 +1,5 @@
-import AccessTokens
 import Dispatch
+import MillraceAccessTokens
 import Synchronization
 
 /// Does work that may take long, such as parsing a file, on a thread of its own and one job at a time.

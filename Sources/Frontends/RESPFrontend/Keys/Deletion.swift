@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// A `DEL` in progress. It resets the token bucket of each of its keys.
 ///

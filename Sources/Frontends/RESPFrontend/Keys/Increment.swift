@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// An `INCREX` as a request to its key's window. Only the forms that limit something are such a request.
 ///

@@ -1,5 +1,5 @@
-import Accounts
-import LimiterCore
+import MillraceAccounts
+import MillraceLimiterCore
 
 /// Redis's own commands for counters that expire. Such a counter is a window that the caller brings.
 extension Session {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The counter of an `INCREX` key after a request, as Redis would show it.
 struct WindowCounter {

@@ -1,5 +1,5 @@
-import Accounts
-import LimiterCore
+import MillraceAccounts
+import MillraceLimiterCore
 
 /// The plain commands of one connection that go to the log together, and the replies that wait for them.
 struct PlainList {

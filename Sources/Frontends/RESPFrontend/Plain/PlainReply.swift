@@ -1,5 +1,5 @@
-import Accounts
-import LimiterCore
+import MillraceAccounts
+import MillraceLimiterCore
 
 /// How the results of plain commands become the reply to one command of a client.
 enum PlainReply {

@@ -1,4 +1,4 @@
-import Accounts
+import MillraceAccounts
 
 /// Redis's plain commands, for keys that hold integers. Their arguments are checked in its order, with its errors.
 extension Session {

@@ -1,6 +1,6 @@
-package import Accounts
-import Basics
-import LimiterCore
+package import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
 
 /// The way of plain commands to the log and back.
 ///

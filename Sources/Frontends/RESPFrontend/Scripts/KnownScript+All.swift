@@ -1,5 +1,5 @@
-import Accounts
-import LimiterCore
+import MillraceAccounts
+import MillraceLimiterCore
 
 // The table of known scripts. docs/guides/libraries.md lists their libraries and versions.
 

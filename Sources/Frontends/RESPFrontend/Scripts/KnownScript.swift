@@ -1,5 +1,5 @@
-import Accounts
-import LimiterCore
+import MillraceAccounts
+import MillraceLimiterCore
 
 /// A script of a limiter library, as one operation of the log and the reply that its result becomes.
 struct KnownScript: Sendable {

@@ -1,5 +1,5 @@
-public import Basics
 import Crypto
+public import MillraceBasics
 
 /// The libraries' scripts that a node answers, by their digests.
 public struct KnownScripts: Equatable, Sendable {

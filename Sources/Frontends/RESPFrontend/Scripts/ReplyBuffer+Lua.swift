@@ -1,4 +1,4 @@
-import Accounts
+import MillraceAccounts
 
 #if canImport(Glibc)
     import Glibc

@@ -1,4 +1,4 @@
-import Accounts
+import MillraceAccounts
 
 extension Session {
     /// `EVAL` or `EVALSHA` of the script at a place in ``KnownScript/all``.

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// What a node says as a Sentinel: its latest ``Topology``, and the primary that follows from it.
 ///

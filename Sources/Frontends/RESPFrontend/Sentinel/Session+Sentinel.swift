@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import Synchronization
 
 /// `SENTINEL`: how clients find the primary and the other nodes.

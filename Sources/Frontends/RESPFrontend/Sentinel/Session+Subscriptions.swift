@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// `SUBSCRIBE` and its relatives. Clients may name any channel, but only a new primary causes messages.
 extension Session {

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 
 /// What one node knows of its cluster, as far as Sentinel clients need it.
 public struct Topology: Equatable, Sendable {

@@ -1,5 +1,5 @@
-import Basics
-public import Descriptors
+import MillraceBasics
+public import MillraceDescriptors
 
 /// The descriptors of a domain with what each of them does, in words. Nodes show domains in this form.
 public struct DomainOutline: Equatable, Sendable, Decodable {

@@ -1,4 +1,4 @@
-public import LimiterCore
+public import MillraceLimiterCore
 
 /// A rule in words.
 extension Rule {

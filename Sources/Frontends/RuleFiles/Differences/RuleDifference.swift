@@ -1,5 +1,5 @@
-import Descriptors
-public import LimiterCore
+import MillraceDescriptors
+public import MillraceLimiterCore
 
 /// What applying files would change, as lines for people: `+` for what is new, `-` for what is removed, and `~` for
 /// what changes.

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// A position in a text. Line and column begin with 1; the column counts Unicode scalars.
 package struct Position: Equatable, Sendable {

@@ -1,5 +1,5 @@
-public import Descriptors
-import LimiterCore
+public import MillraceDescriptors
+import MillraceLimiterCore
 
 // A file of envoyproxy/ratelimit names no way of counting. So that depends on the cluster to which it is applied.
 

@@ -1,5 +1,5 @@
-import Descriptors
-import LimiterCore
+import MillraceDescriptors
+import MillraceLimiterCore
 
 /// Converts a file of envoyproxy/ratelimit to a ``Domain`` and its rules, and collects all problems.
 ///

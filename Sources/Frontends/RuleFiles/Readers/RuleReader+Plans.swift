@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Reads the parts of a rule that need an account for each key: quotas, plans, blocks and ids.
 extension RuleReader {

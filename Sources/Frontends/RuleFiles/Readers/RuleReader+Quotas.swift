@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Reads quotas, as `10000/month` or as `{tokens: 10000, per: month, timeZone: Europe/Berlin}`.
 extension RuleReader {

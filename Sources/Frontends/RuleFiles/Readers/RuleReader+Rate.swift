@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Reads a rate, as `100/min` or as `{tokens: 100, per: 1m}`.
 extension RuleReader {

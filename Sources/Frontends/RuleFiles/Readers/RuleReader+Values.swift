@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Reads single values, and reports those that are wrong.
 extension RuleReader {

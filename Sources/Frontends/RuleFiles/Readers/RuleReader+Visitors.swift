@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Reads the parts of a rule that concern reverse proxies: `key` and `methods`.
 extension RuleReader {

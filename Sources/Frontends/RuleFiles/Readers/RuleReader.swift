@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Converts a parsed document to rules and collects all problems. Rules with problems are missing from the result.
 package struct RuleReader {

@@ -1,5 +1,5 @@
-import Descriptors
-import LimiterCore
+import MillraceDescriptors
+import MillraceLimiterCore
 
 /// Collects the parts of a ``RuleSet`` from files, and the problems of all of them.
 struct RuleSetReader {

@@ -1,5 +1,5 @@
 import Foundation
-public import LimiterCore
+public import MillraceLimiterCore
 import Synchronization
 
 /// Finds time zones in the newer of two tables: the machine's, if it has one, and the one that comes with Foundation.

@@ -1,5 +1,5 @@
 import Foundation
-import LimiterCore
+import MillraceLimiterCore
 
 /// How a zone changes its clocks each year, as the end of its file says: `CET-1CEST,M3.5.0,M10.5.0/3`.
 struct YearlyChanges {

@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// One time zone in the format TZif, version 2 or later (RFC 8536). Foundation reads only its own table.
 struct ZoneFile {

@@ -1,5 +1,5 @@
 import Foundation
-import LimiterCore
+import MillraceLimiterCore
 
 /// The machine's table of time zones.
 struct ZoneFolder {

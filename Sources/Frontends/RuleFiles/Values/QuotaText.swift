@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Conversion between quotas and the way that people write them: `10000/month`, `1000 per day`, `5/15m`.
 package enum QuotaText {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// Conversion between rates and the way that people write them: `10/s`, `100/min`, `5/15m`, `1000 per hour`.
 package enum RateText {

@@ -1,4 +1,4 @@
-package import LimiterCore
+package import MillraceLimiterCore
 
 /// The terms of single keys as people write them, in requests, files and arguments.
 package enum TermsText {

@@ -1,6 +1,6 @@
 import Crypto
 import Foundation
-public import PeerTransport
+public import MillracePeerTransport
 
 /// Seals datagrams with ChaCha20-Poly1305. Each key is random, and serves one connection and one direction.
 public struct SealedDatagrams: DatagramProtection {

@@ -1,7 +1,7 @@
 import Crypto
+import MillracePeerTransport
+import MillraceWire
 import NIOCore
-import PeerTransport
-import Wire
 
 /// Encrypts one connection between nodes that share a secret. It feeds frames to a ``SecretSession``, and buffers
 /// writes until the connection is secure.

@@ -1,9 +1,9 @@
-import Basics
 package import Crypto
 import Foundation
+import MillraceBasics
+package import MillracePeerTransport
+package import MillraceWire
 package import NIOCore
-package import PeerTransport
-package import Wire
 
 /// One end of a connection between nodes that share a secret, as a value: frames come in, frames go out.
 ///

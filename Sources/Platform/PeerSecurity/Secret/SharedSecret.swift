@@ -1,5 +1,5 @@
+public import MillracePeerTransport
 public import NIOCore
-public import PeerTransport
 
 /// Protects the connections between nodes with a secret that all of them have.
 public struct SharedSecret: PeerProtection {

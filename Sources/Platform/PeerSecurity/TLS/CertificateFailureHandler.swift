@@ -1,7 +1,7 @@
 import Foundation
+import MillracePeerTransport
 import NIOCore
 import NIOSSL
-import PeerTransport
 
 /// Explains to operators why a TLS connection between nodes failed. It follows the TLS handler in the pipeline.
 ///

@@ -1,7 +1,7 @@
 import Foundation
+public import MillracePeerTransport
 public import NIOCore
 import NIOSSL
-public import PeerTransport
 
 /// Protects the connections between nodes with TLS 1.3. Both sides present a certificate from the same authority,
 /// issued for their host in `--cluster`. They sign messages that a third node relays.

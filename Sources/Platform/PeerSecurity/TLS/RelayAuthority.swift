@@ -1,7 +1,7 @@
-import PeerTransport
-import Basics
 import Crypto
 import Foundation
+import MillraceBasics
+import MillracePeerTransport
 import NIOSSL
 import SwiftASN1
 import X509

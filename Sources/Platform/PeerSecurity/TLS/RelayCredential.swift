@@ -1,5 +1,5 @@
-import Basics
 import Foundation
+import MillraceBasics
 
 /// Shows that a key for relayed messages belongs to the node that a certificate names.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// Tells the operator why a relayed message cannot have come from the node that it names.
 struct RelayFault: Error, Equatable, CustomStringConvertible {

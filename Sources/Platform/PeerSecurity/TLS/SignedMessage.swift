@@ -1,6 +1,6 @@
-import Basics
 import Crypto
 import Foundation
+import MillraceBasics
 
 /// A message that a third node relays, with the signature of its origin.
 ///

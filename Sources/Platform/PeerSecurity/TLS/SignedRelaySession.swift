@@ -1,8 +1,8 @@
-import Basics
 import Crypto
 import Foundation
+import MillraceBasics
+import MillracePeerTransport
 import NIOCore
-import PeerTransport
 
 /// Signs what this node sends to one other node through relays, and checks what comes back.
 ///

@@ -1,6 +1,6 @@
-import Connections
+import MillraceConnections
+import MillraceWire
 import NIOCore
-import Wire
 
 /// A connected embedded client. Like everything here, it is confined to the event loop.
 final class ClientLink {

@@ -1,5 +1,5 @@
+import MillraceWire
 package import NIOCore
-import Wire
 
 /// The messages queued for one embedded client, oldest first.
 ///

@@ -1,8 +1,8 @@
-import Basics
-import Connections
 import Logging
+import MillraceBasics
+import MillraceConnections
+import MillraceWire
 public import NIOCore
-import Wire
 
 // Embedded clients connect to a port of their own, or to the peers' port of a node without a secret and without TLS.
 

@@ -1,6 +1,6 @@
+import MillraceBasics
+package import MillraceWire
 package import NIOCore
-import Basics
-package import Wire
 
 /// Encrypts and authenticates numbered datagrams, with one key for each direction.
 public protocol DatagramSeal: Sendable {

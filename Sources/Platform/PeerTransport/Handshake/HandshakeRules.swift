@@ -1,5 +1,5 @@
-package import Basics
-package import Wire
+package import MillraceBasics
+package import MillraceWire
 
 /// Decides whether this node accepts a hello. It does no I/O.
 ///

@@ -1,5 +1,5 @@
-package import Basics
-import Wire
+package import MillraceBasics
+import MillraceWire
 
 /// Identifies one of several connections between two processes.
 package struct ConnectionIdentity: Equatable, Sendable {

@@ -1,6 +1,6 @@
-public import Basics
+public import MillraceBasics
+import MillraceWire
 import NIOCore
-import Wire
 
 // Each side of a new connection says a few things about itself before its first pulse, and again when they change.
 //

@@ -1,7 +1,7 @@
 import Logging
+import MillraceBasics
+import MillraceWire
 import NIOCore
-import Basics
-import Wire
 
 /// A problem with one node; 0 stands for an unknown one. It is logged once, and again only after
 /// ``PeerTransport/Configuration/complaintInterval`` or a connection to that node.

@@ -1,5 +1,5 @@
-package import Basics
-import Wire
+package import MillraceBasics
+import MillraceWire
 
 // What a node without a cluster has heard about the clusters of others.
 

@@ -1,5 +1,5 @@
-package import Basics
-package import Wire
+package import MillraceBasics
+package import MillraceWire
 
 /// Why a connection between nodes cannot be protected, for the logs of both sides.
 package struct ProtectionFailure: Error, Equatable, CustomStringConvertible {

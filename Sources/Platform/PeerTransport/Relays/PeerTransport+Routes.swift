@@ -1,6 +1,6 @@
 import Logging
+import MillraceBasics
 package import NIOCore
-import Basics
 
 // Finds out which connections still work, long before the kernel does.
 

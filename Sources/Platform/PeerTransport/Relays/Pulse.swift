@@ -1,5 +1,5 @@
-package import Basics
-package import Wire
+package import MillraceBasics
+package import MillraceWire
 
 /// The message that a node sends to each connected peer every 50 ms. It shows that the node is alive, and lists the
 /// nodes that it hears. It is left out if it has no news and other messages have just been sent.

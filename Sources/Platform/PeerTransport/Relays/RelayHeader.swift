@@ -1,5 +1,5 @@
-import Basics
-import Wire
+import MillraceBasics
+import MillraceWire
 
 /// The beginning of a relay frame, before the message.
 struct RelayHeader {

@@ -1,4 +1,4 @@
-public import Basics
+public import MillraceBasics
 public import NIOCore
 
 /// The messages between this node and one other that go through third nodes, with the signatures of their senders.

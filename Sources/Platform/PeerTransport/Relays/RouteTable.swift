@@ -1,5 +1,5 @@
+package import MillraceBasics
 package import NIOCore
-package import Basics
 
 /// Tracks which peers can be reached directly, and through which node to reach the others.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The names of the files in a data folder. Numbers are padded hexadecimal, so that names sort as the numbers do.
 package enum FileName {

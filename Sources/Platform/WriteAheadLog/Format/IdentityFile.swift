@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The file that says whose data the folder holds. It is text with a checksum, so that an operator can read it.
 package struct IdentityFile: Equatable, Sendable {

@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 package import Raft
 
 /// One record of the log.

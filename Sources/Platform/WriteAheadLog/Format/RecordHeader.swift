@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 
 /// The 48 bytes before every record's body.
 ///

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 package import Raft
 
 /// The first record of every segment. It repeats everything that earlier segments recorded, except for entries. So

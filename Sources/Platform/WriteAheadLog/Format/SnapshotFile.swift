@@ -1,4 +1,4 @@
-package import Basics
+package import MillraceBasics
 package import Raft
 
 /// The bytes of a snapshot's file.

@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 package import Raft
 
 /// Rebuilds a node's state from the bytes of its log, or says why that is impossible. This is a value without I/O.

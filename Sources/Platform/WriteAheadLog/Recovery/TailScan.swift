@@ -1,5 +1,5 @@
-import Basics
 import Glibc
+import MillraceBasics
 
 /// What is in a segment after the position where reading stopped.
 package struct TailScan: Equatable, Sendable {

@@ -1,8 +1,8 @@
-import Basics
 import Dispatch
 import Glibc
 import Logging
-import NodeRuntime
+import MillraceBasics
+import MillraceNodeRuntime
 import Synchronization
 import WriteAheadLog
 

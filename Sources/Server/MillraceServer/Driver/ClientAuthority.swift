@@ -1,5 +1,5 @@
-import AccessTokens
-import LimiterCore
+import MillraceAccessTokens
+import MillraceLimiterCore
 
 /// Whether an embedded client may make a request about keys.
 enum ClientAuthority: Equatable {

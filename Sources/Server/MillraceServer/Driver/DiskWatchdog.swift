@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Notices a disk that hangs. While writes are waiting, it adds up the time since the last one became durable.
 ///

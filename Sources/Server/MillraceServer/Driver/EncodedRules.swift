@@ -1,7 +1,7 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
+import MillracePeerTransport
 import NIOCore
-import PeerTransport
 
 /// The rules as embedded clients get them. All clients share one copy of the bytes, whenever they connect.
 struct EncodedRules {

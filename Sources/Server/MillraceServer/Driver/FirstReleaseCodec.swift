@@ -1,6 +1,6 @@
-import Basics
-import Holders
-import LimiterCore
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
 
 /// The messages of embedded clients of release d699631, which speak format 2.
 ///

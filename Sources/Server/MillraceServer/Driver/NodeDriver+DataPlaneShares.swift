@@ -1,7 +1,7 @@
-import Basics
-import GRPCFrontend
-import LimiterCore
-import DataPlaneShares
+import MillraceBasics
+import MillraceDataPlaneShares
+import MillraceGRPCFrontend
+import MillraceLimiterCore
 import Synchronization
 
 extension NodeDriver: QuotaNetwork {

@@ -1,22 +1,22 @@
-import AccessTokens
-import Accounts
-import Basics
-import ClusterState
-import Discovery
-import Holders
-import LimiterCore
 import Logging
+import MillraceAccessTokens
+import MillraceAccounts
+import MillraceBasics
+import MillraceClusterState
+import MillraceDataPlaneShares
+import MillraceDiscovery
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceObservations
+import MillracePeerTransport
+import MillraceRESPFrontend
+import MillraceSlots
+import MillraceSystemTime
 import NIOCore
 import NIOPosix
-import NodeRuntime
-import Observations
-import PeerTransport
-import DataPlaneShares
-import RESPFrontend
 import Raft
-import Slots
 import Synchronization
-import SystemTime
 import WriteAheadLog
 
 /// Drives one ``NodeRuntime`` on one event loop.

@@ -1,4 +1,4 @@
-import Accounts
+import MillraceAccounts
 
 /// Those who wait for the answers to plain commands: one for each event loop of the Redis port.
 struct PlainCallers {

@@ -1,5 +1,5 @@
-import LimiterCore
-import Slots
+import MillraceLimiterCore
+import MillraceSlots
 
 /// The callers that wait for an answer about a slot, by the numbers of their requests.
 struct SlotCallers {

@@ -1,5 +1,5 @@
 import Logging
-import PeerSecurity
+import MillracePeerSecurity
 
 /// Notices when a node's certificate has been replaced, so that renewing it needs no restart.
 struct CertificateWatcher: FileWatcher {

@@ -1,5 +1,5 @@
-import Basics
 import Logging
+import MillraceBasics
 import ServiceLifecycle
 
 extension Node {

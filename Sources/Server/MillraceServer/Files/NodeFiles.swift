@@ -1,5 +1,5 @@
-import PeerSecurity
-import RuleFiles
+import MillracePeerSecurity
+import MillraceRuleFiles
 
 /// The files that a node's options name, as they are when it starts.
 struct NodeFiles: Sendable {

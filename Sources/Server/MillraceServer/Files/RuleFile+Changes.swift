@@ -1,7 +1,7 @@
-import ClusterState
-import HTTPFrontend
-import NodeRuntime
-import RuleFiles
+import MillraceClusterState
+import MillraceHTTPFrontend
+import MillraceNodeRuntime
+import MillraceRuleFiles
 
 extension RuleFile.Contents {
     /// The changes that apply the file.

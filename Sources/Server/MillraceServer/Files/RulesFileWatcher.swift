@@ -1,10 +1,10 @@
-import ClusterState
-import Descriptors
-import HTTPFrontend
-import LimiterCore
 import Logging
-import NodeRuntime
-import RuleFiles
+import MillraceClusterState
+import MillraceDescriptors
+import MillraceHTTPFrontend
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceRuleFiles
 import Synchronization
 
 /// Reads the files of `--rules` when they change, and does what ``RulesFileState`` says.

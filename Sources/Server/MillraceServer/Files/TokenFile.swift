@@ -1,5 +1,5 @@
-import AccessTokens
 import Foundation
+import MillraceAccessTokens
 
 /// The file of `--tokens`, as it was when the node started, and the tokens that it has made valid.
 struct TokenFile: Sendable {

@@ -1,6 +1,6 @@
-import AccessTokens
 import Foundation
 import Logging
+import MillraceAccessTokens
 
 /// Reloads the token file when it changes. If the new one is broken, the old tokens stay valid.
 struct TokenFileWatcher: FileWatcher {

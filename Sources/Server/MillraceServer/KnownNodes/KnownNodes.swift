@@ -1,5 +1,5 @@
-import Basics
-import RESPFrontend
+import MillraceBasics
+import MillraceRESPFrontend
 
 /// What a node knows about the nodes of its cluster, besides what the log says.
 struct KnownNodes: Equatable, Sendable {

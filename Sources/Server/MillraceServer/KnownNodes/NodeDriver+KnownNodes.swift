@@ -1,10 +1,10 @@
-import Basics
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
+import MillracePeerTransport
+import MillraceRESPFrontend
+import MillraceSystemTime
 import NIOCore
-import PeerTransport
-import RESPFrontend
 import Synchronization
-import SystemTime
 
 /// What the nodes say about themselves. Any thread may call these.
 extension NodeDriver {

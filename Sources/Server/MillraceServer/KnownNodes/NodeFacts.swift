@@ -1,5 +1,5 @@
-import Basics
-import RESPFrontend
+import MillraceBasics
+import MillraceRESPFrontend
 
 /// What a node tells the others about itself. It is not in the log, because it may change with each start.
 ///

@@ -1,6 +1,6 @@
-import LimiterCore
-import NodeRuntime
-import SystemTime
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceSystemTime
 
 // The process may pause between the readings of two clocks. Each order below can only make an outage seem shorter.
 

@@ -1,5 +1,5 @@
-import LimiterCore
-import RuleFiles
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// Follows a node's refusals of new keys, and says when to tell operators which limit has no room.
 struct KeyShortage {

@@ -1,5 +1,5 @@
 import Histogram
-import Observations
+import MillraceObservations
 
 /// How long requests took, to within 1 %, in an HdrHistogram. All times are in nanoseconds.
 struct Latencies: Sendable {

@@ -1,5 +1,5 @@
-import Owners
-import PeerTransport
+import MillraceOwners
+import MillracePeerTransport
 
 extension MetricsText {
     /// Repeats counters under the names that they had in earlier releases, for the dashboards and alerts that use them.

@@ -1,5 +1,5 @@
-import LimiterCore
-import Owners
+import MillraceLimiterCore
+import MillraceOwners
 import WriteAheadLog
 
 /// What a node's loop knows of its decisions.

@@ -1,14 +1,14 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
 import Logging
-import NodeRuntime
-import Observations
-import Owners
-import PeerTransport
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceObservations
+import MillraceOwners
+import MillracePeerTransport
+import MillraceSystemTime
 import Raft
-import SystemTime
 import WriteAheadLog
 
 /// What a node counts and remembers for those who watch it. It is used only on the driver's loop.

@@ -1,8 +1,8 @@
-import Basics
-import Holders
-import LimiterCore
-import Observations
-import PeerTransport
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceObservations
+import MillracePeerTransport
 
 /// Records the requests of this node and its clients during a recording. It is used only on the driver's loop.
 struct NodeRecorder {

@@ -1,4 +1,4 @@
-import Owners
+import MillraceOwners
 
 /// How many connections of each kind a node accepts at a time, so that the node never runs out of file descriptors.
 struct ConnectionLimits: Equatable, Sendable {

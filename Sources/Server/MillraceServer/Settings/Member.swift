@@ -1,5 +1,5 @@
-public import Basics
 import Foundation
+public import MillraceBasics
 
 extension Address {
     /// Reads the `HOST:PORT` of a setting.

@@ -1,10 +1,10 @@
-public import Basics
-package import Discovery
-public import HTTPFrontend
-package import NodeRuntime
-import Owners
-public import PeerSecurity
-public import RESPFrontend
+public import MillraceBasics
+package import MillraceDiscovery
+public import MillraceHTTPFrontend
+package import MillraceNodeRuntime
+import MillraceOwners
+public import MillracePeerSecurity
+public import MillraceRESPFrontend
 
 /// The settings of one node.
 public struct NodeOptions: Sendable {

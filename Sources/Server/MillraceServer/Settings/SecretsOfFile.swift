@@ -1,5 +1,5 @@
-import PeerSecurity
-import RuleFiles
+import MillracePeerSecurity
+import MillraceRuleFiles
 
 /// Reads the file of `--secret-file`.
 func readSecrets(_ file: String) throws(StartFailure) -> [ClusterSecret] {

@@ -1,10 +1,10 @@
-import Basics
-import Discovery
-import HTTPFrontend
 public import Logging
-import NodeRuntime
-import PeerSecurity
-import RESPFrontend
+import MillraceBasics
+import MillraceDiscovery
+import MillraceHTTPFrontend
+import MillraceNodeRuntime
+import MillracePeerSecurity
+import MillraceRESPFrontend
 
 /// Turns the settings into a node's options.
 extension Settings {

@@ -1,6 +1,6 @@
-import Basics
 import Foundation
-import RuleFiles
+import MillraceBasics
+import MillraceRuleFiles
 
 /// Reads single values. Each error begins with the place where the operator wrote the value.
 extension Settings {

@@ -1,6 +1,6 @@
-import AccessTokens
 import Foundation
-package import RuleFiles
+import MillraceAccessTokens
+package import MillraceRuleFiles
 
 /// A node's settings as text. The environment overrides the YAML file, and the command line overrides both.
 public struct Settings: Sendable {

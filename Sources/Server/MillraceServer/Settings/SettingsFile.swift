@@ -1,4 +1,4 @@
-import RuleFiles
+import MillraceRuleFiles
 
 /// The file of `--config`: YAML or JSON, with the settings' names as keys.
 enum SettingsFile {

@@ -1,8 +1,8 @@
-import AdminAPI
 import Foundation
+import MillraceAdminAPI
 import MillraceServer
+import MillraceTerminalOutput
 import NIOHTTP1
-import TerminalOutput
 
 /// The requests about keys that take more than one exchange.
 extension HTTPClient {

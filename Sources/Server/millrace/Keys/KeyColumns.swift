@@ -1,8 +1,8 @@
-import AdminAPI
 import Foundation
-import LimiterCore
-import RuleFiles
-import TerminalOutput
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceTerminalOutput
 
 /// What the columns of a table of keys mean.
 struct KeyColumns {

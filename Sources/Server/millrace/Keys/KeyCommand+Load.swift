@@ -1,10 +1,10 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceCommandLineSupport
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
-import TerminalOutput
+import MillraceTerminalOutput
 
 extension KeyCommand {
     /// `millrace key load`.

@@ -1,7 +1,7 @@
 import ArgumentParser
-import LimiterCore
-import RuleFiles
-import TerminalOutput
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceTerminalOutput
 
 extension KeyCommand {
     /// `millrace key set`.

@@ -1,10 +1,10 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceAdminAPI
+import MillraceCommandLineSupport
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 /// `millrace key`: the state of single keys.
 struct KeyCommand: AsyncParsableCommand {

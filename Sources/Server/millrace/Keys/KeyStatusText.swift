@@ -1,6 +1,6 @@
-import AdminAPI
 import Foundation
-import TerminalOutput
+import MillraceAdminAPI
+import MillraceTerminalOutput
 
 /// A key's state and the history of keys, as text for people.
 enum KeyStatusText {

@@ -1,7 +1,7 @@
 import Foundation
-import LimiterCore
-import RuleFiles
-import TerminalOutput
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceTerminalOutput
 
 /// The keys of a CSV file with their plans and terms.
 struct KeyTable {

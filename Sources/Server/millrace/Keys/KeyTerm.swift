@@ -1,6 +1,6 @@
-import AdminAPI
-import LimiterCore
-import RuleFiles
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// What a key can have beside its plan: a column of `millrace key load`, and an option of `millrace key set`.
 enum KeyTerm: String, CaseIterable {

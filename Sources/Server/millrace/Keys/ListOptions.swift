@@ -1,8 +1,8 @@
-import AdminAPI
 import ArgumentParser
 import Foundation
+import MillraceAdminAPI
 import MillraceServer
-import TerminalOutput
+import MillraceTerminalOutput
 
 /// What `millrace key list` and `millrace usage` share: which keys they print, and how.
 struct ListOptions: ParsableArguments {

@@ -1,7 +1,7 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceCommandLineSupport
 
 /// `millrace usage`: the export for bills.
 struct UsageCommand: AsyncParsableCommand {

@@ -1,8 +1,8 @@
-import AdminAPI
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceCommandLineSupport
 import MillraceServer
-import TerminalOutput
+import MillraceTerminalOutput
 import UnixSignals
 
 /// Requests a membership change, and reports progress until the cluster has completed it.

@@ -1,8 +1,8 @@
-import AdminAPI
 import ArgumentParser
-import Basics
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceBasics
+import MillraceCommandLineSupport
 import MillraceServer
 
 /// `millrace member`: who belongs to a running cluster.

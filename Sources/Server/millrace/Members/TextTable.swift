@@ -1,4 +1,4 @@
-import TerminalOutput
+import MillraceTerminalOutput
 
 /// Columns of text for a terminal. A cell may come from a node, so control characters are made visible.
 struct TextTable {

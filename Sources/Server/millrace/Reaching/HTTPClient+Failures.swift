@@ -1,5 +1,5 @@
-import Basics
 import Foundation
+import MillraceBasics
 import MillraceServer
 import NIOCore
 import NIOHTTP1

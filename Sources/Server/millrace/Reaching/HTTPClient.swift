@@ -1,10 +1,10 @@
-import Basics
 import Foundation
+import MillraceBasics
+import MillraceRuleFiles
 import MillraceServer
 import NIOCore
 import NIOHTTP1
 import NIOSSL
-import RuleFiles
 
 /// Talks to a node's HTTP front end for the commands that look at a cluster or change its rules.
 ///

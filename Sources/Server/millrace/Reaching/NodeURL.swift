@@ -1,4 +1,4 @@
-import Basics
+import MillraceBasics
 import MillraceServer
 
 /// Where a node answers HTTP.

@@ -1,10 +1,10 @@
-import Basics
 import Foundation
+import MillraceBasics
+import MillraceTerminalOutput
 import NIOCore
 import NIOPosix
 import NIOSSL
 import SwiftASN1
-import TerminalOutput
 import X509
 
 /// The certificate that a port shows. It serves only to explain a failure: nothing is sent to an unverified port.

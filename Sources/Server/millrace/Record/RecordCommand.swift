@@ -1,10 +1,10 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceAdminAPI
+import MillraceCommandLineSupport
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 /// `millrace record`: records the cluster's traffic.
 struct RecordCommand: AsyncParsableCommand {

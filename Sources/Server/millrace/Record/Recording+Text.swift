@@ -1,7 +1,7 @@
 import Foundation
-import Holders
-import LimiterCore
-import RuleFiles
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceRuleFiles
 
 extension Recording {
     /// The two files of a recording. Their lines are JSON.

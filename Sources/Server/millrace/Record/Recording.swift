@@ -1,5 +1,5 @@
-import Holders
-import LimiterCore
+import MillraceHolders
+import MillraceLimiterCore
 
 /// A recording of a cluster's traffic, put together from the batches of all processes.
 ///

@@ -1,6 +1,6 @@
 import Foundation
+import MillraceObservations
 import MillraceServer
-import Observations
 import Synchronization
 import UnixSignals
 

@@ -1,5 +1,5 @@
-import Basics
-import Holders
+import MillraceBasics
+import MillraceHolders
 
 /// Reads the answer to `GET /v1/record`, which may come in parts of any length.
 ///

@@ -1,11 +1,11 @@
 import ArgumentParser
-import ClusterState
-import CommandLineSupport
-import Descriptors
 import Foundation
-import LimiterCore
+import MillraceClusterState
+import MillraceCommandLineSupport
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 /// `millrace check`: validates files without a cluster.
 struct Check: AsyncParsableCommand {

@@ -1,8 +1,8 @@
 import Foundation
-import LimiterCore
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
-import TerminalOutput
+import MillraceTerminalOutput
 
 /// A node's answer to `GET /v1/history`, as human-readable text.
 struct RuleHistoryText {

@@ -1,6 +1,6 @@
 import Foundation
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 extension RuleSet {
     /// Loads files for a command: it prints their warnings, and their problems end it with the code for that.

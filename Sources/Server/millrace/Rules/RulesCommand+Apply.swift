@@ -1,12 +1,12 @@
-import AdminAPI
 import ArgumentParser
-import ClusterState
-import CommandLineSupport
-import Descriptors
 import Foundation
-import LimiterCore
+import MillraceAdminAPI
+import MillraceClusterState
+import MillraceCommandLineSupport
+import MillraceDescriptors
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 extension RulesCommand {
     /// `millrace rules apply`.

@@ -1,9 +1,9 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceCommandLineSupport
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 extension RulesCommand {
     /// `millrace rules history`.

@@ -1,9 +1,9 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceCommandLineSupport
+import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceServer
-import RuleFiles
 
 /// `millrace rules`: the rules of a running cluster.
 struct RulesCommand: AsyncParsableCommand {

@@ -1,13 +1,13 @@
 import ArgumentParser
-import Basics
-import CommandLineSupport
 import Foundation
-import LimiterCore
 import Logging
+import MillraceBasics
+import MillraceCommandLineSupport
+import MillraceLimiterCore
+import MillracePeerSecurity
+import MillraceRuleFiles
 import MillraceServer
 import NIOPosix
-import PeerSecurity
-import RuleFiles
 import ServiceLifecycle
 
 /// `millrace dev`: a whole cluster in one process, to try things out.

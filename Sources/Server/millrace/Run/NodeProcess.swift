@@ -1,7 +1,7 @@
 public import ArgumentParser
-import CommandLineSupport
 import Foundation
 public import Logging
+import MillraceCommandLineSupport
 import MillraceServer
 import NIOCore
 import NIOPosix

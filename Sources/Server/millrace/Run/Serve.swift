@@ -1,7 +1,7 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
 import Logging
+import MillraceCommandLineSupport
 import MillraceServer
 
 /// `millrace serve`: one node of a cluster.

@@ -1,8 +1,8 @@
 import ArgumentParser
-import Basics
-import ClusterState
-import CommandLineSupport
 import Foundation
+import MillraceBasics
+import MillraceClusterState
+import MillraceCommandLineSupport
 import MillraceServer
 import Raft
 import WriteAheadLog

@@ -1,5 +1,5 @@
-import LimiterCore
-import TerminalOutput
+import MillraceLimiterCore
+import MillraceTerminalOutput
 
 /// The key that `millrace top` follows, and its latest state.
 struct Following: Sendable {

@@ -1,6 +1,6 @@
-import AdminAPI
-import LimiterCore
-import TerminalOutput
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceTerminalOutput
 
 /// What `millrace top` shows, as lines of text. It reads no clock and no keyboard.
 struct Screen: Sendable {

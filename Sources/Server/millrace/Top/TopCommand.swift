@@ -1,8 +1,8 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
-import LimiterCore
+import MillraceAdminAPI
+import MillraceCommandLineSupport
+import MillraceLimiterCore
 import MillraceServer
 import Synchronization
 import UnixSignals

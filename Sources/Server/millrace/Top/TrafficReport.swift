@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// The `traffic` event of `GET /v1/events`.
 struct TrafficReport: Decodable, Equatable, Sendable {

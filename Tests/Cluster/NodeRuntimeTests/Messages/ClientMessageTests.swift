@@ -1,12 +1,12 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
-import Owners
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceOwners
+import MillraceSlots
 import Raft
-import Slots
-import Testing
 import TestSupport
+import Testing
 
 /// The messages between embedded clients and nodes.
 struct ClientMessageTests {

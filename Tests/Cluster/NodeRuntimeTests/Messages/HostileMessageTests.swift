@@ -1,6 +1,6 @@
-import Basics
-import LimiterCore
-import NodeRuntime
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceNodeRuntime
 import Raft
 import Testing
 

@@ -1,8 +1,8 @@
-import Basics
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceBasics
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 import Raft
 import Testing
 

@@ -1,9 +1,9 @@
-import Basics
-import ClusterState
-import Holders
-import LimiterCore
-import NodeRuntime
-import Owners
+import MillraceBasics
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+import MillraceOwners
 import Raft
 import TestSupport
 

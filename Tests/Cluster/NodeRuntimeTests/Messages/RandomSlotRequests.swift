@@ -1,5 +1,5 @@
-import Basics
-import Slots
+import MillraceBasics
+import MillraceSlots
 import TestSupport
 
 extension SplitMix64 {

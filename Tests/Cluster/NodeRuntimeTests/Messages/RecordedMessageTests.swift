@@ -1,6 +1,6 @@
-import ClusterState
 import Foundation
-import NodeRuntime
+import MillraceClusterState
+import MillraceNodeRuntime
 import Raft
 import TestSupport
 import Testing

@@ -1,9 +1,9 @@
-import Basics
-import NodeRuntime
-import Owners
+import MillraceBasics
+import MillraceNodeRuntime
+import MillraceOwners
 import Raft
-import Testing
 import TestSupport
+import Testing
 
 /// An encoded message decodes to the same message. Other bytes are refused, or they are the only encoding of another
 /// message.

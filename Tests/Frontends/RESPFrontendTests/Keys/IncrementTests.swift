@@ -1,6 +1,6 @@
 import FrontendTestSupport
-import LimiterCore
-import RESPFrontend
+import MillraceLimiterCore
+import MillraceRESPFrontend
 import Testing
 
 /// `INCREX`, `GET`, `TTL` and `PTTL`. Unless a test says otherwise, Redis 8.8.0 gives the same replies.

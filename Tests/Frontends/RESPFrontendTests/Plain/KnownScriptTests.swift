@@ -1,11 +1,11 @@
-import Basics
 import FrontendTestSupport
-import LimiterCore
+import MillraceBasics
+import MillraceLimiterCore
 import Synchronization
 import TestSupport
 import Testing
 
-@testable import RESPFrontend
+@testable import MillraceRESPFrontend
 
 @Suite struct KnownScriptTests {
     /// Each step is a call with its reply, or seconds to wait. A call is a command, or a script's name with its keys

@@ -1,9 +1,9 @@
-import Accounts
-import Basics
 import FrontendTestSupport
-import LimiterCore
-import LimiterModel
-import RESPFrontend
+import MillraceAccounts
+import MillraceBasics
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceRESPFrontend
 import TestSupport
 import Testing
 

@@ -1,7 +1,7 @@
-import Basics
-import RESPFrontend
-import Testing
+import MillraceBasics
+import MillraceRESPFrontend
 import TestSupport
+import Testing
 
 /// The result of parsing some input: the commands as lists of arguments, and the error.
 struct Reading: Equatable {

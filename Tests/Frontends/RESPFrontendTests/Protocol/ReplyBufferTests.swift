@@ -1,7 +1,7 @@
-import Basics
-import RESPFrontend
-import Testing
+import MillraceBasics
+import MillraceRESPFrontend
 import TestSupport
+import Testing
 
 /// The bytes that `write` adds to an empty buffer.
 func written(_ version: ProtocolVersion = .resp2, _ write: (inout ReplyBuffer) -> Void) -> String {

@@ -1,6 +1,6 @@
+import MillraceRESPFrontend
 import NIOCore
 import NIOEmbedded
-import RESPFrontend
 import TestSupport
 import Testing
 

@@ -1,5 +1,5 @@
-import Basics
-import RESPFrontend
+import MillraceBasics
+import MillraceRESPFrontend
 import Testing
 
 @Suite struct SentinelViewTests {

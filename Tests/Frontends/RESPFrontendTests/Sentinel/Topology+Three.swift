@@ -1,5 +1,5 @@
-import Basics
-import RESPFrontend
+import MillraceBasics
+import MillraceRESPFrontend
 
 extension Topology {
     /// Three nodes, as one of them sees them. Node 1 has the address `n1:7001`, and so on.

@@ -1,4 +1,4 @@
-import RingElection
+import MillraceRingElection
 import Testing
 
 /// Repaired rings in steps. In each step, all members tick, and then all messages are delivered.

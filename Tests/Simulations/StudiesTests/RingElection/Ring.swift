@@ -1,5 +1,5 @@
-import Basics
-import RingElection
+import MillraceBasics
+import MillraceRingElection
 import TestSupport
 
 extension SplitMix64 {

@@ -1,7 +1,7 @@
-import Basics
-import RingElection
-import Testing
+import MillraceBasics
+import MillraceRingElection
 import TestSupport
+import Testing
 
 @Suite struct LCRTests {
     static func ring(_ uids: [UInt64]) -> Ring<LCR> { Ring(uids.map { LCR(uid: $0) }) }

@@ -1,6 +1,6 @@
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceCommandLineSupport
 import MillraceServer
 
 extension Bench {

@@ -1,9 +1,9 @@
-import AdminAPI
 import ArgumentParser
-import CommandLineSupport
 import Foundation
+import MillraceAdminAPI
+import MillraceCommandLineSupport
 import MillraceServer
-import TerminalOutput
+import MillraceTerminalOutput
 
 extension Bench {
     /// `millrace bench keys`: what millions of live keys cost.

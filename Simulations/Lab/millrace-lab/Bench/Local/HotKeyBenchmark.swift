@@ -1,5 +1,5 @@
-import CTableWalk
-import LimiterCore
+import CMillraceTableWalk
+import MillraceLimiterCore
 import Synchronization
 
 /// One key that is asked for again and again, and its reference.

@@ -1,5 +1,5 @@
-import CTableWalk
-import LimiterCore
+import CMillraceTableWalk
+import MillraceLimiterCore
 import Synchronization
 
 /// Measures local decisions, and references in the same run.

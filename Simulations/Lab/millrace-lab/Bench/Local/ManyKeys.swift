@@ -1,4 +1,4 @@
-import LimiterCore
+import MillraceLimiterCore
 
 /// Measures decisions for many keys in random order, and the same work in C.
 final class ManyKeys {

@@ -1,5 +1,5 @@
-import CTableWalk
-import LimiterCore
+import CMillraceTableWalk
+import MillraceLimiterCore
 
 /// The table of allowances in C, as a reference: the same records, probing, locks and spending (`table_walk.h`).
 ///

@@ -1,5 +1,5 @@
-import AdminAPI
 import Foundation
+import MillraceAdminAPI
 import MillraceServer
 
 /// Three nodes, each in a process of its own. They are numbered from 1.
