@@ -248,15 +248,15 @@ func withIndirectDependencies(_ all: [Target]) -> [Target] {
 
 let targets = selected(of: withIndirectDependencies(sources + simulations + examples + testTargets))
 
-func isSelected(_ name: String) -> Bool { targets.contains { $0.name == name } }
+let targetNames = Set(targets.map(\.name))
 
 let libraries: [Product] =
     ["MillraceClient", "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird", "Raft", "WriteAheadLog"]
-    .filter(isSelected).map { .library(name: $0, targets: [$0]) }
+    .filter(targetNames.contains).map { .library(name: $0, targets: [$0]) }
 
 let programs: [Product] =
     [("millrace", "millrace"), ("millrace-lab", "millrace-lab"), ("simulate", "millrace-simulate")]
-    .filter { isSelected($1) }.map { .executable(name: $0, targets: [$1]) }
+    .filter { targetNames.contains($1) }.map { .executable(name: $0, targets: [$1]) }
 
 let package = Package(
     name: "millrace",
