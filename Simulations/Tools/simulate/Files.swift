@@ -92,7 +92,7 @@ enum TextFile {
 
 /// A user's own workload and rules.
 enum WorkloadFile {
-    static func read(_ path: String) throws -> WorkloadFiles.Workload {
+    static func read(_ path: String) throws -> MillraceWorkloadFiles.Workload {
         guard let data = FileManager.default.contents(atPath: path), let text = String(data: data, encoding: .utf8)
         else {
             throw stop("\(path) cannot be read as text", code: 78)
@@ -100,13 +100,15 @@ enum WorkloadFile {
         if text.prefix(40).filter({ !$0.isWhitespace }).hasPrefix(#"{"recording":"#) {
             throw stop("\(path) is a recording: use `simulate replay-traffic \(path) --profile split`", code: 78)
         }
-        do { return try WorkloadFiles.Workload.read(text, file: path) } catch { throw stop("\(error)", code: 78) }
+        do { return try MillraceWorkloadFiles.Workload.read(text, file: path) } catch {
+            throw stop("\(error)", code: 78)
+        }
     }
 }
 
 extension MillraceSimulator.Workload {
     /// Converts a workload file to the simulator's representation.
-    init(_ file: WorkloadFiles.Workload, name: String) throws {
+    init(_ file: MillraceWorkloadFiles.Workload, name: String) throws {
         var loads: [Load] = []
         for load in file.loads {
             let arrivals = load.at == .one || load.pattern == .hot ? 1 : file.nodes

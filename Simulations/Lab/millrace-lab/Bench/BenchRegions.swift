@@ -28,7 +28,8 @@ extension Bench {
         func run() async throws {
             try await withExitCodes {
                 try await BenchProcesses.with { processes in
-                    let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+                    let millrace: URL =
+                        program.map { URL(filePath: $0) } ?? MillraceCommandLineSupport.program("millrace")
                     let nodes = try NodeProcesses(millrace, in: processes) { port in
                         let relay: Int = try processes.freePort()
                         try SlowLink.open(at: relay, to: port, delay: .microseconds(Int64(500 * roundTrip)))

@@ -106,7 +106,7 @@ extension Bench {
 extension Bench.Increx {
     /// Starts the servers. The first contender is the one to compare with.
     private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
-        let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+        let millrace: URL = program.map { URL(filePath: $0) } ?? MillraceCommandLineSupport.program("millrace")
         let counter: AllocationCounter? = allocations == nil ? nil : try AllocationCounter(in: owner.folder)
         let rules: URL = owner.folder.appending(path: "rules.yaml")
         try row.rule.map { "rules: [{name: bench, \($0)}]" }?.write(to: rules, atomically: false, encoding: .utf8)

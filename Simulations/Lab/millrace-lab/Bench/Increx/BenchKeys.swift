@@ -47,7 +47,8 @@ extension Bench {
                     return try fill(peer.processes, "Redis", port: peer.port, with: Keys.counter, by: benchmark)
                 }
                 try await BenchProcesses.with { processes in
-                    let millrace: URL = program.map { URL(filePath: $0) } ?? CommandLineSupport.program("millrace")
+                    let millrace: URL =
+                        program.map { URL(filePath: $0) } ?? MillraceCommandLineSupport.program("millrace")
                     try await measure(NodeProcesses(millrace, in: processes), beside: theirs, by: benchmark)
                 }
             }
