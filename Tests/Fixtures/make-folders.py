@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Makes the fixtures of a release with that release's program. README.md says what they hold.
 
-usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts]
+usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts] [bills]
 """
 
 import http.client
@@ -33,10 +33,15 @@ def eventually(condition):
     sys.exit("the cluster did not answer as expected")
 
 
-def call(method, path, body=None):
+def send(method, path, body=None, call_id=None):
     connection = http.client.HTTPConnection("127.0.0.1", HTTP + 1, timeout=30)
-    connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json"})
-    response = connection.getresponse()
+    fields = {"Content-Type": "application/json", **({"Idempotency-Key": call_id} if call_id else {})}
+    connection.request(method, path, body and json.dumps(body), fields)
+    return connection
+
+
+def call(method, path, body=None, call_id=None):
+    response = send(method, path, body, call_id).getresponse()
     return response.status, response.read()
 
 
@@ -80,10 +85,12 @@ def use(phase):
     put(f"{phase}-changed", tokens=2)
     if "accounts" in WANTED:
         use_accounts(phase)
+    if "bills" in WANTED:
+        use_bills(phase)
 
 
-def expect(status, method, path, body):
-    answer = call(method, path, body)
+def expect(status, method, path, body, call_id=None):
+    answer = call(method, path, body, call_id)
     if answer[0] != status:
         sys.exit(f"{method} {path} {body}: {answer}")
 
@@ -123,6 +130,47 @@ def use_accounts(phase):
         connection.sendall(f"INCREX {phase}-counter BYINT 3 UBOUND 5 EX {DAYS * 86400} ENX\r\n".encode())
         if (reply := connection.recv(1024)) != b"*2\r\n:3\r\n:3\r\n":
             sys.exit(f"INCREX: {reply}")
+
+
+# The connections of calls that wait for their turn. Closing one would give its turn up.
+waiting = []
+
+
+def use_bills(phase):
+    def quota(tokens, **more):
+        return {"tokens": tokens, "per": f"{DAYS}d", **more}
+
+    def ask(path, rule, key, cost, call_id=None, **more):
+        expect(200, "POST", path, {"rule": f"{phase}-{rule}", "key": key, "cost": cost, **more}, call_id)
+
+    rules = [
+        {"name": f"{phase}-shop", "rate": "1/1d", "burst": 50, "quota": quota(20), "rememberIdsFor": "31d"},
+        {"name": f"{phase}-sliding", "quota": quota(10, sliding=True)},
+        {"name": f"{phase}-queue", "rate": "1/30m", "burst": 1, "quota": quota(20), "rememberIdsFor": "31d"},
+    ]
+    expect(200, "PUT", "/v1/rules", {"rules": rules})
+    keys = f"/v1/rules/{phase}-shop/keys"
+    ask("/v1/acquire", "shop", "paying", 7, "call-1")
+    expect(200, "POST", f"{keys}/prepaid/grant", {"tokens": 30, "lasting": True}, "payment-1")
+    ask("/v1/acquire", "shop", "prepaid", 25)
+    expect(200, "PUT", f"{keys}/own", {"quota": f"40/{DAYS}d"})
+    expect(200, "PUT", f"/v1/rules/{phase}-calendar/keys/own", {"startDay": 17, "timeZone": "America/Lima"})
+    ask("/v1/acquire", "shop", "own", 33)
+    ask("/v1/reserve", "shop", "reserving", 12, "reservation-1", ttlMs=3_600_000)
+    ask("/v1/acquire", "sliding", "part", 4)
+    ask("/v1/acquire", "sliding", "part", 2)
+
+    ask("/v1/acquire", "queue", "waiting", 1)
+    turn = {"rule": f"{phase}-queue", "key": "waiting", "waitMs": 3_600_000}
+    waiting.append(send("POST", "/v1/acquire", turn, "turn-1"))
+    eventually(lambda: json.loads(call("GET", f"/v1/rules/{phase}-queue/keys/waiting")[1])["limits"][-1]["used"] == 2)
+
+    commands = [f"INCRBY {phase}-plain 41", f"SET {phase}-expiring 7 EX {DAYS * 86400}"]
+    with socket.create_connection(("127.0.0.1", RESP + 1), timeout=30) as connection:
+        for command in commands:
+            connection.sendall(command.encode() + b"\r\n")
+            if (reply := connection.recv(1024)) not in (b":41\r\n", b"+OK\r\n"):
+                sys.exit(f"{command}: {reply}")
 
 
 class Cluster:

@@ -12,9 +12,10 @@ extension SystemTests {
             arguments: Tier.sample(
                 [
                     "d699631-killed", "d699631-snapshot-killed", "46e70e1-stopped", "46e70e1-snapshot-killed",
-                    "0cf80fe-stopped", "0cf80fe-snapshot-killed", "d699631-stopped", "d699631-snapshot-stopped",
-                    "46e70e1-snapshot-stopped", "0cf80fe-snapshot-stopped",
-                ], first: 6))
+                    "0cf80fe-stopped", "0cf80fe-snapshot-killed", "3c58bd2-stopped", "3c58bd2-snapshot-killed",
+                    "d699631-stopped", "d699631-snapshot-stopped", "46e70e1-snapshot-stopped",
+                    "0cf80fe-snapshot-stopped", "3c58bd2-snapshot-stopped",
+                ], first: 8))
         func folders(archive: String) throws {
             // Otherwise the buckets would refill for the age of the archive.
             let arguments: [String] = hasAccounts(archive) ? ["--outage-refill", "never"] : []
@@ -29,16 +30,19 @@ extension SystemTests {
                 for node in cluster.nodes { try expectRules(of: archive, at: node) }
                 try expectUsage(at: late)
                 if hasAccounts(archive) { try expectAccounts(at: late) }
+                if hasBills(archive) { try OldBills(node: late).expectAll(hasTurn: archive != "3c58bd2-stopped") }
             }
         }
 
         @Test(
-            "A release's backup begins a new cluster with all rules and all usage", arguments: ["46e70e1", "0cf80fe"])
+            "A release's backup begins a new cluster with all rules and all usage",
+            arguments: ["46e70e1", "0cf80fe", "3c58bd2"])
         func backup(release: String) throws {
             try ClusterHarness.run(nodes: 1, prepare: { restore(release, for: $0) }) { cluster in
                 try expectRules(of: release, at: cluster.nodes[0])
                 try expectUsage(at: cluster.nodes[0])
                 if hasAccounts(release) { try expectAccounts(at: cluster.nodes[0]) }
+                if hasBills(release) { try OldBills(node: cluster.nodes[0]).expectAll(hasTurn: true) }
             }
         }
 
@@ -78,6 +82,7 @@ extension SystemTests {
         // MARK: Data folders
 
         private func hasAccounts(_ name: String) -> Bool { !["d699631", "46e70e1"].contains(name.prefix(7)) }
+        private func hasBills(_ name: String) -> Bool { hasAccounts(name) && !name.hasPrefix("0cf80fe") }
 
         /// The first node unpacks the folders of all.
         private func unpack(_ name: String, for node: ClusterHarness.Node) {
@@ -106,7 +111,8 @@ extension SystemTests {
 
         private func expectRules(of name: String, at node: ClusterHarness.Node) throws {
             let rates = ["again", "changed", "exact", "options", "override", "part", "plain", "reserve"]
-            let kinds: [String] = (rates + (hasAccounts(name) ? ["calendar", "login", "quota"] : [])).sorted()
+            let accounts: [String] = hasAccounts(name) ? ["calendar", "login", "quota"] : []
+            let kinds: [String] = (rates + accounts + (hasBills(name) ? ["queue", "shop", "sliding"] : [])).sorted()
             let expected: [String] = kinds.map { "early-\($0)" } + kinds.map { "late-\($0)" }
             let rules = try node.get("/v1/rules").json["rules"] as? [[String: Any]] ?? []
             let names: [String] = rules.compactMap { $0["name"] as? String }
