@@ -109,19 +109,24 @@ extension NodeRuntime {
     mutating func receive(_ operations: [AccountOperation], first: UInt64, from client: ClientID, now: ClockTime) {
         guard first >= accountClients[client, default: AccountClient()].nextNumber else { return }
         accountClients[client, default: AccountClient()].nextNumber = first + UInt64(operations.count)
-        // A client's number for a call may be that of its neighbour in the batch.
-        var call: (ofClient: UInt32, own: UInt32) = (0, 0)
-        for (number, var operation) in zip(first..., operations) {
-            if case .request(var request) = operation, request.call != 0 {
-                if request.call != call.ofClient { call = (request.call, holder.nextCallNumber()) }
-                request.call = call.own
+        var (call, hasRoom): (UInt32, Bool) = (0, true)
+        for (i, var operation) in operations.enumerated() {
+            // A call is taken or turned away whole.
+            if i == 0 || !operation.continuesCall(of: operations[i - 1]) {
+                hasRoom = accountClients[client]!.pending < AccountClient.maximumPending
+                // A client's number for a call may be that of its neighbour in the batch.
+                call = operation.call == 0 ? 0 : holder.nextCallNumber()
+            }
+            if case .request(var request) = operation, call != 0 {
+                request.call = call
                 operation = .request(request)
             }
             accountClients[client]!.pending += 1
-            if accountClients[client]!.pending > AccountClient.maximumPending {
-                deliver(.answer(AccountAnswer(.overloaded)), to: .client(id: client.rawValue, number: number), now: now)
+            let caller: AccountBatcher.Caller = .client(id: client.rawValue, number: first + UInt64(i))
+            if hasRoom {
+                submit(operation, for: caller, now: now)
             } else {
-                submit(operation, for: .client(id: client.rawValue, number: number), now: now)
+                deliver(.answer(AccountAnswer(.overloaded)), to: caller, now: now)
             }
         }
     }

@@ -165,9 +165,9 @@ package struct AccountBatcher: Sendable {
         return answer
     }
 
-    /// Returns a failure if the queue is full.
+    /// Returns a failure if the queue is full. A call that has begun to enter the queue enters it whole.
     private mutating func add(_ pending: consuming Pending) -> AccountOutcome? {
-        if queue.count >= Self.maximumQueued {
+        if queue.count >= Self.maximumQueued, !pending.operation.continuesCall(of: queue[queue.count - 1].operation) {
             // Tokens that come back have room of their own.
             guard pending.operation.returnsTokens, queue.count < 2 * Self.maximumQueued else {
                 return Self.failure(.overloaded, of: pending.operation)

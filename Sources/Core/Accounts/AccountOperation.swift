@@ -119,6 +119,9 @@ public enum AccountOperation: Hashable, Sendable {
         }
     }
 
+    /// Whether it must count together with the operation before it.
+    package func continuesCall(of previous: AccountOperation) -> Bool { call != 0 && call == previous.call }
+
     /// Whether it only brings tokens back.
     var returnsTokens: Bool {
         switch self {

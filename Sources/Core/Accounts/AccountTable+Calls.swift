@@ -6,6 +6,7 @@ extension AccountTable {
     mutating func apply(together operations: ArraySlice<AccountOperation>, drift: DriftBound) -> [AccountOutcome] {
         var answers: [AccountAnswer] = []
         var replaced: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
+        var renamed: [(account: BucketID, name: AccountName?)] = []
         var paid: [(account: BucketID, credits: Int64)] = []
         for operation in operations {
             var answer = AccountAnswer(.withheld)
@@ -17,6 +18,8 @@ extension AccountTable {
                     for id in ruling.windows.map(\.terms.id) {
                         replaced.append((id, counters[id], books.bills[id], books.slides[id]))
                     }
+                    // A name that the request brings is for usage that the key had before.
+                    if !ruling.bringsName { renamed.append((request.account, books.names[request.account])) }
                     if request.cost > 0 { paid.append((request.account, ruling.paid)) }
                     store(ruling, about: request)
                 }
@@ -34,6 +37,7 @@ extension AccountTable {
             books.bills.set(id, to: bill)
             books.store(slide, as: id)
         }
+        for (account, name) in renamed.reversed() { books.names.set(account, to: name) }
         for (account, credits) in paid { books.addCredits(credits, to: account) }
         if answers.contains(where: \.isRepeat) {
             return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }

@@ -5,6 +5,8 @@ import MillraceSimulator
 import Raft
 import Testing
 
+@testable import MillraceNodeRuntime
+
 /// What an embedded client does with requests to accounts when its node is slow or gone.
 struct ClientAccountTests {
     private final class Client {
@@ -54,6 +56,23 @@ struct ClientAccountTests {
         func grant() { runtime.submit(KeyRequest(rule: "api", key: [1], action: .grant(5)), number: 1, now: now) }
 
         var isNodeSilent: Bool { runtime.isNodeSilent(now: now) }
+    }
+
+    @Test("A node takes a client's call for three permits whole or not at all", arguments: 0...2)
+    func clientAtItsLimit(room: Int) throws {
+        let cluster = cluster(seed: 5, [])
+        let (client, before) = (ClientID(99), AccountClient.maximumPending - room)
+        let operations: [AccountOperation] = (0..<before + 4).map { i in
+            var request = AccountRequest(
+                account: BucketID(high: 1, low: UInt64(i)), limits: .rule(1, plan: .none), cost: 1, count: 1)
+            (request.needsLog, request.call) = (true, (before..<before + 3).contains(i) ? 7 : 0)
+            return .request(request)
+        }
+        let turnedAway: [Int] = cluster.act(0) { runtime, now in
+            runtime.receive(operations, first: 0, from: client, now: now)
+            return runtime.accountClients.removeValue(forKey: client)!.answers.map { Int($0.number) - before }
+        }
+        #expect(turnedAway == (room == 0 ? [0, 1, 2, 3] : [3]))
     }
 
     @Test func aRequestThatTimedOutWithoutANodeTakesNoTokensLater() throws {

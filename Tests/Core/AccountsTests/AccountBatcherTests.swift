@@ -102,6 +102,27 @@ struct AccountBatcherTests {
         #expect(node.commit(second) == [2, 3])
     }
 
+    @Test("A call for three permits enters a nearly full queue whole or not at all", arguments: 0...2)
+    func nearlyFullQueue(room: Int) {
+        var node = Node()
+        let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: true)
+        let before = AccountBatcher.maximumQueued - room
+        for _ in 0..<before {
+            _ = node.batcher.submit(.readClock, for: .nobody, table: node.ledger.table, context: context, now: node.now)
+        }
+        var outcomes: [AccountOutcome?] = []
+        for (call, key) in [(1, "a"), (1, "b"), (1, "c"), (2, "d"), (2, "e")] as [(UInt32, String)] {
+            var request = node.ledger.named(1, key: key, id: "call \(call)")
+            request.call = call
+            outcomes.append(
+                node.batcher.submit(
+                    .request(request), for: .nobody, table: node.ledger.table, context: context, now: node.now))
+        }
+        let overloaded: AccountOutcome? = .answer(AccountAnswer(.overloaded))
+        #expect(outcomes == Array(repeating: room == 0 ? overloaded : nil, count: 3) + [overloaded, overloaded])
+        #expect(node.batcher.pendingCount == before + (room == 0 ? 0 : 3))
+    }
+
     @Test func aLateCopyFromAnEarlierProcessDoesNotCount() {
         var ledger = Ledger(rule(quota(10)))
         let operations: [AccountOperation] = [.request(ledger.request())]

@@ -32,6 +32,22 @@ struct ExportTests {
         #expect(count == 600 && KeyQuery.Cursor("f" + text.dropFirst()) == nil && KeyQuery.Cursor(text + "0") == nil)
     }
 
+    @Test func aRefusedCallLeavesNoTraceOfItsOtherKeys() {
+        var ledger = Ledger(api)
+        ledger.take(100, key: "org")
+        ledger.take(5, key: "known")
+        var requests = ["new", "known", "org"].map { ledger.named(1, key: $0) }
+        requests[1].limits = ledger.limits(plan: "pro")
+        for i in requests.indices { requests[i].call = 1 }
+        _ = ledger.apply(
+            AccountBatch(
+                proposer: Ledger.process, number: ledger.index + 1, after: ledger.index,
+                operations: requests.map { .request($0) }))
+        let page = ledger.page()
+        #expect(page.names.sorted() == ["known", "org"])
+        #expect(page.keys.map(\.state.plan) == [nil, nil])
+    }
+
     @Test func aWindowKeepsItsPlanAndLimitUntilTheNextOneEnds() throws {
         var ledger = Ledger(api)
         ledger.change(.credit(50))

@@ -124,9 +124,9 @@ extension ClientMessage {
             bytes += operation.keyBytes
             let isFull: Bool =
                 i + 1 - start > AccountOperation.maximumPerBatch - JointCall.maximumPermits || bytes > 128 << 10
-            guard
-                i + 1 == operations.count || isFull && (operation.call == 0 || operation.call != operations[i + 1].call)
-            else { continue }
+            guard i + 1 == operations.count || isFull && !operations[i + 1].continuesCall(of: operation) else {
+                continue
+            }
             messages.append(.accountOperations(first: first + UInt64(start), Array(operations[start...i])))
             (start, bytes) = (i + 1, 0)
         }
