@@ -9,10 +9,10 @@ import NIOPosix
 import Synchronization
 
 extension Bench {
-    /// `millrace bench billing`: what idempotency keys and exports cost.
+    /// `millrace bench billing`: what idempotency keys, a second permit and exports cost.
     struct Billing: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Calls with idempotency keys against calls without, and a large export against a small one.",
+            abstract: "Calls with ids or two permits against plain ones, and a large export against a small one.",
             discussion: "Each part starts three nodes. The calls go over HTTP, to a tenth of the keys.")
 
         @OptionGroup var load: Load
@@ -48,28 +48,36 @@ extension Bench.Billing {
 
     private func calls(at nodes: NodeProcesses) async throws {
         let count = UInt64(keys / 10)
-        func rate(hasIDs: Bool) async throws -> Double {
+        func rate(hasIDs: Bool = false, hasTeam: Bool = false) async throws -> Double {
             try await LoadGenerator(
                 port: nodes.httpPort(of: 1), connections: load.connections, pipeline: 1, framing: .http
             ) { _ in
                 let number: UInt64 = Self.sent.add(1, ordering: .relaxed).newValue
-                let body: String = #"{"rule":"bench","key":"user:\#(SplitMix64.mix(number) % count)"}"#
+                let user: UInt64 = SplitMix64.mix(number) % count
+                let permit: String = #"{"rule":"bench","key":"user:\#(user)"}"#
+                let body: String =
+                    hasTeam ? #"{"permits":[\#(permit),{"rule":"bench","key":"team:\#(user / 10)"}]}"# : permit
                 let id: String =
                     hasIDs ? "Idempotency-Key: 123e4567-e89b-12d3-a456-\(100_000_000_000 + number)\r\n" : ""
                 let head: String = "POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\n\(id)"
                 return Array("\(head)Content-Length: \(body.utf8.count)\r\n\r\n\(body)".utf8)
             }.rate(seconds: load.seconds, group: MultiThreadedEventLoopGroup.singleton.next())
         }
-        var (with, without): ([Double], [Double]) = ([], [])
+        var (plain, withIDs, withTeams): ([Double], [Double], [Double]) = ([], [], [])
         for round in 0..<load.rounds {
             Bench.tell("calls", round: round, of: load.rounds)
-            without.append(try await rate(hasIDs: false))
-            with.append(try await rate(hasIDs: true))
+            plain.append(try await rate())
+            withIDs.append(try await rate(hasIDs: true))
+            withTeams.append(try await rate(hasTeam: true))
         }
         Bench.row(
-            "calls with ids, \(count) keys", Bench.perSecond(median(with)),
-            "without \(Bench.perSecond(median(without)))", ratio: median(zip(with, without).map { $0 / $1 }),
+            "calls with ids, \(count) keys", Bench.perSecond(median(withIDs)),
+            "without \(Bench.perSecond(median(plain)))", ratio: median(zip(withIDs, plain).map { $0 / $1 }),
             target: "0.7x")
+        Bench.row(
+            "calls for two permits, \(count) keys", Bench.perSecond(median(withTeams)),
+            "for one \(Bench.perSecond(median(plain)))", ratio: median(zip(withTeams, plain).map { $0 / $1 }),
+            target: "0.5x")
     }
 
     private func exports(at nodes: NodeProcesses) async throws {

@@ -14,18 +14,13 @@ extension Bench {
                 ratio to Redis's. The processor time is that of all three servers for one request.
                 """)
 
-        /// The loads.
-        enum Row: String, CaseIterable, ExpressibleByArgument {
-            case hot, quiet, small, slow, counters, quota, both
-        }
-
         /// The nodes that get the load.
         enum Driven: String, CaseIterable, ExpressibleByArgument {
             case one, spread
         }
 
-        @Option(parsing: .upToNextOption, help: "The loads to measure, with spaces between them. \(Row.legend).")
-        var rows: [Row] = Row.allCases
+        @Option(parsing: .upToNextOption, help: "The loads to measure, with spaces between them. \(IncrexLoad.legend).")
+        var rows: [IncrexLoad] = IncrexLoad.allCases
 
         @Option(parsing: .upToNextOption, help: "Whether one node gets the load, or all three.")
         var driven: [Driven] = Driven.allCases
@@ -105,7 +100,9 @@ extension Bench {
 
 extension Bench.Increx {
     /// Starts the servers. The first contender is the one to compare with.
-    private func start(_ row: Row, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws -> [Contender] {
+    private func start(_ row: IncrexLoad, _ driven: Driven, redis: URL, in owner: BenchProcesses) async throws
+        -> [Contender]
+    {
         let millrace: URL = program.map { URL(filePath: $0) } ?? MillraceCommandLineSupport.program("millrace")
         let counter: AllocationCounter? = allocations == nil ? nil : try AllocationCounter(in: owner.folder)
         let rules: URL = owner.folder.appending(path: "rules.yaml")
@@ -128,7 +125,7 @@ extension Bench.Increx {
                 Contender($0, servers: ours.servers, ports: ours.ports, command: $1, counter: counter)
             }
         }
-        let durability: RedisPeer.Durability = lone ? .none : row == .slow || row.rule != nil ? .always : .everySecond
+        let durability: RedisPeer.Durability = lone ? .none : row.isSynced ? .always : .everySecond
         let peer: RedisPeer = try await RedisPeer.start(from: redis, durability, in: owner)
         let contenders: [Contender] = [
             Contender(
@@ -172,40 +169,4 @@ extension Bench.Increx {
         }
         return (["  " + title] + lines).joined(separator: "\n")
     }
-}
-
-extension Bench.Increx.Row {
-    /// The number of keys, and the tokens that each has in so many seconds.
-    private var shape: (keys: Int, tokens: Int, seconds: Int) {
-        switch self {
-        case .hot: (1, 1_000_000, 1)
-        case .quiet, .counters: (100_000, 100, 60)
-        case .small: (100_000, 16, 32)
-        case .slow, .quota, .both: (1_000_000, 5, 900)
-        }
-    }
-
-    fileprivate var title: String {
-        switch self {
-        case .hot: "one hot key"
-        case .quiet: "100,000 keys, 100 a minute"
-        case .counters: "100,000 keys, libraries' counters beside our INCREX"
-        case .small: "100,000 keys, 16 in 32 s"
-        case .slow: "1,000,000 keys, 5 in 15 minutes"
-        case .quota: "1,000,000 keys of a rule with a quota"
-        case .both: "1,000,000 keys of a rule with a rate and a quota"
-        }
-    }
-
-    fileprivate static var legend: String { allCases.map { "\($0): \($0.title)" }.joined(separator: "; ") }
-
-    fileprivate var rule: String? {
-        self == .quota ? "quota: 10000/month" : self == .both ? "rate: 10/s, quota: 10000/month" : nil
-    }
-    fileprivate var keys: Int { shape.keys }
-    fileprivate var throttle: [String] {
-        rule != nil
-            ? ["MR.ACQUIRE", "bench"] : ["CL.THROTTLE", "\(shape.tokens - 1)", "\(shape.tokens)", "\(shape.seconds)"]
-    }
-    fileprivate var increx: [String] { ["INCREX", "UBOUND", "\(shape.tokens)", "EX", "\(shape.seconds)", "ENX"] }
 }

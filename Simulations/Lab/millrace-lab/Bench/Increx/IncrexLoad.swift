@@ -1,0 +1,67 @@
+import ArgumentParser
+
+/// The loads of `millrace bench increx`, each with our command and with Redis's.
+enum IncrexLoad: String, CaseIterable, ExpressibleByArgument {
+    case hot, quiet, small, slow, counters, quota, both, ids, plans, busy, flood
+
+    static var legend: String { allCases.map { "\($0): \($0.title)" }.joined(separator: "; ") }
+
+    var title: String {
+        switch self {
+        case .hot: "one hot key"
+        case .quiet: "100,000 keys, 100 a minute"
+        case .counters: "100,000 keys, libraries' counters beside our INCREX"
+        case .small: "100,000 keys, 16 in 32 s"
+        case .slow: "1,000,000 keys, 5 in 15 minutes"
+        case .quota: "1,000,000 keys of a rule with a quota"
+        case .both: "1,000,000 keys of a rule with a rate and a quota"
+        case .ids: "1,000,000 keys of a rule with a rate and a quota, each call with an id"
+        case .plans: "100,000 keys with rates by plan"
+        case .busy: "one busy customer, within its rate and quota"
+        case .flood: "one customer that floods a rate of 1,000/s"
+        }
+    }
+
+    /// The fields of the rule `bench`; nil if each request brings its limit.
+    var rule: String? {
+        switch self {
+        case .hot, .quiet, .small, .slow, .counters: nil
+        case .quota: "quota: 10000/month"
+        case .both, .ids: "rate: 10/s, quota: 10000/month"
+        case .plans: "rate: 10/min, plans: {pro: {rate: 100/min}}"
+        case .busy: "rate: 10000000/s, quota: 1000000000000/month"
+        case .flood: "rate: 1000/s, quota: 1000000000/month"
+        }
+    }
+
+    /// The number of keys, and the tokens that each has in so many seconds if its requests bring the limit.
+    private var shape: (keys: Int, tokens: Int, seconds: Int) {
+        switch self {
+        case .hot, .busy: (1, 1_000_000, 1)
+        case .flood: (1, 1_000, 1)
+        case .quiet, .counters, .plans: (100_000, 100, 60)
+        case .small: (100_000, 16, 32)
+        case .slow, .quota, .both, .ids: (1_000_000, 5, 900)
+        }
+    }
+
+    var keys: Int { shape.keys }
+
+    /// Whether Redis syncs each write, because a crash must lose none of these counts.
+    var isSynced: Bool { self == .slow || rule != nil && self != .plans }
+
+    /// Our command, without its key.
+    var throttle: [String] {
+        switch self {
+        // `redis-benchmark` draws the id apart from the key, so hardly any call is a repeat.
+        case .ids: ["MR.ACQUIRE", "bench", "ID", "123e4567-e89b-12d3-a456-__rand_int__"]
+        case .plans: ["MR.ACQUIRE", "bench", "PLAN", "pro"]
+        case .quota, .both, .busy, .flood: ["MR.ACQUIRE", "bench"]
+        case .hot, .quiet, .small, .slow, .counters:
+            ["CL.THROTTLE", "\(shape.tokens - 1)", "\(shape.tokens)", "\(shape.seconds)"]
+        }
+    }
+
+    /// Redis's command, without its key.
+    var increx: [String] { ["INCREX", "UBOUND", "\(shape.tokens)", "EX", "\(shape.seconds)", "ENX"] }
+}
