@@ -331,7 +331,10 @@ package final class SimulatedCluster {
             if withdrawTurn(admission) { return }
             if let book {
                 let number = books.nextAdmission()
-                books.ledgers[book].returned(-admission.time, at: time, number: number)
+                // A refund names the bucket that its tokens came from, but its time is in the rate in force.
+                let span: Int64 = LimitTag(rule: 0, terms: admission.terms)
+                    .convert(-admission.time, to: LimitTag(rule: 0, terms: books.ledgers[book].terms))
+                books.ledgers[book].returned(span, at: time, number: number)
             }
             trace.fold(UInt64(bitPattern: admission.time))
             books.tokensComeBack(to: admission.id)
