@@ -11,27 +11,30 @@ import Testing
         return result.output
     }
 
-    @Test("An application resolves only what the client needs, by branch or by version", .long)
+    @Test("An application resolves only what the client needs, whatever its own modules are called", .long)
     func resolvedPackages() throws {
         let folder = try TemporaryFolder()
         let (repository, app) = (folder.file("millrace.git"), folder.file("app"))
         try run("git", "init", "--quiet", "--bare", repository)
         try run("git", "-C", repository, "fetch", Repository.root.path, "HEAD:refs/heads/main", "HEAD:refs/tags/0.2.0")
-        for target in ["App", "Store"] {
+        let own = ["Accounts", "AdminAPI", "Basics", "Slots", "TestSupport", "simulate"]
+        for target in ["App", "Store"] + own {
             try FileManager.default.createDirectory(
                 atPath: "\(app)/Sources/\(target)", withIntermediateDirectories: true)
         }
         _ = try folder.write("app/Sources/App/main.swift", "import MillraceClient")
         _ = try folder.write("app/Sources/Store/main.swift", "import Raft")
+        for name in own { _ = try folder.write("app/Sources/\(name)/Code.swift", "") }
 
         let guide = try Repository.text(of: "docs/guides/client.md")
         let lines = try #require(guide.firstMatch(of: #/(?m)^dependencies: \[\.package\(url:.*\ntargets: .*/#)).0
         let store = #".executableTarget(name: "Store", dependencies: [.product(name: "Raft", package: "millrace")]), "#
+        let others = store + own.map { #".target(name: "\#($0)"), "# }.joined()
         for requirement in [#"branch: "main""#, #"from: "0.2.0""#] {
             let arguments = String(lines).replacing(
                 "https://git.example.com/millrace.git", with: "file://\(repository)"
             )
-            .replacing(#"branch: "main""#, with: requirement).replacing("targets: [", with: "targets: [\(store)")
+            .replacing(#"branch: "main""#, with: requirement).replacing("targets: [", with: "targets: [\(others)")
             _ = try folder.write(
                 "app/Package.swift",
                 """
