@@ -1,0 +1,203 @@
+"""What calls return. Durations are seconds, and times have a time zone."""
+
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import Any, Literal
+
+from ._cluster import Answer
+from ._encoding import key_from_list
+
+_REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "charge-too-large", "no-free-slot")
+_LIMIT_FIELDS = (
+    "RateLimit-Policy",
+    "RateLimit",
+    "X-RateLimit-Limit",
+    "X-RateLimit-Remaining",
+    "X-RateLimit-Reset",
+    "Retry-After",
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Limit:
+    """A key's rate, or one of its quotas."""
+
+    kind: Literal["rate", "quota"]
+    per: str | None
+    limit: int
+    used: int
+    remaining: int
+    resets_at: datetime | None
+    reset_after: float
+    previous_used: int
+    credits: int
+    from_credits: int
+    sliding: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Decision:
+    """The cluster's verdict. It is true if the call is allowed. Its numbers describe the key's nearest limit."""
+
+    allowed: bool
+    limit: int = 0
+    remaining: int = 0
+    """The tokens that are left. This is an estimate while the key is busy."""
+    retry_after: float | None = 0.0
+    """When the same call could pass. None if the cluster knows no such time; then `detail` says why."""
+    reset_after: float = 0.0
+    """When the bucket is full, or the window ends."""
+    detail: str | None = None
+    waited: float = 0.0
+    debt: float = 0.0
+    """After a charge, when the key's debt is paid."""
+    rule: str | None = None
+    """In `acquire_all`, the rule that has decided."""
+    plan: str | None = None
+    unlimited: bool = False
+    blocked: bool = False
+    shadow: bool = False
+    """The call is over the limit, and passes because the rule has `shadow: true`."""
+    isolated: bool = False
+    """The node was cut off, and the rule's `onIsolation` has decided."""
+    no_room: bool = False
+    """The key is new, and its limit has no room for more keys."""
+    replayed: bool = False
+    """The call's id had succeeded before, so nothing was counted now."""
+    limits: tuple[Limit, ...] = ()
+    """All limits of the key, if the call asked for `details`."""
+    headers: dict[str, str] = field(default_factory=dict, compare=False)
+    """The `RateLimit`, `X-RateLimit` and `Retry-After` fields, for a response of your own."""
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Settlement:
+    """The result of a commit."""
+
+    committed: int
+    """The reserved tokens that were used."""
+    returned: int
+    """The reserved tokens that went back."""
+    charged: int
+    """The tokens that were charged on top of the reservation."""
+    after_final_bill: bool
+    """A window's bill was final already, and keeps all reserved tokens."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeyState:
+    """A key's plan, terms and usage."""
+
+    key: str
+    plan: str | None
+    plan_stored: bool
+    blocked_until: datetime | None
+    remaining: int | None
+    """The tokens that a call could take now. None if there is no limit."""
+    limits: tuple[Limit, ...]
+    credits: int
+    start_day: int | None
+    time_zone: str | None
+    quota: tuple[str, ...]
+    visitor_key: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Usage:
+    """What a key has used in one window: a row of the bill."""
+
+    key: str
+    plan: str | None
+    per: str
+    start: datetime
+    end: datetime
+    used: int
+    from_credits: int
+    """The part of `used` that credits have paid."""
+    limit: int | None
+    final: bool
+    """No call can change the row any more."""
+
+
+def decision_of(answer: Answer) -> Decision:
+    # A customer who asks for more than the plan has is refused like any other. That is not the program's mistake.
+    if answer.problem in _REFUSALS_WITHOUT_A_TIME:
+        return Decision(allowed=False, retry_after=None, detail=answer.body.get("detail"))
+    body = answer.checked()
+    return Decision(
+        allowed=body.get("allowed", answer.status == 200),
+        limit=body.get("limit", 0),
+        remaining=body.get("remaining", 0),
+        retry_after=body.get("retryAfterMs", 0) / 1000,
+        reset_after=body.get("resetAfterMs", 0) / 1000,
+        waited=body.get("waitedMs", 0) / 1000,
+        debt=body.get("debtMs", 0) / 1000,
+        rule=body.get("rule"),
+        plan=body.get("plan"),
+        unlimited=body.get("unlimited", False),
+        blocked=body.get("blocked", False),
+        shadow=body.get("shadow", False),
+        isolated=body.get("isolated", False),
+        no_room=body.get("noRoom", False),
+        replayed=answer.headers.get("idempotent-replayed") == "true",
+        limits=tuple(map(_limit_of, body.get("limits", ()))),
+        headers={name: answer.headers[name.lower()] for name in _LIMIT_FIELDS if name.lower() in answer.headers},
+    )
+
+
+def reason_for(refusal: Decision) -> str:
+    return refusal.detail or f"try again in {refusal.retry_after} s"
+
+
+def key_state_of(body: dict[str, Any], key: str | None = None) -> KeyState:
+    """Only a list's entries name their key."""
+    return KeyState(
+        key=key or key_from_list(body["key"]),
+        plan=body["plan"],
+        plan_stored=body["planStored"],
+        blocked_until=_time_of(body["blockedUntil"]),
+        remaining=body["remaining"],
+        limits=tuple(map(_limit_of, body["limits"])),
+        credits=body.get("credits", 0),
+        start_day=body.get("startDay"),
+        time_zone=body.get("timeZone"),
+        quota=tuple(body.get("quota", ())),
+        visitor_key=body.get("visitorKey"),
+    )
+
+
+def usage_of(row: dict[str, Any]) -> Usage:
+    return Usage(
+        key=key_from_list(row["key"]),
+        plan=row["plan"],
+        per=row["per"],
+        start=datetime.fromisoformat(row["start"]),
+        end=datetime.fromisoformat(row["end"]),
+        used=row["used"],
+        from_credits=row["fromCredits"],
+        limit=row["limit"],
+        final=row["final"],
+    )
+
+
+def _limit_of(body: dict[str, Any]) -> Limit:
+    return Limit(
+        kind=body["kind"],
+        per=body.get("per"),
+        limit=body["limit"],
+        used=body["used"],
+        remaining=body["remaining"],
+        resets_at=_time_of(body["resetsAt"]),
+        reset_after=body["resetAfterMs"] / 1000,
+        previous_used=body.get("previousUsed", 0),
+        credits=body.get("credits", 0),
+        from_credits=body.get("fromCredits", 0),
+        sliding=body.get("sliding", False),
+    )
+
+
+def _time_of(text: str | None) -> datetime | None:
+    return None if text is None else datetime.fromisoformat(text)

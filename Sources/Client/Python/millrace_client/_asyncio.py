@@ -1,0 +1,271 @@
+"""The client for asyncio."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import ssl
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
+from contextlib import AbstractAsyncContextManager, suppress
+from dataclasses import dataclass, field
+from types import TracebackType
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast
+
+import httpcore2
+
+from ._answers import Settlement
+from ._calls import BaseClient, Calls
+from ._errors import InvalidCall
+from ._reservation import BaseReservation, Hold
+from ._slot import BaseSlot, Lease, lost
+from ._steps import NETWORK_ERRORS, POOL_SETTINGS, Send, Sleep, Spawn, Steps, T
+
+P = ParamSpec("P")
+S = TypeVar("S")
+Block = TypeVar("Block", bound=AbstractAsyncContextManager[Any, None])
+
+
+@dataclass(slots=True)
+class LoopState:
+    """What belongs to one event loop."""
+
+    pool: httpcore2.AsyncConnectionPool
+    chores: set[asyncio.Task[Any]] = field(default_factory=set)
+    """The tasks that must finish."""
+    probes: set[asyncio.Task[Any]] = field(default_factory=set)
+
+
+class Driver:
+    """Performs steps in the running event loop."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        self._tls = tls
+        self._loops: dict[asyncio.AbstractEventLoop, LoopState] = {}
+
+    async def run(self, steps: Steps[T]) -> T:
+        result: object = None
+        while True:
+            try:
+                step = steps.send(result)
+            except StopIteration as end:
+                return cast(T, end.value)
+            result = None
+            match step:
+                case Send():
+                    result = await self._send(step)
+                case Sleep(seconds):
+                    await asyncio.sleep(seconds)
+                case Spawn(background):
+                    _start(self.run(background), self._state().probes)
+
+    async def finish(self, steps: Steps[T]) -> T:
+        """Goes on with the steps even if the caller is cancelled. Then asyncio logs their error, if they have one."""
+        return await _outcome(_start(self.run(steps), self._state().chores))
+
+    async def reserve(self, steps: Steps[Hold]) -> Hold:
+        """If the caller is cancelled, the reservation may still be made. It is then cancelled, or it would count."""
+        chores = self._state().chores
+        task = _start(self.run(steps), chores)
+
+        async def undo() -> None:
+            with suppress(InvalidCall):
+                await self.run((await task).leave(has_failed=True))
+
+        try:
+            return await _outcome(task)
+        except asyncio.CancelledError:
+            _start(undo(), chores)
+            raise
+
+    async def close(self) -> None:
+        state = self._state()
+        while state.chores:
+            await asyncio.wait(state.chores)
+        for probe in state.probes:
+            probe.cancel()
+        await asyncio.gather(*state.probes, return_exceptions=True)
+        await state.pool.aclose()
+
+    async def _send(self, step: Send) -> httpcore2.Response | Exception:
+        try:
+            async with asyncio.timeout(step.timeout):
+                return await self._state().pool.request(step.method, step.url, headers=step.headers, content=step.body)
+        except NETWORK_ERRORS as error:
+            return error
+
+    def _state(self) -> LoopState:
+        """A connection works only in the loop that has opened it. Tests and forked workers bring new loops."""
+        loop = asyncio.get_running_loop()
+        if loop not in self._loops:
+            for other in list(self._loops):
+                if other.is_closed():
+                    self._loops.pop(other, None)
+            self._loops[loop] = LoopState(httpcore2.AsyncConnectionPool(self._tls, **POOL_SETTINGS))
+        return self._loops[loop]
+
+
+def _start(work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[Any]]) -> asyncio.Task[T]:
+    task = asyncio.create_task(work)
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+    return task
+
+
+async def _outcome(task: asyncio.Task[T]) -> T:
+    """Unlike `await task`, this does not pass a cancellation on to the task."""
+    await asyncio.wait([task])
+    return task.result()
+
+
+class AsyncReservation(BaseReservation):
+    """Tokens that the cluster holds for work in progress.
+
+    An `async with` block raises `Refused` if the reservation was refused, and cancels it if the block ends without a
+    commit. A commit or a cancel that has begun goes on even if its task is cancelled.
+    """
+
+    def __init__(self, driver: Driver, hold: Hold) -> None:
+        super().__init__(hold)
+        self._driver = driver
+
+    async def commit(self, actual: int) -> Settlement:
+        return await self._driver.finish(self._hold.commit(actual))
+
+    async def cancel(self) -> None:
+        await self._driver.finish(self._hold.cancel())
+
+    commit.__doc__ = Hold.commit.__doc__
+    cancel.__doc__ = Hold.cancel.__doc__
+
+    async def __aenter__(self) -> Self:
+        self._hold.require()
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._driver.finish(self._hold.leave(has_failed=kind is not None))
+
+
+class AsyncSlot(BaseSlot):
+    """The right to have one request in progress.
+
+    An `async with` block raises `Refused` if no slot was free. A task renews the lease until the block ends and gives
+    the slot back. If the lease is lost, the block is cancelled and raises `SlotLost`.
+    """
+
+    def __init__(self, driver: Driver, lease: Lease) -> None:
+        super().__init__(lease)
+        self._driver = driver
+
+    async def __aenter__(self) -> Self:
+        self._lease.require()
+        # A timeout without a deadline tells its own cancellation from that of others.
+        self._scope = await asyncio.timeout(None).__aenter__()
+        self._renewals = asyncio.create_task(self._keep())
+        return self
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        self._renewals.cancel()
+        try:
+            await self._scope.__aexit__(kind, error, traceback)
+        except TimeoutError:
+            raise lost() from error
+        if not await self._driver.finish(self._lease.release()) and kind is None:
+            raise lost()
+
+    async def _keep(self) -> None:
+        await self._driver.run(self._lease.keep())
+        self._scope.reschedule(0)
+
+
+class Pending(Generic[Block]):
+    """A reservation or a slot that is yet to be taken. Await it, or use it in `async with`."""
+
+    def __init__(self, taking: Coroutine[Any, Any, Block]) -> None:
+        self._taking = taking
+
+    def __await__(self) -> Generator[Any, None, Block]:
+        return self._taking.__await__()
+
+    async def __aenter__(self) -> Block:
+        self._block = await self._taking
+        await self._block.__aenter__()
+        return self._block
+
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        await self._block.__aexit__(kind, error, traceback)
+
+
+def _call(
+    call: Callable[Concatenate[Calls, P], Steps[T]], *, must_finish: bool = False
+) -> Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]]:
+    async def method(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        steps = call(self._calls, *args, **kwargs)
+        return await (self._driver.finish(steps) if must_finish else self._driver.run(steps))
+
+    functools.update_wrapper(method, call)
+    return method
+
+
+def _block(
+    call: Callable[Concatenate[Calls, P], Steps[S]],
+    run: Callable[[Driver, Steps[S]], Coroutine[Any, Any, S]],
+    wrap: Callable[[Driver, S], Block],
+) -> Callable[Concatenate[AsyncClient, P], Pending[Block]]:
+    async def take(driver: Driver, steps: Steps[S]) -> Block:
+        return wrap(driver, await run(driver, steps))
+
+    def method(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> Pending[Block]:
+        return Pending(take(self._driver, call(self._calls, *args, **kwargs)))
+
+    functools.update_wrapper(method, call)
+    return method
+
+
+def _list(
+    call: Callable[Concatenate[Calls, P], Iterator[Steps[list[T]]]],
+) -> Callable[Concatenate[AsyncClient, P], AsyncIterator[T]]:
+    async def method(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> AsyncIterator[T]:
+        for page in call(self._calls, *args, **kwargs):
+            for entry in await self._driver.run(page):
+                yield entry
+
+    functools.update_wrapper(method, call)
+    return method
+
+
+class AsyncClient(BaseClient):
+    """A client of a Millrace cluster for asyncio, with the methods of `Client`.
+
+    If a task is cancelled, its `acquire` or change of a key may or may not count. Its charge or commit goes on in the
+    background, and its reservation is cancelled there. `aclose` waits for that.
+    """
+
+    acquire = _call(Calls.acquire)
+    acquire_all = _call(Calls.acquire_all)
+    reserve = _block(Calls.reserve, Driver.reserve, AsyncReservation)
+    charge = _call(Calls.charge, must_finish=True)
+    take_slot = _block(Calls.take_slot, Driver.run, AsyncSlot)
+    key_state = _call(Calls.key_state)
+    set_key = _call(Calls.set_key)
+    set_keys = _call(Calls.set_keys)
+    grant = _call(Calls.grant)
+    reset = _call(Calls.reset)
+    keys = _list(Calls.keys)
+    usage = _list(Calls.usage)
+
+    def _open(self, tls: ssl.SSLContext | None) -> None:
+        self._driver = Driver(tls)
+
+    async def aclose(self) -> None:
+        """Finishes what cancelled tasks have left, and closes the connections. A later call opens new ones."""
+        await self._driver.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.aclose()

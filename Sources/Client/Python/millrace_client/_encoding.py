@@ -1,0 +1,77 @@
+"""Turns arguments into the parts of a request, and refuses those that would change on the way."""
+
+import math
+import re
+import uuid
+from typing import Any
+from urllib.parse import quote
+
+from ._errors import InvalidCall
+
+MAXIMUM_KEY_BYTES = 4096
+MAXIMUM_ID_BYTES = 255
+
+
+def _is_text(value: object, maximum_bytes: int) -> bool:
+    try:
+        return isinstance(value, str) and 1 <= len(value.encode()) <= maximum_bytes
+    except UnicodeEncodeError:  # UTF-8 has no lone surrogates. Replacing them would make keys share a limit.
+        return False
+
+
+def checked_key(key: str) -> str:
+    if not _is_text(key, MAXIMUM_KEY_BYTES):
+        raise InvalidCall(
+            f"a key must be a str of 1 to {MAXIMUM_KEY_BYTES} bytes in UTF-8, without lone surrogates", "invalid-key"
+        )
+    return key
+
+
+def call_id(given: str | None) -> str:
+    """The caller's idempotency key, or a new one."""
+    if given is None:
+        return str(uuid.uuid4())
+    if not _is_text(given, MAXIMUM_ID_BYTES) or not given.isprintable() or given != given.strip():
+        raise InvalidCall(
+            f"an idempotency key must be a printable str of 1 to {MAXIMUM_ID_BYTES} bytes, with no space at either end"
+        )
+    return given
+
+
+def checked_seconds(name: str, seconds: float, *, may_be_zero: bool = False) -> float:
+    """The upper bound keeps a time within what sockets accept."""
+    if not (isinstance(seconds, int | float) and 0 <= seconds <= 1e6 and (may_be_zero or seconds > 0)):
+        lowest = "0 or more" if may_be_zero else "above 0"
+        raise InvalidCall(f"'{name}' is {seconds!r}: use a number of seconds that is {lowest}, and at most a million")
+    return seconds
+
+
+def milliseconds(seconds: float) -> int:
+    return math.ceil(round(seconds * 1000, 3))
+
+
+def present(**fields: Any) -> dict[str, Any]:
+    """The fields that are not None."""
+    return {name: value for name, value in fields.items() if value is not None}
+
+
+def _escaped(text: str) -> str:
+    # Proxies would drop the segments "." and "..".
+    return quote(text, safe="", errors="surrogatepass").replace(".", "%2E")
+
+
+def target(*segments: str, **query: object) -> str:
+    """A path below /v1, with the parameters that are not None."""
+    parameters = "&".join(f"{name}={_escaped(str(value))}" for name, value in present(**query).items())
+    return "/v1/" + "/".join(_escaped(str(segment)) for segment in segments) + (parameters and "?" + parameters)
+
+
+def key_from_list(listed: str) -> str:
+    r"""The key as its caller has sent it. In lists, `\x5c` stands for a backslash.
+
+    A key that is not UTF-8, as Redis clients can send one, keeps its escapes.
+    """
+    try:
+        return re.sub(rb"\\x([0-9a-fA-F]{2})", lambda match: bytes([int(match[1], 16)]), listed.encode()).decode()
+    except UnicodeDecodeError:
+        return listed

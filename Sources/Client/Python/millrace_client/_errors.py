@@ -1,0 +1,52 @@
+"""The exceptions. All of them can be pickled, so they survive a task queue or a process pool."""
+
+import logging
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from ._answers import Decision
+
+log = logging.getLogger("millrace_client")
+"""Gets the failures that no exception can report."""
+
+
+class MillraceError(Exception):
+    """The base of this package's exceptions."""
+
+    def __str__(self) -> str:
+        return str(self.args[0]) if self.args else ""
+
+
+class Unavailable(MillraceError):
+    """No node gave a verdict in time. The call may have counted.
+
+    If the call had an id, `idempotency_key` has it. Repeat the call with that id later, and it counts once.
+    """
+
+    def __init__(self, message: str, idempotency_key: str | None = None) -> None:
+        super().__init__(message)
+        self.idempotency_key = idempotency_key
+
+
+class InvalidCall(MillraceError):
+    """The call is wrong, and a repeat would not help.
+
+    `code` names the problem, such as "unknown-rule". `status` is the HTTP status, or None if no node was asked.
+    """
+
+    def __init__(self, message: str, code: str = "invalid-argument", status: int | None = None) -> None:
+        super().__init__(message)
+        self.code = code
+        self.status = status
+
+
+class Refused(MillraceError):
+    """A refusal where no decision can be returned: at the start of a `with` block, or in a commit."""
+
+    def __init__(self, message: str, decision: "Decision") -> None:
+        super().__init__(message, decision)
+        self.decision = decision
+
+
+class SlotLost(MillraceError):
+    """A slot's lease ended before its `with` block did. Another caller may have had the slot meanwhile."""

@@ -1,0 +1,119 @@
+"""Servers that answer as a test tells them to."""
+
+import json
+import threading
+import time
+from dataclasses import dataclass
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+DROP = "closes the connection without an answer"
+HANG = "never answers"
+ALLOWED = (200, {"allowed": True, "limit": 5, "remaining": 4, "retryAfterMs": 0, "resetAfterMs": 1500})
+RESERVED = (200, {**ALLOWED[1], "id": "abc"})
+REFUSED = (429, {**ALLOWED[1], "allowed": False, "remaining": 0, "retryAfterMs": 2500}, {"Retry-After": "3"})
+SETTLED = (200, {"committed": 1, "returned": 2})
+CHARGED = (200, {"charged": 1, "limit": 5, "remaining": 0, "debtMs": 500, "resetAfterMs": 900})
+GIVEN_BACK = (200, {"givenBack": True})
+UNDECIDED = (503, {"type": "https://iana.org/#temporary-reduced-capacity", "detail": "no leader"})
+
+
+def problem(status, name):
+    return status, {"type": f"urn:millrace:problem:{name}", "detail": "what is wrong", "remedy": "what to do"}
+
+
+def slot(lease_ms):
+    return 200, {"id": "f00d", "slot": 0, "generation": 7, "leaseMs": lease_ms}
+
+
+def eventually(condition, within=60):
+    deadline = time.monotonic() + within
+    while not condition():
+        assert time.monotonic() < deadline, "the condition never became true"
+        time.sleep(0.02)
+
+
+@dataclass
+class Request:
+    node: int
+    method: str
+    path: str
+    headers: dict
+    body: dict | None
+    connection: int
+
+    @property
+    def id(self):
+        return self.headers.get("Idempotency-Key")
+
+
+class MockNodes:
+    """The nodes share one list of answers, and repeat its last one. An answer may be a function of the request.
+
+    Probes are not in `requests`. A node passes them if it is in `ready`.
+    """
+
+    def __init__(self, count):
+        self.answers = [ALLOWED]
+        self.requests = []
+        self.probes = []
+        self.ready = set()
+        self._lock = threading.Lock()
+        self._closed = threading.Event()
+        self._servers = [self._serve(node) for node in range(count)]
+        self.addresses = [f"127.0.0.1:{server.server_port}" for server in self._servers]
+
+    @property
+    def paths(self):
+        return [request.path for request in self.requests]
+
+    def close(self):
+        self._closed.set()
+        for server in self._servers:
+            server.shutdown()
+            server.server_close()
+
+    def _answer(self, request):
+        if request.path == "/readyz":
+            self.probes.append(request.node)
+            return (200, {"ready": True}) if request.node in self.ready else DROP
+        with self._lock:
+            self.requests.append(request)
+            answer = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
+        answer = answer(request) if callable(answer) else answer
+        if answer == HANG:
+            self._closed.wait()
+        return answer
+
+    def _serve(self, node):
+        nodes = self
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            disable_nagle_algorithm = True
+
+            def answer(self):
+                body = json.loads(self.rfile.read(int(self.headers.get("Content-Length", 0))) or "null")
+                request = Request(node, self.command, self.path, dict(self.headers), body, self.client_address[1])
+                answer = nodes._answer(request)
+                if answer in (DROP, HANG):
+                    self.close_connection = True
+                    return
+                status, content, headers = (*answer, {})[:3]
+                content = content if isinstance(content, bytes) else json.dumps(content).encode()
+                self.send_response(status)
+                for name, value in {**headers, "Content-Length": len(content)}.items():
+                    self.send_header(name, value)
+                self.end_headers()
+                self.wfile.write(content)
+
+            do_GET = do_PUT = do_POST = do_DELETE = answer
+
+            def log_message(self, *arguments):
+                pass
+
+        class Server(ThreadingHTTPServer):
+            request_queue_size = 128
+
+        server = Server(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, args=[0.005], daemon=True).start()
+        return server

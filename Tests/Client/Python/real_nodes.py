@@ -1,0 +1,106 @@
+"""Processes of `millrace serve`."""
+
+import http.client
+import json
+import os
+import random
+import socket
+import subprocess
+from contextlib import closing
+from pathlib import Path
+
+from mock_nodes import eventually
+
+ROOT = Path(__file__).resolve().parents[3]
+BINARY = os.path.abspath(os.environ.get("MILLRACE_BINARY") or ROOT / ".build/debug/millrace")
+# The program reads these variables as settings, and refuses those that it does not know.
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("MILLRACE_")}
+
+# No window ends during a test, and no bucket refills by a whole token.
+RULES = """
+rules:
+  - name: api
+    quota: 100/720h
+    plans:
+      pro: {quota: 1000000/720h}
+  - {name: monthly, quota: [100/month, 1000/year]}
+  - {name: bill, quota: 100000000/720h}
+  - {name: three, rate: 3/1d}
+  - {name: paced, rate: 1/3s}
+  - {name: job, concurrency: 1, lease: 3s}
+"""
+
+
+def free_ports(count):
+    """Ports below those of outgoing connections, which could take them while a node restarts."""
+    ports = set()
+    while len(ports) < count:
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port := random.SystemRandom().randrange(21100, 22000)))
+                ports.add(port)
+            except OSError:
+                pass
+    return list(ports)
+
+
+class RealNodes:
+    def __init__(self, folder, count, *flags, tls=None, rules=RULES):
+        assert os.access(BINARY, os.X_OK), f"build {BINARY}, or set MILLRACE_BINARY"
+        ports = free_ports(2 * count)
+        self.ports = ports[:count]
+        self.addresses = [f"127.0.0.1:{port}" for port in self.ports]
+        self.processes = {}
+        self._folder, self._tls = folder, tls
+        (folder / "rules.yaml").write_text(rules)
+        members = ",".join(f"{i + 1}=127.0.0.1:{port}" for i, port in enumerate(ports[count:]))
+        self._flags = ["--cluster", members, "--rules", "rules.yaml", "--key-memory", "64MiB", *flags]
+
+    def start(self, node):
+        own = ["--node", str(node + 1), "--data", f"data-{node}", "--http", self.addresses[node]]
+        with open(self._folder / f"node-{node}.log", "a") as log:
+            command = [BINARY, "serve", *own, *self._flags]
+            self.processes[node] = subprocess.Popen(command, cwd=self._folder, env=ENVIRONMENT, stdout=log, stderr=log)
+
+    def kill(self, node):
+        process = self.processes.pop(node)
+        process.kill()
+        process.wait()
+
+    def ask(self, node, method, path, body=None, headers=()):
+        """One request, without the client under test."""
+        address = self.addresses[node]
+        if self._tls:
+            connection = http.client.HTTPSConnection(address, timeout=30, context=self._tls)
+        else:
+            connection = http.client.HTTPConnection(address, timeout=30)
+        with closing(connection):
+            connection.request(method, path, body and json.dumps(body), dict(headers))
+            response = connection.getresponse()
+            return response.status, json.load(response)
+
+    def wait_until_ready(self, headers=()):
+        def is_ready(node):
+            assert self.processes[node].poll() is None, (self._folder / f"node-{node}.log").read_text()
+            try:
+                return all(self.ask(node, "GET", path, None, headers)[0] == 200 for path in paths)
+            except OSError:
+                return False
+
+        paths = ["/readyz", "/v1/rules/api"]
+        eventually(lambda: all(map(is_ready, self.processes)), within=120)
+
+    def export(self, rule):
+        """What each key has used, according to the command."""
+        command = [BINARY, "usage", rule, "--json", "--http", self.addresses[0]]
+        output = subprocess.run(command, env=ENVIRONMENT, check=True, stdout=subprocess.PIPE, timeout=120).stdout
+        return {row["key"]: row["used"] for row in json.loads(output)["usage"]}
+
+    def __enter__(self):
+        for node in range(len(self.ports)):
+            self.start(node)
+        return self
+
+    def __exit__(self, *_):
+        for node in list(self.processes):
+            self.kill(node)

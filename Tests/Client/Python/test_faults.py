@@ -1,0 +1,128 @@
+"""Both clients work on three nodes while those are killed, paused and restarted."""
+
+import signal
+import threading
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+
+import httpcore2
+import pytest
+
+from millrace_client import Unavailable
+from mock_nodes import eventually
+from real_nodes import RealNodes
+
+pytestmark = pytest.mark.system
+
+KINDS = ["blocking", "async"]
+WORKERS_OF_A_CLIENT = 3
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    with RealNodes(tmp_path, 3) as nodes:
+        nodes.wait_until_ready()
+        yield nodes
+
+
+def until_answered(call):
+    """What an application does about a long outage: it repeats the call with the id from the exception."""
+    id = None
+    for _ in range(30):
+        try:
+            return call(id)
+        except Unavailable as error:
+            id = error.idempotency_key
+    pytest.fail("the cluster did not come back")
+
+
+def spend(limiter, key, step):
+    """Makes one of five kinds of call, and returns the tokens that it has used."""
+    if step % 5 < 2:
+        call = [limiter.acquire, limiter.charge][step % 5]
+        assert until_answered(lambda id: call("bill", key, 3, idempotency_key=id))
+        return 3
+    actual = [0, 7, 25][step % 5 - 2]
+    reservation = until_answered(lambda id: limiter.reserve("bill", key, 10, ttl=3600, idempotency_key=id))
+    until_answered(lambda _: reservation.commit(actual) if actual else reservation.cancel())
+    return actual
+
+
+def test_the_export_equals_the_programs_own_count(nodes, make_client):
+    clients = {kind: make_client(kind, nodes.addresses, exactly_once=True, timeout=3) for kind in KINDS}
+    keys = {f"{kind}-{i}": clients[kind] for kind in KINDS for i in range(WORKERS_OF_A_CLIENT)}
+    spent, steps, stop = Counter(), Counter(), threading.Event()
+
+    def work(key):
+        while not stop.wait(0.01):
+            spent[key] += spend(keys[key], key, steps[key])
+            steps[key] += 1
+
+    def let_all_work():
+        goal = {key: steps[key] + 5 for key in keys}
+        eventually(lambda: any(w.done() for w in workers) or all(steps[key] >= goal[key] for key in keys), within=120)
+
+    def leader():
+        found = []
+        eventually(lambda: found.append(nodes.ask(0, "GET", "/v1/cluster")[1].get("leader")) or found[-1])
+        return found[-1] - 1
+
+    with ThreadPoolExecutor(len(keys)) as threads:
+        workers = [threads.submit(work, key) for key in keys]
+        try:
+            let_all_work()
+            nodes.kill(killed := leader())
+            let_all_work()
+            nodes.start(killed)
+            nodes.wait_until_ready()
+            paused = nodes.processes[leader()]
+            paused.send_signal(signal.SIGSTOP)
+            let_all_work()
+            paused.send_signal(signal.SIGCONT)
+            let_all_work()
+            for node in range(3):
+                nodes.kill(node)
+            with pytest.raises(Unavailable):
+                clients["blocking"].key_state("bill", "anybody")
+            for node in range(3):
+                nodes.start(node)
+            let_all_work()
+        finally:
+            stop.set()
+        for worker in workers:
+            worker.result()
+    nodes.wait_until_ready()
+    assert nodes.export("bill") == spent
+
+
+@pytest.fixture
+def attempts(monkeypatch):
+    """The kind of client and the port of each request that is not a probe."""
+    attempts = []
+    for kind, pool in zip(KINDS, [httpcore2.ConnectionPool, httpcore2.AsyncConnectionPool], strict=True):
+
+        def request(self, method, url, kind=kind, send=pool.request, **options):
+            if url.target != b"/readyz":
+                attempts.append((kind, url.port))
+            return send(self, method, url, **options)
+
+        monkeypatch.setattr(pool, "request", request)
+    return attempts
+
+
+@pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "silent"])
+def test_only_the_calls_in_flight_meet_a_lost_node(nodes, make_client, attempts, fault):
+    clients = [make_client(kind, nodes.addresses, attempt_timeout=2) for kind in KINDS]
+
+    def work(limiter):
+        for i in range(20):
+            assert limiter.acquire("bill", f"key-{i}")
+
+    for limiter in clients:
+        work(limiter)
+    nodes.processes[0].send_signal(fault)
+    attempts.clear()
+    with ThreadPoolExecutor(2 * WORKERS_OF_A_CLIENT) as threads:
+        list(threads.map(work, WORKERS_OF_A_CLIENT * clients))
+    for kind in KINDS:
+        assert 1 <= attempts.count((kind, nodes.ports[0])) <= WORKERS_OF_A_CLIENT

@@ -1,0 +1,72 @@
+"""A slot is renewed while its block runs, and its holder learns if it is lost."""
+
+import asyncio
+import threading
+
+import pytest
+
+from millrace_client import AsyncClient, Client, Refused, SlotLost
+from mock_nodes import GIVEN_BACK, HANG, UNDECIDED, eventually, problem, slot
+
+LOSSES = pytest.mark.parametrize("renewal", [problem(404, "no-slot"), UNDECIDED, HANG], ids=["404", "503", "silence"])
+
+
+def methods(mock):
+    return [request.method for request in mock.requests]
+
+
+def test_a_full_key_opens_no_block(mock):
+    mock.answers = [problem(429, "no-free-slot")]
+    with Client(mock.addresses) as limiter:
+        refused = limiter.take_slot("job", "gpu")
+    assert (bool(refused), refused.held, refused.decision.retry_after) == (False, False, None)
+    with pytest.raises(Refused), refused:
+        pytest.fail("the block ran")
+
+
+def test_a_block_that_fails_gives_its_slot_back_and_ends_its_thread(mock):
+    mock.answers = [slot(3_600_000), GIVEN_BACK]
+    with Client(mock.addresses) as limiter, pytest.raises(ZeroDivisionError), limiter.take_slot("job", "gpu") as taken:
+        raise ZeroDivisionError
+    assert (taken.held, methods(mock)[-1], mock.paths[-1]) == (False, "DELETE", "/v1/slots/f00d")
+    eventually(lambda: "millrace-client" not in [thread.name for thread in threading.enumerate()])
+
+
+def test_a_slot_whose_lease_has_ended_opens_no_block(mock):
+    mock.answers = [slot(0)]
+    with Client(mock.addresses) as limiter, pytest.raises(SlotLost), limiter.take_slot("job", "gpu"):
+        pytest.fail("the block ran")
+
+
+@LOSSES
+def test_blocking_work_learns_that_its_slot_is_lost(mock, renewal):
+    mock.answers = [slot(1000), renewal]
+    with Client(mock.addresses) as limiter, pytest.raises(SlotLost, match="before the work did"):  # noqa: SIM117
+        with limiter.take_slot("job", "gpu") as taken:
+            eventually(lambda: not taken.held)
+
+
+@LOSSES
+def test_async_work_is_cancelled_if_its_slot_is_lost(mock, renewal):
+    async def main():
+        async with AsyncClient(mock.addresses) as limiter, asyncio.timeout(60):
+            with pytest.raises(SlotLost, match="before the work did"):
+                async with limiter.take_slot("job", "gpu"):
+                    await asyncio.Event().wait()
+            assert asyncio.current_task().cancelling() == 0
+
+    mock.answers = [slot(1000), renewal]
+    asyncio.run(main())
+
+
+def test_a_cancelled_task_gives_its_slot_back(mock):
+    async def main():
+        async with AsyncClient(mock.addresses) as limiter:
+            with pytest.raises(TimeoutError):  # noqa: PT012
+                async with asyncio.timeout(None) as scope, limiter.take_slot("job", "gpu"):
+                    scope.reschedule(0)
+                    await asyncio.Event().wait()
+
+    mock.answers = [slot(3_600_000), GIVEN_BACK]
+    asyncio.run(main())
+    assert methods(mock)[-1] == "DELETE"

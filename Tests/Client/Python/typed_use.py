@@ -1,0 +1,37 @@
+"""Only mypy reads this file. Under --strict, an ignored error that does not occur is an error too."""
+
+from typing import assert_type
+
+from fastapi import FastAPI, Request
+from flask import Flask
+
+from millrace_client import (
+    ASGIMiddleware,
+    AsyncClient,
+    Client,
+    Decision,
+    Settlement,
+    Usage,
+    WSGIMiddleware,
+)
+
+
+def blocking(limiter: Client, app: Flask) -> None:
+    assert_type(limiter.acquire("api", "ann", cost=2), Decision)
+    assert_type(next(limiter.usage("api")), Usage)
+    with limiter.reserve("llm", "ann", 900) as reservation:
+        assert_type(reservation.commit(512), Settlement)
+    limiter.acquire("api", "ann", cost="2")  # type: ignore[arg-type]
+    limiter.set_key("api", "ann", start_day="17")  # type: ignore[arg-type]
+    WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: environ["REMOTE_ADDR"])
+
+
+async def concurrent(limiter: AsyncClient, app: FastAPI) -> None:
+    assert_type(await limiter.acquire("api", "ann"), Decision)
+    async for row in limiter.usage("api"):
+        assert_type(row, Usage)
+    async with limiter.reserve("llm", "ann", 900) as reservation:
+        assert_type(await reservation.commit(512), Settlement)
+    assert_type((await limiter.take_slot("render", "gpu")).held, bool)
+    await limiter.charge("api", "ann")  # type: ignore[call-arg]
+    app.add_middleware(ASGIMiddleware, limiter, rule="api", key=lambda scope: Request(scope).headers.get("x-user"))
