@@ -1,0 +1,360 @@
+/**
+ * A client of a Millrace cluster. Create one for each process. It needs no closing.
+ *
+ * A call is repeated at the next node until it has a verdict. It throws `Unavailable` if there is none in time, and
+ * `InvalidCall` if the call is wrong. A refusal is not an error.
+ */
+export class Client {
+  /** @param nodes The nodes' HTTP addresses, as `HOST:PORT` or as URLs. */
+  constructor(nodes: string | readonly string[], options?: ClientOptions);
+
+  /** Takes tokens of a key. */
+  acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
+  /** Takes the tokens of up to 16 permits, or none. */
+  acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
+  /** Holds tokens until the work's real cost is known. All of them count if the reservation expires. */
+  reserve(rule: string, key: string, cost: number, options?: ReserveOptions): Promise<Reservation | Refusal>;
+  /** Runs `work` with a reservation, and cancels it if `work` ends without a commit. A refusal throws `Refused`. */
+  withReservation<T>(
+    rule: string,
+    key: string,
+    cost: number,
+    work: (reservation: Reservation) => T | Promise<T>,
+    options?: ReserveOptions,
+  ): Promise<T>;
+  /** Counts tokens that were used without asking. It is refused if the key cannot owe that much. */
+  charge(rule: string, key: string, cost: number, options?: ChangeOptions & PlanOption): Promise<Charge | Refusal>;
+
+  /** Takes one of a key's slots, and renews its lease until it is released. */
+  takeSlot(rule: string, key: string, options?: SlotOptions): Promise<Slot | Refusal>;
+  /** Runs `work` with a slot. It throws `Refused` if none is free, and `SlotLost` if the lease ended before `work`. */
+  withSlot<T>(rule: string, key: string, work: (slot: Slot) => T | Promise<T>, options?: SlotOptions): Promise<T>;
+
+  /** Looks at a key, and takes nothing. */
+  keyState(rule: string, key: string, options?: CallOptions & PlanOption): Promise<KeyState>;
+  /** Changes a key. Like all changes, it returns the new state, or null if the node could not read that in time. */
+  setKey(rule: string, key: string, change: KeyChange, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
+  /** Changes many keys, all or none, and returns their number. */
+  setKeys(rule: string, changes: Readonly<Record<string, KeyChange>>, options?: ChangeOptions): Promise<number>;
+  /** Adds tokens to the key's current windows, or with `lasting` to its credits. */
+  grant(rule: string, key: string, tokens: number, options?: GrantOptions): Promise<KeyState | null>;
+  /** Forgets the key's usage and grants, and ends its block. Its plan stays. */
+  reset(rule: string, key: string, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
+
+  /** Lists the keys that have usage of a quota, a plan, a block or terms. */
+  keys(rule: string, options?: ListOptions): AsyncGenerator<KeyState & { key: string }, void>;
+  /** Lists what the keys have used of their quotas: the rows of the bill. */
+  usage(rule: string, options?: UsageOptions): AsyncGenerator<Usage, void>;
+}
+
+export interface ClientOptions {
+  /** The access token, if the nodes ask for one. */
+  token?: string | undefined;
+  /** The cluster's own certificate authority: the content of its PEM file. With it, all nodes are called over TLS. */
+  ca?: string | Uint8Array | undefined;
+  /** Gives each `acquire` an id, so that a repeat counts nothing. Such a call needs the cluster's log. */
+  exactlyOnce?: boolean | undefined;
+  /** How long a call is repeated, beyond its `waitMs`. The default is 10,000. */
+  timeoutMs?: number | undefined;
+  /**
+   * How long a node may take to answer, beyond the call's `waitMs`. The default is 2,000. An attempt never gets more
+   * than a third of the call's `timeoutMs`. Lists and `setKeys` always get that third.
+   */
+  attemptTimeoutMs?: number | undefined;
+}
+
+export interface CallOptions {
+  /** Ends the call, which then throws the signal's reason. A call that was under way may still count. */
+  signal?: AbortSignal | undefined;
+  /** Replaces the client's `timeoutMs`. */
+  timeoutMs?: number | undefined;
+}
+
+export interface ChangeOptions extends CallOptions {
+  /** The id under which the call counts once: 1 to 255 bytes. Never take it from a visitor. */
+  idempotencyKey?: string | undefined;
+}
+
+export interface PlanOption {
+  /** The plan that applies, unless one is stored for the key. */
+  plan?: string | null | undefined;
+}
+
+/** A critical call may also use what the rule's `reserveForCritical` keeps. */
+export type Priority = "normal" | "critical";
+
+export interface AcquireAllOptions extends ChangeOptions {
+  priority?: Priority | undefined;
+  /** Replaces the client's `exactlyOnce`. */
+  exactlyOnce?: boolean | undefined;
+}
+
+export interface AcquireOptions extends AcquireAllOptions, PlanOption {
+  /** The number of tokens. The default is 1, and 0 only looks. */
+  cost?: number | undefined;
+  /** How long the call may wait for its turn. Always set it for a rule with `onLimit: {delay: …}`. */
+  waitMs?: number | undefined;
+  /** Adds `limits` to the decision. */
+  details?: boolean | undefined;
+}
+
+export interface Permit extends PlanOption {
+  rule: string;
+  key: string;
+  cost?: number | undefined;
+}
+
+export interface ReserveOptions extends ChangeOptions, PlanOption {
+  /** How long the reservation lasts. The default is a minute, and the maximum an hour. */
+  ttlMs?: number | undefined;
+  priority?: Priority | undefined;
+  /** Adds `limits` to the decision. */
+  details?: boolean | undefined;
+}
+
+export interface SlotOptions extends CallOptions {
+  /** The party whose share of the key's slots this is. */
+  client?: string | undefined;
+  /** How long the call may wait for a free slot. The default is 0. */
+  waitMs?: number | undefined;
+}
+
+export interface GrantOptions extends ChangeOptions, PlanOption {
+  /** Adds credits, which outlive windows, plans and resets. */
+  lasting?: boolean | undefined;
+}
+
+/** `timeoutMs` applies to each page of a list. */
+export interface ListOptions extends CallOptions {
+  /** Only the keys with this plan. */
+  plan?: string | undefined;
+  /** Only the keys that begin with this text. */
+  prefix?: string | undefined;
+  /** Only the keys that are blocked. */
+  blocked?: boolean | undefined;
+  /** The number of keys in a page. The default is 1,000, and the maximum 10,000. */
+  pageSize?: number | undefined;
+}
+
+export interface UsageOptions extends ListOptions {
+  window?: "current" | "previous" | undefined;
+}
+
+/** The cluster's verdict. Its numbers describe the key's nearest limit. */
+export interface Decision {
+  allowed: boolean;
+  /** The burst or the quota; 0 in a refusal that has no `retryAfterMs`. */
+  limit: number;
+  /** The tokens that are left. This is an estimate while the key is busy. */
+  remaining: number;
+  /** When the same call could pass; null if it costs more than the key's limits ever admit, or no slot is free. */
+  retryAfterMs: number | null;
+  /** When the bucket is full, or the window ends. */
+  resetAfterMs: number;
+  /** Why the refusal has no `retryAfterMs`. */
+  detail?: string;
+  /** How long the call has waited for its turn. */
+  waitedMs?: number;
+  /** The rule that has decided, in `acquireAll`. */
+  rule?: string;
+  /** The plan that has decided. */
+  plan?: string;
+  /** The plan has no limit. Then `limit` and `remaining` are 2^60. */
+  unlimited?: boolean;
+  blocked?: boolean;
+  /** The call is over the limit, and passes because the rule has `shadow: true`. */
+  shadow?: boolean;
+  /** The node was cut off, and the rule's `onIsolation` has decided. */
+  isolated?: boolean;
+  /** The key is new, and its limit has no room for more keys. */
+  noRoom?: boolean;
+  /** All limits of the key, if the call asked for `details`. */
+  limits?: Limit[];
+  /** The call's id had succeeded before, so nothing was counted now. */
+  replayed: boolean;
+  /** The `RateLimit`, `X-RateLimit` and `Retry-After` fields for a response of your own. */
+  headers: Record<string, string>;
+}
+
+export interface Refusal extends Decision {
+  allowed: false;
+}
+
+/** Tokens that the cluster holds for work in progress. */
+export interface Reservation {
+  readonly allowed: true;
+  readonly id: string;
+  readonly cost: number;
+  readonly decision: Decision;
+  /**
+   * Counts `actual` tokens: unused ones go back, and those above `cost` are charged.
+   * After an error, it is safe to call this again with the same number. It throws `InvalidCall` if the reservation
+   * has expired, and `Refused` if the key cannot owe the tokens above `cost`. In both cases `cost` stays counted.
+   */
+  commit(actual: number, options?: CallOptions): Promise<Settlement>;
+  /** Gives all tokens back. It does nothing once `commit` was called, so it suits a `finally` block. */
+  cancel(options?: CallOptions): Promise<void>;
+}
+
+export interface Settlement {
+  /** The reserved tokens that were used. */
+  committed: number;
+  /** The reserved tokens that went back. */
+  returned: number;
+  /** The tokens that were charged on top of the reservation. */
+  charged: number;
+  /** A window's bill was final already, and keeps all reserved tokens. */
+  afterFinalBill?: boolean;
+}
+
+export interface Charge {
+  allowed: true;
+  charged: number;
+  limit: number;
+  remaining: number;
+  /** When the key's debt is paid. */
+  debtMs: number;
+  resetAfterMs: number;
+  /** The call's id had succeeded before, so nothing was counted now. */
+  replayed: boolean;
+}
+
+/** The right to have one request in progress. Its renewals do not keep the process alive. */
+export interface Slot {
+  readonly allowed: true;
+  readonly id: string;
+  /** The slot's number, from 0. */
+  readonly slot: number;
+  /** A number that grows with each new holder of the slot. */
+  readonly generation: number;
+  /** False once the slot is released or lost. Unlike `signal`, it is right even if the event loop was blocked. */
+  readonly held: boolean;
+  /** Aborts with `SlotLost` if the lease is lost. Stop the work then: another caller may have the slot. */
+  readonly signal: AbortSignal;
+  /** Gives the slot back. It never fails: if no node answers, the lease ends by itself. */
+  release(): Promise<void>;
+}
+
+/** In a change, null removes a value, and what is omitted stays as it is. */
+export interface KeyChange {
+  plan?: string | null;
+  /** A duration, such as "1h". */
+  blockFor?: string | null;
+  startDay?: number | null;
+  timeZone?: string | null;
+  /** Its own quotas, such as "50000/month". */
+  quota?: string | readonly string[] | null;
+  /** Replaces the usage of its only quota, or of each period: `{ month: 1234 }`. */
+  used?: number | Readonly<Record<string, number>>;
+  /** Replaces the credits that it has left. */
+  credits?: number;
+}
+
+/** Times are RFC 3339 text. */
+export interface KeyState {
+  plan: string | null;
+  planStored: boolean;
+  blockedUntil: string | null;
+  /** The tokens that a call could take now; null if there is no limit. */
+  remaining: number | null;
+  limits: Limit[];
+  credits?: number;
+  startDay?: number;
+  timeZone?: string;
+  quota?: string[];
+  /** For an address, the key under which a proxy's visitors from there count, if that differs. */
+  visitorKey?: string;
+}
+
+/** A key's rate, or one of its quotas. */
+export interface Limit {
+  kind: "rate" | "quota";
+  limit: number;
+  used: number;
+  remaining: number;
+  resetsAt: string | null;
+  resetAfterMs: number;
+  per?: string;
+  previousUsed?: number;
+  credits?: number;
+  fromCredits?: number;
+  sliding?: boolean;
+}
+
+/** What a key has used in one window. */
+export interface Usage {
+  key: string;
+  plan: string | null;
+  per: string;
+  start: string;
+  end: string;
+  used: number;
+  /** The part of `used` that credits have paid. */
+  fromCredits: number;
+  limit: number | null;
+  /** No call can change the row any more. */
+  final: boolean;
+}
+
+/** The base of all errors of this package. */
+export class MillraceError extends Error {}
+
+/** No node gave a verdict in time. The call may have counted. */
+export class Unavailable extends MillraceError {
+  constructor(message: string, idempotencyKey?: string);
+  /** The call's id, if it had one. Repeat the call with it later, and it counts once. */
+  readonly idempotencyKey: string | undefined;
+}
+
+/** The call is wrong, and a repeat would not help. The message says what to do. */
+export class InvalidCall extends MillraceError {
+  constructor(message: string, code?: string);
+  /** The problem's name, such as "unknown-rule". The client's own checks give "invalid-key" or "invalid-argument". */
+  readonly code: string;
+}
+
+/** A refusal in a call that has no decision to return: `withReservation`, `withSlot` or `commit`. */
+export class Refused extends MillraceError {
+  constructor(message: string, decision: Refusal);
+  readonly decision: Refusal;
+}
+
+/** A slot's lease has ended before its release. */
+export class SlotLost extends MillraceError {}
+
+/**
+ * Middleware for Express and Connect. It takes tokens for each request, sets the `RateLimit` fields, and answers a
+ * refusal with 429. The next handler finds the decision in `response.locals.rateLimit`.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: the package cannot name Express's type without depending on it
+export function rateLimit<Request = any>(
+  client: Pick<Client, "acquire">,
+  options: RateLimitOptions<Request>,
+): (request: Request, response: ServerResponse, next: (error?: unknown) => void) => Promise<void>;
+
+export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs"> {
+  rule: string;
+  /** Finds the key. With null or undefined the request is not limited. An empty or overlong key gets 400. */
+  key: FromRequest<Request, string | null | undefined>;
+  cost?: number | FromRequest<Request, number> | undefined;
+  /** Never let visitors choose their plan. */
+  plan?: string | FromRequest<Request, string | null | undefined> | undefined;
+  /** Lets requests pass uncounted while the cluster is unavailable. By default they get 503. */
+  failOpen?: boolean | undefined;
+  /** Is told of each request that got no verdict, for example to log it. */
+  onUnavailable?: ((error: Unavailable, request: Request) => unknown) | undefined;
+}
+
+export type FromRequest<Request, Value> = (request: Request) => Value | Promise<Value>;
+
+/** The part of Node's response that the middleware uses. */
+export interface ServerResponse {
+  statusCode: number;
+  readonly headersSent: boolean;
+  readonly destroyed: boolean;
+  locals?: object;
+  appendHeader(name: string, value: string): unknown;
+  setHeader(name: string, value: string): unknown;
+  once(event: "close", listener: () => void): unknown;
+  end(body: string): unknown;
+}

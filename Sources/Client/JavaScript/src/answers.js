@@ -1,0 +1,56 @@
+// Turns a node's answers into results and errors.
+/** @import { Charge, Decision, KeyState, Refusal } from "millrace-client" */
+/** @import { Answer } from "./cluster.js" */
+import { InvalidCall } from "./errors.js";
+
+/**
+ * The problems that are refusals without a retry time. A cost above the key's limits is one of them, since a correct
+ * program meets it whenever a customer asks for more than the plan has.
+ */
+const REFUSALS = ["cost-above-burst", "charge-too-large", "no-free-slot"];
+
+const FIELDS = [
+  "RateLimit",
+  "RateLimit-Policy",
+  "X-RateLimit-Limit",
+  "X-RateLimit-Remaining",
+  "X-RateLimit-Reset",
+  "Retry-After",
+];
+
+/**
+ * The body of a success or of a refusal. A problem throws `InvalidCall`.
+ * @type {(answer: Answer) => any}
+ */
+export function bodyOf({ body, problem }) {
+  if (problem !== undefined) throw new InvalidCall(`${body.detail}; ${body.remedy}`, problem);
+  return body;
+}
+
+/** @type {(answer: Answer) => boolean} */
+const isReplayed = (answer) => answer.headers.get("Idempotent-Replayed") === "true";
+
+/** @type {(answer: Answer) => Decision} */
+export function decisionOf(answer) {
+  if (REFUSALS.includes(answer.problem ?? "")) {
+    const numbers = { limit: 0, remaining: 0, retryAfterMs: null, resetAfterMs: 0 };
+    return { allowed: false, ...numbers, detail: answer.body.detail, replayed: false, headers: {} };
+  }
+  const { id: _, ...decision } = bodyOf(answer);
+  const fields = FIELDS.map((name) => [name, answer.headers.get(name)]).filter(([, value]) => value !== null);
+  return { ...decision, replayed: isReplayed(answer), headers: Object.fromEntries(fields) };
+}
+
+/** @type {(answer: Answer) => Refusal} */
+export const refusalOf = (answer) => ({ ...decisionOf(answer), allowed: false });
+
+/** @type {(answer: Answer) => Charge | Refusal} */
+export function chargeOf(answer) {
+  return answer.status === 200 ? { allowed: true, ...answer.body, replayed: isReplayed(answer) } : refusalOf(answer);
+}
+
+/** @type {(answer: Answer) => KeyState | null} */
+export const changedKeyOf = (answer) => ("limits" in bodyOf(answer) ? answer.body : null);
+
+/** @type {(refusal: Refusal) => string} */
+export const reasonFor = (refusal) => refusal.detail ?? `try again in ${refusal.retryAfterMs} ms`;

@@ -1,0 +1,116 @@
+// Turns arguments into the parts of a request. It refuses every value that JavaScript would change on the way.
+import { InvalidCall } from "./errors.js";
+
+const MAXIMUM_KEY_BYTES = 4_096;
+
+/** @type {(text: string) => Uint8Array<ArrayBuffer>} */
+const utf8 = (text) => new TextEncoder().encode(text);
+
+/**
+ * The UTF-8 of a text, with one character for each byte. Header fields are written that way.
+ * @type {(text: string) => string}
+ */
+const byteString = (text) => Array.from(utf8(text), (byte) => String.fromCharCode(byte)).join("");
+
+/**
+ * UTF-8 has no lone surrogates. They would all become U+FFFD, so that different keys would share one limit.
+ * @type {(name: string, value: unknown) => string}
+ */
+function checkText(name, value) {
+  if (typeof value !== "string" || value === "") throw new InvalidCall(`'${name}' must be a string, and not empty`);
+  if (!value.isWellFormed()) throw new InvalidCall(`'${name}' has a lone surrogate: mend it with toWellFormed()`);
+  return value;
+}
+
+/** @type {(key: unknown) => string} */
+export function checkKey(key) {
+  if (typeof key === "string" && key !== "" && key.isWellFormed() && utf8(key).length <= MAXIMUM_KEY_BYTES) return key;
+  const message = `a key must be a string of 1 to ${MAXIMUM_KEY_BYTES} bytes in UTF-8, without lone surrogates`;
+  throw new InvalidCall(message, "invalid-key");
+}
+
+/**
+ * Larger numbers are rounded. JSON would turn NaN into null, which removes a key's term.
+ * @type {(name: string, value: unknown) => number}
+ */
+export function checkCount(name, value) {
+  if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
+  throw new InvalidCall(`'${name}' must be a whole number from 0 to 2^53 - 1, and not ${typeof value} ${value}`);
+}
+
+/** @type {(name: string, value: unknown) => number} */
+export function checkTimeout(name, value) {
+  if (typeof value === "number" && value > 0) return value;
+  throw new InvalidCall(`'${name}' must be a number of milliseconds above 0`);
+}
+
+/**
+ * Otherwise `acquire("api", "ann", 5)` would cost 1.
+ * @type {<T>(options: T) => T}
+ */
+export function checkOptions(options) {
+  if (typeof options === "object" && options !== null) return options;
+  throw new InvalidCall("the options must be an object, such as { cost: 5 }");
+}
+
+/**
+ * For options that no node gets to see. The nodes refuse unknown fields themselves.
+ * @type {(others: object) => void}
+ */
+export function checkNoOthers(others) {
+  const [name] = Object.keys(others);
+  if (name !== undefined) throw new InvalidCall(`there is no option '${name}' here`);
+}
+
+/** @type {(body: object) => Uint8Array<ArrayBuffer>} */
+export function json(body) {
+  const text = JSON.stringify(body, (name, value) => {
+    if (typeof value === "string" && value !== "") checkText(name, value);
+    if (typeof value === "number" || typeof value === "bigint") checkCount(name, value);
+    // JSON would turn these into `{}`.
+    if (value instanceof Map || value instanceof Set)
+      throw new InvalidCall("use an object or an array, not a Map or a Set");
+    return value;
+  });
+  return utf8(text);
+}
+
+/** @type {(rule: string) => string} */
+export const rulePath = (rule) => `/v1/rules/${encodeURIComponent(checkText("rule", rule))}`;
+
+/** @type {(rule: string, key: string) => string} */
+export const keyPath = (rule, key) => `${rulePath(rule)}/keys/${encodeURIComponent(checkKey(key))}`;
+
+/** @type {(parameters: object) => string} */
+export function query(parameters) {
+  const pairs = Object.entries(parameters)
+    .filter(([, value]) => value !== undefined && value !== null && value !== "")
+    .map(([name, value]) => [name, checkText(name, String(value))]);
+  return pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : "";
+}
+
+/** @type {(id: string) => string} */
+export function idempotencyField(id) {
+  if (/^ | $|\p{Cc}/u.test(checkText("idempotencyKey", id))) {
+    throw new InvalidCall("'idempotencyKey' must not have control characters, or a space at either end");
+  }
+  return byteString(id);
+}
+
+/**
+ * In lists and their filters, `\xff` stands for one byte of a key.
+ * @type {(prefix: string) => string}
+ */
+export const listedPrefix = (prefix) => String(prefix).replaceAll("\\", "\\x5c");
+
+/**
+ * The key as a caller has sent it. Keys that are not UTF-8, as Redis clients can send them, keep their escapes.
+ * @type {(listed: string) => string}
+ */
+export function keyFromList(listed) {
+  try {
+    return decodeURIComponent(listed.replaceAll("%", "%25").replace(/\\x([0-9a-f]{2})/gi, "%$1"));
+  } catch {
+    return listed;
+  }
+}

@@ -1,0 +1,49 @@
+/** @import { Refusal } from "millrace-client" */
+
+export class MillraceError extends Error {
+  name = "MillraceError";
+}
+
+export class Unavailable extends MillraceError {
+  name = "Unavailable";
+
+  /**
+   * @param {string} message
+   * @param {string} [idempotencyKey]
+   */
+  constructor(message, idempotencyKey) {
+    super(message);
+    this.idempotencyKey = idempotencyKey;
+  }
+}
+
+/** It has no `status`: Express would send a node's 401 or 404 on to the visitor. */
+export class InvalidCall extends MillraceError {
+  name = "InvalidCall";
+
+  /**
+   * @param {string} message
+   * @param {string} [code]
+   */
+  constructor(message, code = "invalid-argument") {
+    super(message);
+    this.code = code;
+  }
+}
+
+export class Refused extends MillraceError {
+  name = "Refused";
+
+  /**
+   * @param {string} message
+   * @param {Refusal} decision
+   */
+  constructor(message, decision) {
+    super(message);
+    this.decision = decision;
+  }
+}
+
+export class SlotLost extends MillraceError {
+  name = "SlotLost";
+}

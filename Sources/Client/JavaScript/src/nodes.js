@@ -1,0 +1,79 @@
+import { InvalidCall } from "./errors.js";
+
+/** A node's health, best first. A node that is not ready answers, but cannot decide. */
+export const Health = { ready: 0, notReady: 1, silent: 2 };
+
+/** The time between the last news of a node and the next check of its health. */
+const CHECK_AFTER_MS = 1_000;
+
+/** @typedef {{ url: URL, health: number, checkAt: number }} Node */
+
+/** @type {(address: string, needsTLS: boolean) => URL} */
+function parseAddress(address, needsTLS) {
+  const text = String(address).trim();
+  const url = URL.parse(text.includes("://") ? text : `${needsTLS ? "https" : "http"}://${text}`);
+  // The message does not quote the address, which may have a password.
+  if (!url || !/^https?:$/.test(url.protocol) || url.username || url.password || url.search) {
+    throw new InvalidCall("a node's address must be HOST:PORT, http://HOST:PORT or https://HOST:PORT");
+  }
+  if (needsTLS && url.protocol !== "https:") throw new InvalidCall(`with 'ca', ${url.origin} must begin with https`);
+  return url;
+}
+
+/**
+ * Chooses the node for each attempt. A node that has failed gets no calls while others are healthier. It returns when
+ * a check in the background finds it ready, so that no call has to wait for a node that is still silent.
+ */
+export class Nodes {
+  /** @type {Node[]} */
+  #all;
+  #findHealth;
+
+  /**
+   * @param {string | readonly string[]} addresses
+   * @param {boolean} needsTLS
+   * @param {(url: URL) => Promise<number>} findHealth It never fails.
+   */
+  constructor(addresses, needsTLS, findHealth) {
+    const list = typeof addresses === "string" ? addresses.split(",") : addresses;
+    if (!Array.isArray(list) || list.length === 0) {
+      throw new InvalidCall('give the addresses of the nodes, such as ["10.0.0.1:8080", "10.0.0.2:8080"]');
+    }
+    this.#all = list.map((address) => ({ url: parseAddress(address, needsTLS), health: Health.ready, checkAt: 0 }));
+    this.#findHealth = findHealth;
+  }
+
+  get count() {
+    return this.#all.length;
+  }
+
+  /**
+   * One of the healthiest nodes. Successive turns go round them.
+   * @type {(turn: number) => Node}
+   */
+  choose(turn) {
+    const best = Math.min(...this.#all.map((node) => node.health));
+    const healthiest = this.#all.filter((node) => node.health === best);
+    const chosen = /** @type {Node} */ (healthiest[turn % healthiest.length]);
+    for (const node of this.#all) {
+      if (node !== chosen && node.health !== Health.ready) this.check(node);
+    }
+    return chosen;
+  }
+
+  /**
+   * Finds a node's health in the background, unless there is recent news of it.
+   * @type {(node: Node) => void}
+   */
+  check(node) {
+    if (performance.now() < node.checkAt) return;
+    node.checkAt = Infinity;
+    this.#findHealth(node.url).then((health) => this.note(node, health));
+  }
+
+  /** @type {(node: Node, health: number) => void} */
+  note(node, health) {
+    node.health = health;
+    node.checkAt = performance.now() + CHECK_AFTER_MS;
+  }
+}

@@ -1,0 +1,133 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { inspect } from "node:util";
+import { all } from "./support/helpers.mjs";
+import { allowed, hangUp, inTurn, mockNode, patient, problem } from "./support/mock.mjs";
+import { Client, MillraceError } from "./support/package.mjs";
+
+const invalid = { name: "InvalidCall", code: "invalid-argument" };
+
+test("a value that would be changed on its way is never sent", async (t) => {
+  const node = await mockNode(t);
+  const client = new Client(node.address, patient);
+  for (const call of [
+    () => client.acquire("api", "ann", 5),
+    () => client.acquire("api", "ann", { cost: 2 ** 53 }),
+    () => client.acquire("api", "ann", { cost: 1.5 }),
+    () => client.acquire("api", "ann", { cost: 1n }),
+    () => client.acquire("api", "ann", { waitMs: -1 }),
+    () => client.acquire("api", "ann", { timeoutMs: Number.NaN }),
+    () => client.acquire("api", "ann", { idempotencyKey: "" }),
+    () => client.acquire("api", "ann", { idempotencyKey: "a\nb" }),
+    () => client.acquire("api", "ann", { idempotencyKey: "a " }),
+    () => client.acquireAll({ rule: "api", key: "ann" }),
+    () => client.reserve("api", "ann"),
+    () => client.charge("api", "ann"),
+    () => client.setKey("api", "ann", { startDay: Number.NaN }),
+    () => client.setKeys("api", new Map([["ann", { plan: "pro" }]])),
+    () => all(client.keys("api", { prefix: "\ud800" })),
+  ]) {
+    await assert.rejects(call, invalid, String(call));
+  }
+  assert.deepEqual(node.calls, []);
+  await client.acquire("api", "ann", { cost: 2 ** 53 - 1 });
+  assert.equal(node.calls[0].body.cost, 2 ** 53 - 1);
+});
+
+test("every call checks its keys", async (t) => {
+  const node = await mockNode(t);
+  const client = new Client(node.address, patient);
+  const wrongKey = { name: "InvalidCall", code: "invalid-key" };
+  for (const key of ["", "a\ud800", "é".repeat(2_049), 42, undefined]) {
+    for (const method of ["acquire", "takeSlot", "keyState", "reset"]) {
+      await assert.rejects(client[method]("api", key), wrongKey, method);
+    }
+    for (const method of ["reserve", "charge", "grant"]) {
+      await assert.rejects(client[method]("api", key, 1), wrongKey, method);
+    }
+    await assert.rejects(client.acquireAll([{ rule: "api", key }]), wrongKey);
+    await assert.rejects(client.setKey("api", key, { plan: "pro" }), wrongKey);
+    if (typeof key === "string") await assert.rejects(client.setKeys("api", { [key]: { plan: "pro" } }), wrongKey);
+  }
+  assert.deepEqual(node.calls, []);
+  assert.equal((await client.acquire("api", "é".repeat(2_048))).allowed, true);
+});
+
+test("wrong settings fail at once", () => {
+  const ca = "-----BEGIN CERTIFICATE-----";
+  for (const [nodes, options] of [
+    [undefined],
+    [[]],
+    [""],
+    ["redis://a:1"],
+    ["a:port"],
+    ["http://a:1", { ca }],
+    ["a:1", { ca: "authority.pem" }],
+    ["a:1", { token: "" }],
+    ["a:1", { timeoutMs: 0 }],
+    ["a:1", { exactly_once: true }],
+  ]) {
+    assert.throws(() => new Client(nodes, options), invalid, inspect([nodes, options]));
+  }
+});
+
+test("addresses may be one text, and may have a path", async (t) => {
+  const [a, b] = [await mockNode(t), await mockNode(t)];
+  const client = new Client(`${a.address}, http://${b.address}/limiter/`, patient);
+  await Promise.all([client.acquire("api", "ann"), client.acquire("api", "ann")]);
+  assert.deepEqual([a.calls[0].line, b.calls[0].line], ["POST /v1/acquire", "POST /limiter/v1/acquire"]);
+});
+
+test("keys stay in their part of the path, and ids are UTF-8", async (t) => {
+  const node = await mockNode(t, () => ({ body: { changed: 1 } }));
+  const client = new Client(node.address, patient);
+  const paths = { ".": ".", "..": "..", "a/../b?#": "a%2F..%2Fb%3F%23", "%2e": "%252e", é: "%C3%A9" };
+  for (const [key, path] of Object.entries(paths)) {
+    await client.setKey("api", key, { plan: null }, { plan: "pro", idempotencyKey: "zoë-東" });
+    const { line, id, body } = node.calls.at(-1);
+    assert.deepEqual([line, body], [`PUT /v1/rules/api/keys/${path}?plan=pro`, { plan: null }]);
+    assert.equal(Buffer.from(id, "latin1").toString(), "zoë-東");
+  }
+});
+
+test("the token is sent, and shows nowhere", async (t) => {
+  const token = "millrace-token-secret";
+  const node = await mockNode(t, inTurn(allowed({ id: "1" }), allowed({ leaseMs: 1e6 }), problem(401, "no"), hangUp));
+  const client = new Client(node.address, { ...patient, token: `${token}\n` });
+  const things = [client, await client.reserve("api", "ann", 1), await client.takeSlot("api", "ann")];
+  for (const fail of [
+    () => client.acquire("api", "ann"),
+    () => client.acquire("api", "ann", { timeoutMs: 100 }),
+    () => client.keyState("api", ".", { timeoutMs: 100 }),
+    () => new Client(node.address, { token: `${token}\n${token}` }),
+    () => new Client(`http://me:${token}@${node.address}`),
+  ]) {
+    await assert.rejects(
+      async () => fail(),
+      (error) => things.push(error) && error instanceof MillraceError,
+    );
+  }
+  assert.equal(node.calls[0].headers.authorization, `Bearer ${token}`);
+  const shown = inspect(things, { depth: null, showHidden: true, getters: true }) + JSON.stringify(things);
+  assert.doesNotMatch(shown, /secret/);
+});
+
+test("a list goes on after an empty page, and warns that keys are missing", async (t) => {
+  const pages = [
+    { usage: [], next: "x+y", incomplete: true },
+    { usage: [{ key: "a\\x5cx41%" }, { key: "\\xff" }], next: null },
+  ];
+  const node = await mockNode(t, inTurn(...pages.map((body) => ({ body }))));
+  const warn = t.mock.method(console, "warn", () => {});
+  const keys = (await all(new Client(node.address, patient).usage("api", { window: "previous" }))).map(
+    (row) => row.key,
+  );
+  assert.match(warn.mock.calls[0].arguments[0], /the list of 'api' lacks keys/);
+  assert.deepEqual(keys, ["a\\x41%", "\\xff"]);
+  assert.equal(node.calls[1].line, "GET /v1/rules/api/usage?window=previous&after=x%2By");
+});
+
+test("a change whose new state could not be read returns null", async (t) => {
+  const node = await mockNode(t, () => ({ body: { changed: 1 } }));
+  assert.equal(await new Client(node.address, patient).grant("api", "ann", 5), null);
+});

@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "./support/helpers.mjs";
+import { allowed, busy, mockNode, patient, problem, refused } from "./support/mock.mjs";
+import { Client, Refused, Unavailable } from "./support/package.mjs";
+
+/** A client, and a node that answers each step as `answers` says. */
+async function setUp(t, answers = {}) {
+  const usual = { reserve: allowed({ id: "f1" }), charge: { body: { charged: 100 } } };
+  const stepOf = (call) => call.line.split("/").at(-1);
+  const node = await mockNode(t, (call) => answers[stepOf(call)] ?? usual[stepOf(call)] ?? { body: { returned: 0 } });
+  const steps = () => [...new Set(node.calls.map(stepOf))];
+  return { client: new Client(node.address, patient), node, answers, steps };
+}
+
+test("a reservation that is left without a commit is cancelled", async (t) => {
+  const { client, steps } = await setUp(t);
+  assert.equal(await client.withReservation("llm", "ann", 900, () => "done"), "done");
+  assert.deepEqual(steps(), ["reserve", "cancel"]);
+});
+
+test("the work's error wins over a cancel that fails, which is thrown otherwise", async (t) => {
+  const { client, steps } = await setUp(t, { cancel: problem(404, "no-open-reservation") });
+  const reserveFor = (work) => client.withReservation("llm", "ann", 900, work);
+  await assert.rejects(
+    reserveFor(() => Promise.reject(new Error("mine"))),
+    /mine/,
+  );
+  assert.deepEqual(steps(), ["reserve", "cancel"]);
+  await assert.rejects(
+    reserveFor(() => {}),
+    { code: "no-open-reservation" },
+  );
+});
+
+test("a refused reservation does not run the work", async (t) => {
+  const { client } = await setUp(t, { reserve: refused });
+  assert.equal((await client.reserve("llm", "ann", 900)).allowed, false);
+  const error = await client.withReservation("llm", "ann", 900, assert.fail).catch((error) => error);
+  assert.ok(error instanceof Refused);
+  assert.equal(error.decision.retryAfterMs, 700);
+});
+
+test("a commit without a verdict is never followed by a cancel, and can be repeated only unchanged", async (t) => {
+  const { client, node, answers, steps } = await setUp(t, { commit: busy });
+  let kept;
+  const work = (reservation) => {
+    kept = reservation;
+    return reservation.commit(500, { timeoutMs: 200 });
+  };
+  await assert.rejects(client.withReservation("llm", "ann", 900, work), Unavailable);
+  await assert.rejects(kept.commit(501), /committed with 500 tokens already/);
+  delete answers.commit;
+  await kept.commit(500);
+  assert.deepEqual(steps(), ["reserve", "commit"]);
+  assert.deepEqual([...new Set(node.calls.slice(1).map((call) => call.id))], ["commit-f1"]);
+});
+
+test("a commit needs a number, and a reservation that is not cancelled", async (t) => {
+  const { client, steps } = await setUp(t);
+  const reservation = await client.reserve("llm", "ann", 900);
+  await assert.rejects(reservation.commit(undefined), { code: "invalid-argument" });
+  await reservation.cancel();
+  await assert.rejects(reservation.commit(5), /cancelled already/);
+  assert.deepEqual(steps(), ["reserve", "cancel"]);
+});
+
+test("the tokens above a reservation are charged under its plan, even if it has expired", async (t) => {
+  const { client, node } = await setUp(t, { commit: problem(404, "no-open-reservation") });
+  const reservation = await client.reserve("llm", "ann", 900, { plan: "pro", ttlMs: 5 });
+  await assert.rejects(reservation.commit(1_000), { code: "no-open-reservation" });
+  assert.deepEqual(
+    node.calls.slice(1).map((call) => call.body),
+    [{ rule: "llm", key: "ann", plan: "pro", cost: 100 }, { actual: 900 }],
+  );
+});
+
+test("the tokens above a reservation are charged even if its commit gets no verdict", async (t) => {
+  const { client, steps } = await setUp(t, { commit: busy });
+  const reservation = await client.reserve("llm", "ann", 900);
+  await assert.rejects(reservation.commit(1_000, { timeoutMs: 1_000 }), Unavailable);
+  assert.deepEqual(steps(), ["reserve", "charge", "commit"]);
+});
+
+test("a rest that is refused is reported, and the reserved tokens are committed", async (t) => {
+  const { client, steps } = await setUp(t, { charge: refused });
+  const reservation = await client.reserve("llm", "ann", 900);
+  await assert.rejects(reservation.commit(1_000), { name: "Refused", message: /the 100 tokens .* were not counted/ });
+  assert.deepEqual(steps(), ["reserve", "charge", "commit"]);
+});
+
+test("a reservation that arrives after an abort is cancelled", async (t) => {
+  let answer;
+  const { client, node, steps } = await setUp(t, { reserve: new Promise((resolve) => (answer = resolve)) });
+  const controller = new AbortController();
+  const reserving = client.reserve("llm", "ann", 900, { signal: controller.signal });
+  await eventually(() => node.calls.length === 1);
+  controller.abort();
+  await assert.rejects(reserving, { name: "AbortError" });
+  answer(allowed({ id: "f1" }));
+  await eventually(() => steps().includes("cancel"));
+});
+
+test("the reservation of a node that was cut off is ended at that node", async (t) => {
+  const nodes = [];
+  for (let i = 0; i < 3; i++) nodes.push(await mockNode(t, () => allowed({ id: "f1", isolated: true, returned: 895 })));
+  const client = new Client(nodes.map((node) => node.address).join(), patient);
+  await (await client.reserve("llm", "ann", 900)).commit(5);
+  assert.deepEqual(nodes.map((node) => node.calls.length).sort(), [0, 0, 2]);
+});

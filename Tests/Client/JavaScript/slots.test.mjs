@@ -1,0 +1,62 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "./support/helpers.mjs";
+import { inTurn, mockNode, patient, problem, silence } from "./support/mock.mjs";
+import { Client, Refused, SlotLost } from "./support/package.mjs";
+
+const lease = (leaseMs) => ({ body: { id: "ab", slot: 0, generation: 7, leaseMs, givenBack: true } });
+const linesOf = (node) => node.calls.map((call) => call.line);
+
+test("a slot is given back when its work fails", async (t) => {
+  const node = await mockNode(t, () => lease(600_000));
+  const work = () => Promise.reject(new Error("mine"));
+  await assert.rejects(new Client(node.address, patient).withSlot("render", "gpu", work, { client: "a" }), /mine/);
+  assert.deepEqual(linesOf(node), ["POST /v1/slots", "DELETE /v1/slots/ab"]);
+  assert.deepEqual(node.calls[0].body, { rule: "render", key: "gpu", client: "a" });
+});
+
+test("without a free slot, the work does not run", async (t) => {
+  const client = new Client((await mockNode(t, () => problem(429, "no-free-slot"))).address, patient);
+  assert.equal((await client.takeSlot("render", "gpu")).allowed, false);
+  await assert.rejects(client.withSlot("render", "gpu", assert.fail), Refused);
+});
+
+for (const [name, renewal] of Object.entries({ "is refused": problem(404, "no-slot"), "gets no answer": silence })) {
+  test(`if a renewal ${name}, the work is aborted`, async (t) => {
+    const node = await mockNode(t, inTurn(lease(3_000), renewal));
+    const work = (slot) => sleep(60_000, null, { signal: slot.signal });
+    await assert.rejects(new Client(node.address, patient).withSlot("render", "gpu", work), SlotLost);
+    assert.equal(linesOf(node)[1], "PUT /v1/slots/ab");
+  });
+}
+
+test("a silent node leaves time to renew at another one", async (t) => {
+  let renewals = 0;
+  const node = await mockNode(t, ({ line }) => (line.startsWith("PUT") && ++renewals === 1 ? silence : lease(6_000)));
+  const slot = await new Client([node.address, node.address], patient).takeSlot("render", "gpu");
+  await eventually(() => renewals === 2 || !slot.held);
+  assert.equal(slot.held, true);
+  await slot.release();
+  assert.deepEqual([slot.held, slot.signal.aborted], [false, false]);
+});
+
+test("work that has outlasted its lease without a timer firing, as in a machine's sleep, fails", async (t) => {
+  const node = await mockNode(t, () => lease(600_000));
+  const later = Date.now() + 700_000;
+  const work = () => t.mock.method(Date, "now", () => later);
+  await assert.rejects(new Client(node.address, patient).withSlot("render", "gpu", work), SlotLost);
+});
+
+test("after a wait that is longer than the lease, the slot is renewed before the work begins", async (t) => {
+  const node = await mockNode(t, ({ line }) => {
+    if (line.startsWith("POST")) {
+      const later = Date.now() + 700_000;
+      t.mock.method(Date, "now", () => later);
+    }
+    return lease(600_000);
+  });
+  const slot = await new Client(node.address, patient).takeSlot("render", "gpu", { waitMs: 900_000 });
+  assert.deepEqual([slot.held, linesOf(node)], [true, ["POST /v1/slots", "PUT /v1/slots/ab"]]);
+  await slot.release();
+});

@@ -1,0 +1,10 @@
+import { createRequire } from "node:module";
+import { fileURLToPath } from "node:url";
+
+export * from "../../../../Sources/Client/JavaScript/src/index.js";
+
+export const root = fileURLToPath(new URL("../../../../", import.meta.url));
+export const entry = new URL("../../../../Sources/Client/JavaScript/src/index.js", import.meta.url).href;
+
+/** Debian's Express, which only `require` finds through NODE_PATH. */
+export const express = () => createRequire(import.meta.url)("express")();
