@@ -39,7 +39,7 @@ test("require and import give the same classes, without a warning", async (t) =>
 test("a TypeScript program type-checks, as a module and as CommonJS", async () => {
   const files = ["consumer.mts", "consumer.cts"];
   for (const file of files) copyFileSync(new URL("consumer.ts", import.meta.url), join(cwd, file));
-  const flags =
-    "--noEmit --skipDefaultLibCheck --strict --exactOptionalPropertyTypes --module nodenext --target es2022 --lib es2022,dom";
+  const checks = "--noEmit --skipDefaultLibCheck --strict --exactOptionalPropertyTypes";
+  const flags = `${checks} --module nodenext --target es2022 --lib es2022,dom`;
   await run("tsc", [...flags.split(" "), ...files], { cwd });
 });
