@@ -18,7 +18,7 @@ extension SystemTests {
         @Test func librariesRefuseResetAndExpire() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let few: [String] = [
-                    "limits-moving", "limits-sliding", "traefik",
+                    "limits-moving", "limits-sliding", "limits-respaced", "traefik",
                 ]
                 try check(Tier.isLong ? ["all"] : few, cluster)
                 #expect(try !cluster.nodes[0].get("/v1/cluster").body.contains("has refused"))

@@ -23,6 +23,7 @@ extension Session {
         case .info: info(bytes)
         case .select: select(bytes)
         case .role: role()
+        case .module: listModules(bytes)
         case .readOnly, .readWrite: output.simple("OK")
         case .sentinel: sentinel(bytes)
         case .subscribe, .patternSubscribe: subscribe(command, bytes)

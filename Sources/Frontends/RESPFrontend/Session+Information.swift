@@ -41,6 +41,11 @@ extension Session {
         output.array(count: 0)
     }
 
+    /// `MODULE LIST`, which some clients send when they connect.
+    mutating func listModules(_ bytes: UnsafeRawBufferPointer) {
+        if subcommand(of: .module, among: [Subcommand("LIST")], bytes) != nil { output.array(count: 0) }
+    }
+
     /// `INFO [section ...]`
     mutating func info(_ bytes: UnsafeRawBufferPointer) {
         var wanted: Set<String> = []

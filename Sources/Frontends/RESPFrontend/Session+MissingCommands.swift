@@ -21,13 +21,14 @@ extension Session {
 
     private static func advice(for command: String) -> String {
         switch command {
-        case "delex", "getdel", "flushdb", "flushall": "to reset a key, use DEL"
+        case "delex", "getdel", "flushdb", "flushall": "to reset a key, use DEL; for many, MR.CLEAR PREFIX:*"
         case "getex", "hexpire", "hpexpire": "to let a counter expire, use EXPIRE"
         case "getset", "mset", "msetnx": "to store counters, use SET, and MULTI for several"
         case "type", "hget", "hmget": "to look at a counter, use GET and TTL"
         case "incrbyfloat", "hincrby", "zadd":
             "to count requests against a limit, use \(Increment.usage), or CL.THROTTLE key max_burst count period"
-        case "keys", "scan", "dbsize": "only hashes of keys are kept, so use GET, TTL or DEL with a key's name"
+        case "keys", "scan", "dbsize":
+            "only hashes of keys are kept, so use GET, TTL or DEL with a key's name, or MR.CLEAR PREFIX:*"
         case "monitor": "'millrace top' shows the busiest keys, except those of plain commands and libraries"
         case "watch", "unwatch": "CL.THROTTLE checks and takes in one step, so use MULTI and EXEC without WATCH"
         case "eval_ro", "evalsha_ro", "fcall", "fcall_ro", "function":

@@ -23,9 +23,12 @@ extension Session {
                     .badArguments,
                     "ERR a transaction may have at most \(Transaction.maximumBytes) bytes of commands; split it")
             }
-            let isScript: Bool = command == .eval || command == .evalSHA
-            let meant: CommandName? = isScript ? self.command(ofScript: bytes, isText: command == .eval) : command
-            transaction?.note(meant, arguments: (isScript ? CommandParser.maximumArguments : parser.argumentCount) - 1)
+            if command == .eval || command == .evalSHA {
+                let script: RecognisedScript? = meaning(ofScript: bytes, isText: command == .eval)
+                transaction?.note(script)
+            } else {
+                transaction?.note(command, arguments: parser.argumentCount - 1)
+            }
             reply { $0.simple("QUEUED") }
         }
     }

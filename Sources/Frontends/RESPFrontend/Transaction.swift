@@ -19,9 +19,21 @@ package struct Transaction {
     /// Whether the log executes it in one step.
     var isOneStep: Bool { hasPlainCommand && keyCount != nil }
 
-    /// Notes what a queued command does; nil if that is not known.
-    mutating func note(_ command: CommandName?, arguments: Int) {
-        guard let command, command.isPlain || [.increx, .select, .ping, .echo].contains(command) else {
+    /// Notes what a queued script does; nil if that is not known.
+    mutating func note(_ script: RecognisedScript?) {
+        switch script {
+        case .known(let place):
+            keyCount? += KnownScript.all[place].operationCount
+            hasPlainCommand = true
+        case .call(let script): note(script.command, arguments: CommandParser.maximumArguments - 1)
+        case .counter: note(.incr, arguments: 1)
+        case nil: keyCount = nil
+        }
+    }
+
+    /// Notes what any other queued command does.
+    mutating func note(_ command: CommandName, arguments: Int) {
+        guard command.isPlain || [.increx, .select, .ping, .echo].contains(command) else {
             keyCount = nil
             return
         }

@@ -47,6 +47,17 @@ def with_limits(strategy: str, url: str) -> Limiter:
     return hit, lambda key, seconds: limiter.clear(item(seconds), key)
 
 
+def with_respaced_limits(url: str) -> Limiter:
+    """As if a new release had formatted its scripts anew, so that no node knows their digests."""
+    from limits.storage import RedisStorage
+
+    names = [name for name in dir(RedisStorage) if name.startswith("SCRIPT_")]
+    assert names
+    for name in names:
+        setattr(RedisStorage, name, b"-- new\n" + getattr(RedisStorage, name).replace(b",", b" , "))
+    return with_limits("moving-window", url)
+
+
 def with_flask(url: str) -> Limiter:
     import flask
     import flask_limiter
@@ -185,6 +196,7 @@ SETUPS: dict[str, Callable[[str], Limiter]] = {
     "limits-fixed": partial(with_limits, "fixed-window"),
     "limits-moving": partial(with_limits, "moving-window"),
     "limits-sliding": partial(with_limits, "sliding-window-counter"),
+    "limits-respaced": with_respaced_limits,
     "flask-limiter": with_flask,
     "slowapi": with_slowapi,
     "django-cache": partial(with_django, "django.core.cache.backends.redis.RedisCache"),

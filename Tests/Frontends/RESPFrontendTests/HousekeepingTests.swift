@@ -28,7 +28,7 @@ import Testing
         ("CLIENT SETINFO LIB-NAME \"x y\"", "-ERR lib-name cannot contain spaces, newlines or special characters."),
         ("CLIENT SETINFO other x", "-ERR Unrecognized option 'other'"),
         ("CLIENT LIST", "-ERR unknown subcommand 'LIST'. Try CLIENT HELP."),
-        ("COMMAND COUNT", ":54"), ("COMMAND DOCS", "*0"), ("COMMAND INFO nope", "*1|$-1"),
+        ("COMMAND COUNT", ":56"), ("COMMAND DOCS", "*0"), ("COMMAND INFO nope", "*1|$-1"),
         ("COMMAND INFO ping", "*1|*10|$4|ping|:-1|*1|+fast|:0|:0|:0|*0|*0|*0|*0"),
         ("COMMAND NOPE", "-ERR unknown subcommand 'NOPE'. Try COMMAND HELP."),
         ("RESET", "+RESET"), ("HELLO 4", "-NOPROTO unsupported protocol version"),

@@ -12,14 +12,15 @@ enum PlainReply {
     /// `MGET`; and `EXISTS` or `DEL`. Each has so many keys.
     case values(Int)
     case existing(Int)
-    /// The place of a script in ``KnownScript/all``, and its ``ScriptInput/limit``.
-    case script(Int, limit: Int64)
+    /// The place of a script in ``KnownScript/all``, and its ``ScriptInput/kept``.
+    case script(Int, kept: Int64)
     /// A reply within a transaction that needs no result.
     case bytes([UInt8])
 
     var resultCount: Int {
         switch self {
         case .values(let count), .existing(let count): count
+        case .script(let place, _): KnownScript.all[place].operationCount
         case .bytes: 0
         default: 1
         }
@@ -47,9 +48,15 @@ enum PlainReply {
             output.array(count: count)
             for result in results[first..<first + count] { output.value(result) }
         case .existing(let count): output.integer(Int64(results[first..<first + count].count { $0.kind != .nothing }))
-        case .script(let index, let limit):
-            KnownScript.all[index].reply(
-                &output, ScriptOutcome(action: commands[first].action, result: result, limit: limit))
+        case .script(let place, let kept):
+            let last: Int = first + resultCount - 1
+            for i in first...last {
+                if let failure = results[i].failure { return output.error(failure.errorText) }
+            }
+            let outcome = ScriptOutcome(
+                action: commands[last].action, result: results[last], earlier: results[max(first, last - 1)], kept: kept
+            )
+            KnownScript.all[place].reply(&output, outcome)
         case .bytes(let bytes): bytes.withUnsafeBytes { output.append($0) }
         }
     }
@@ -92,7 +99,8 @@ extension PlainFailure {
         case .wrongType: "WRONGTYPE Operation against a key holding the wrong kind of value"
         case .overflow: "ERR increment or decrement would overflow"
         case .noRoom:
-            "OOM command not allowed: the memory for counters is used up; let keys expire, or raise --key-memory"
+            "OOM command not allowed: the memory for counters is used up; raise --key-memory, let keys expire, or "
+                + "drop those of a prefix with MR.CLEAR PREFIX:*"
         case .notYet: "TRYAGAIN other nodes still hold tokens of this key's last window; retry in a second"
         }
     }

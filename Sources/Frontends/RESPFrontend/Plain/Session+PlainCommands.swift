@@ -30,6 +30,9 @@ extension Session {
         case .ttl, .pttl: return (.read, .left(unit: command == .ttl ? 1_000 : 1))
         case .expireTime, .pexpireTime: return (.read, .end(unit: command == .expireTime ? 1_000 : 1))
         case .del, .unlink: return (.delete, .existing(parser.argumentCount - 1))
+        case .clear:
+            if let fault = fault(ofClearing: parser.argument(1, in: bytes)) { throw fault }
+            return (.deleteGroup, .number)
         case .set: return try set(bytes)
         case .setNX: return (.set(try value(2, bytes), .missing, .never, reads: false), .isDone)
         case .setEx, .psetEx:
@@ -41,6 +44,14 @@ extension Session {
             return (.expire(try expiry(2, like: command, in: command, bytes), conditions), .isDone)
         default: preconditionFailure("\(command) is no plain command")
         }
+    }
+
+    /// Why the keys that match a pattern cannot be deleted, if so. The log knows only a hash of each key's prefix.
+    func fault(ofClearing pattern: UnsafeRawBufferPointer) -> CommandFault? {
+        guard pattern.drop(while: { !":*?[\\".utf8.contains($0) }).elementsEqual(":*".utf8) else {
+            return CommandFault("Millrace can clear only PREFIX:*, with no colon in the prefix")
+        }
+        return gathered.scans ? CommandFault("a transaction can clear only one prefix") : nil
     }
 
     /// `SET key value [NX | XX | IFEQ value | IFNE value] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`

@@ -37,11 +37,13 @@ extension Session {
         return command
     }
 
-    /// Adds the same action for the keys at these places, and one reply for all.
+    /// Adds the same action for the keys at these places, and one reply for all. A script's `steps` go first.
     mutating func gather(
-        _ action: PlainCommand.Action, keys: Range<Int> = 1..<2, _ reply: PlainReply, _ bytes: UnsafeRawBufferPointer
+        _ action: PlainCommand.Action, after steps: [PlainCommand] = [], keys: Range<Int> = 1..<2, _ reply: PlainReply,
+        _ bytes: UnsafeRawBufferPointer
     ) {
         guard acceptsKeys(keys, bytes) else { return }
+        if !steps.isEmpty { gathered.commands += steps }
         for i in keys {
             let key: UnsafeRawBufferPointer = parser.argument(i, in: bytes)
             let command: PlainCommand = command(action, key: key)

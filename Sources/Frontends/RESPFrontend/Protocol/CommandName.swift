@@ -2,9 +2,9 @@
 public enum CommandName: UInt8, CaseIterable, Sendable {
     case throttle, increx, acquire, gcra, enter, renew, leave
     case get, incr, incrBy, decr, decrBy, set, setNX, setEx, psetEx, mget, exists, hgetAll
-    case expire, pexpire, expireAt, pexpireAt, persist, expireTime, pexpireTime, ttl, pttl, del, unlink
+    case expire, pexpire, expireAt, pexpireAt, persist, expireTime, pexpireTime, ttl, pttl, clear, del, unlink
     case evalSHA, eval, multi, exec, discard, script
-    case ping, echo, hello, auth, quit, reset, command, client, info, select, role, readOnly, readWrite
+    case ping, echo, hello, auth, quit, reset, command, client, info, select, role, readOnly, readWrite, module
     case sentinel, subscribe, unsubscribe, patternSubscribe, patternUnsubscribe
     /// `POST` and `Host:`, the first words of a browser that a web page tricked into sending commands.
     case post, host
@@ -40,6 +40,7 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         case .pexpireTime: "pexpiretime"
         case .ttl: "ttl"
         case .pttl: "pttl"
+        case .clear: "mr.clear"
         case .del: "del"
         case .unlink: "unlink"
         case .evalSHA: "evalsha"
@@ -61,6 +62,7 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         case .role: "role"
         case .readOnly: "readonly"
         case .readWrite: "readwrite"
+        case .module: "module"
         case .sentinel: "sentinel"
         case .subscribe: "subscribe"
         case .unsubscribe: "unsubscribe"
@@ -82,8 +84,8 @@ public enum CommandName: UInt8, CaseIterable, Sendable {
         case .setEx, .psetEx: 4
         case .ping, .hello, .quit, .reset, .command, .info, .unsubscribe, .patternUnsubscribe, .post, .host: -1
         case .multi, .exec, .discard, .role, .readOnly, .readWrite: 1
-        case .echo, .select: 2
-        case .auth, .client, .script, .sentinel, .subscribe, .patternSubscribe: -2
+        case .echo, .select, .clear: 2
+        case .auth, .client, .module, .script, .sentinel, .subscribe, .patternSubscribe: -2
         }
     }
 

@@ -1,80 +1,156 @@
 import MillraceAccounts
 import MillraceLimiterCore
 
-// The table of known scripts. docs/guides/libraries.md lists their libraries and versions.
+// The table of known scripts. docs/guides/libraries.md lists their libraries, and ScriptVersions their hashes.
 
 extension KnownScript {
     static let all: [KnownScript] = counters + windows + buckets
 
     private static let counters: [KnownScript] = [
         KnownScript(
-            "limits-fixed", "628bd136a573a06b346879695681af12ccef300f",
+            "limits-fixed",
             does: { .add(Addition($0.integer(2), .after($0.seconds(1)), .fromZero)) },
             replies: { $0.integer($1.result.number) }),
         KnownScript(
-            "limits-clear", "f2994557f1daca13bfef97c2a31ca4b174e031ca",
+            "limits-clear",
             does: { _ in .deleteGroup },
             replies: { $0.integer($1.result.number) }),
         KnownScript(
-            "django-redis", "f4a7da3e5d8ea3b46642af08427151cae0190400",
+            "django-redis",
             does: { .add(Addition($0.integer(1), .kept, .onlyIfPresent)) },
             replies: { $1.result.isDone ? $0.integer($1.result.number) : $0.null() }),
         KnownScript(
-            "fastapi-limiter", "a3f9e982197e9e887f6b5dcb7ec273863bb83aad",
+            "fastapi-limiter",
             does: { .add(Addition(1, .after($0.milliseconds(2)), .upToLimit, limit: $0.limit(1))) },
             // 0 means admitted, so a refusal in the last millisecond says 1.
             replies: { $0.integer($1.result.isDone ? 0 : $1.result.left == 0 ? 1 : $1.result.left) }),
         KnownScript(
-            "laravel-add", "a08c9c69b7c07ae2485190873b90d128a23e502d",
+            "laravel-add",
             does: { .set($0.value(1), .missing, .after($0.seconds(2)), reads: false) },
             replies: { $0.status($1.result.isDone) }),
         KnownScript(
-            "express", "81dbecea94d2d10514719b20ed51faf711529d9d",
+            "express-6",
+            does: { .add(Addition(1, .after($0.milliseconds(1)), .restartsLasting)) },
+            replies: countAndTime),
+        KnownScript(
+            "express",
             does: {
                 .add(Addition(1, .after($0.milliseconds(2)), $0.says(1, "1") ? .restartsAndRenews : .restartsLasting))
             },
             replies: countAndTime),
         KnownScript(
-            "express-4.1", "b829ec02dca78a148dfc75dd3c86f488ed007c68", "3f424a504987d231baa2e19159bb5def8ad32f87",
+            "express-4.1",
             does: { .add(Addition(1, .after($0.milliseconds(2)), $0.says(1, "1") ? .always : .ifLasting)) },
             replies: countAndTime),
         KnownScript(
-            "express-look", "6aeb97ed6086dcdeafdc6fda3999a0d0e38ec96a",
+            "express-look",
             does: { _ in .read },
             replies: textAndTime),
         KnownScript(
-            "rate-limiter-flexible", "a1de965f42e177aa339706bd580f049065eca79a",
+            "rate-limiter-flexible",
             does: { .add(Addition($0.integer(1), .after($0.seconds(2)), .ifLasting)) },
             replies: countAndTime),
         KnownScript(
-            "fastify", "b8a19d47785922bb04e7a9fdb49e90d89be1b8af",
-            does: {
-                let style: Addition.Style =
-                    $0.says(3, "true") ? .renewsAboveLimit : $0.says(4, "true") ? .doublesAboveLimit : .fromZero
-                return .add(Addition(1, .after($0.milliseconds(1)), style, limit: $0.limit(2)))
-            },
+            "rate-limiter-flexible-valkey",
+            does: { .add(Addition($0.integer(1), .after($0.seconds(2)), .ifNew)) },
             replies: countAndTime),
         KnownScript(
-            "fastify-look", "4c7d9ef62b3d4f8efd8d11d5d2fd1a56b1e723bc",
+            "fastify",
+            does: { fastify(&$0, renewsAt: 3, doublesAt: 4, otherwise: .fromZero) },
+            replies: countAndTime),
+        KnownScript(
+            "fastify-10.2",
+            does: { fastify(&$0, renewsAt: 3, doublesAt: 4, otherwise: .ifLasting) },
+            replies: countAndTime),
+        KnownScript(
+            "fastify-10.0",
+            does: { fastify(&$0, renewsAt: 3, otherwise: .ifLasting) },
+            replies: countAndTime),
+        KnownScript(
+            "fastify-9",
+            does: {
+                // The count above which the caller is banned.
+                $0.kept = $0.says(3, "-1") ? .max : $0.limit(2) + $0.limit(3)
+                return fastify(&$0, renewsAt: 4, otherwise: .ifLasting)
+            },
+            replies: {
+                $0.array(count: 3)
+                $0.integer($1.result.number)
+                $0.integer($1.result.left)
+                $0.flag($1.result.number > $1.kept)
+            }),
+        KnownScript(
+            "fastify-look",
             does: { _ in .read },
             replies: { if $0.isCounter($1.result) { $0.pair($1.result.number, max(0, $1.result.left)) } }),
         KnownScript(
-            "kong", "c0c8112b7b72f6e62996d9728dce30fac38286b6",
+            "nestjs", keys: 2, mainKey: 2,
+            first: [{ .add(Addition(1, .after($0.milliseconds(2)), .ifLasting)) }],
+            does: blockAboveLimit,
+            replies: {
+                let wasBlocked: Bool = $1.result.kind != .nothing
+                $0.array(count: 4)
+                $0.integer($1.earlier.number)
+                $0.integer($1.earlier.left)
+                $0.integer(wasBlocked || $1.result.isDone ? 1 : 0)
+                $0.integer(wasBlocked ? $1.result.left : $1.result.isDone ? $1.kept : 0)
+            }),
+        KnownScript(
+            "ulule",
+            does: { .add(Addition($0.integer(1), .after($0.milliseconds(2)), .fromZero)) },
+            replies: countAndTime),
+        KnownScript(
+            "ulule-look",
+            does: { _ in .read },
+            replies: {
+                if $0.isCounter($1.result) {
+                    $0.pair($1.result.number, $1.result.kind == .nothing ? 0 : $1.result.left)
+                }
+            }),
+        KnownScript(
+            "kong",
             does: { .add(Addition(1, .after($0.seconds(1)), .fromZero)) },
             replies: { $0.integer($1.result.number - 1) }),
         KnownScript(
-            "kong-sync", "5d30863604236a151eb61aae06fd7c8ba051d3e0",
-            does: { .add(Addition($0.integer(1), .at($0.seconds(2)), .ifNew)) },
+            "kong-sync",
+            does: { .add(Addition($0.integer(1), .at(KongEnd.milliseconds($0.integer(2, from: 1))), .ifNew)) },
             replies: { output, _ in output.null() }),
         KnownScript(
-            "apisix", "4290663dbaf4059eff26fa6a41958a298e9391b5",
+            "apisix",
             does: { .add(Addition($0.integer(3, from: 0), .after($0.seconds(2)), .restartsLasting)) },
             replies: { $1.result.isNew ? textAndTime(&$0, $1) : countAndTime(&$0, $1) }),
+        KnownScript(
+            "apisix-3.3",
+            // It counts down from the limit, and starts anew if the key has no expiry.
+            first: [
+                { _ in .expire(.after(0), .hasNone) },
+                { .set($0.limit(1), .missing, .after($0.seconds(2)), reads: false) },
+            ],
+            does: { .add(Addition(-$0.integer(3, from: 1))) },
+            replies: {
+                let seconds: Int64 = $1.result.left / 1_000 + $1.result.left % 1_000 / 500
+                $0.array(count: 2)
+                $0.integer($1.result.number)
+                if $1.earlier.isDone { $0.bulk(String(seconds)) } else { $0.integer(seconds) }
+            }),
+        KnownScript(
+            "envoy-refund",
+            first: [{ .add(Addition(-$0.integer(1, from: 0), .after($0.seconds(2)), .onlyIfPresent)) }],
+            // The script stops at 0. This deletes a counter of 0 or less, which its library reads as 0 too.
+            does: { _ in .add(Addition(0, .after(0), .upToLimit)) },
+            replies: { $0.integer(max(0, $1.earlier.number)) }),
+        KnownScript(
+            "throttled-fixed",
+            does: {
+                $0.kept = $0.limit(2)
+                return .add(Addition($0.integer(3), .after($0.seconds(1)), .fromZero))
+            },
+            replies: { $0.pair($1.result.number > $1.kept ? 1 : 0, $1.result.number) }),
     ]
 
     private static let windows: [KnownScript] = [
         KnownScript(
-            "limits-moving", "741eab638ba93ed71020bb821c45c022d0fa02c4",
+            "limits-moving",
             does: {
                 let now: Double = $0.number(1)
                 return .stamp(
@@ -83,7 +159,7 @@ extension KnownScript {
             },
             replies: { $0.flag($1.result.isDone) }),
         KnownScript(
-            "limits-moving-look", "ad795214f59fe26d6fdec07973836dd16586f5ec",
+            "limits-moving-look",
             does: { .countStamps(since: $0.number(1), limit: $0.limit(2)) },
             replies: {
                 guard $1.result.number > 0 else { return $0.null() }
@@ -92,7 +168,17 @@ extension KnownScript {
                 $0.integer($1.result.number)
             }),
         KnownScript(
-            "limits-sliding", "e8ac2a60cb040b0dbb56815a1e9c6fd032ce62e7", keys: 2, mainKey: 2,
+            "limits-3.10-moving-look",
+            does: { .countStamps(since: $0.number(1), limit: $0.limit(2)) },
+            replies: { stampAndCount(&$0, $1.result.level, $1.result.number) }),
+        KnownScript(
+            "limits-3.0-moving-look",
+            // It names the latest stamp, and not the oldest.
+            first: [{ .countStamps(since: $0.number(1), limit: 1) }],
+            does: { .countStamps(since: $0.number(1), limit: $0.limit(2)) },
+            replies: { stampAndCount(&$0, $1.earlier.level, $1.result.number) }),
+        KnownScript(
+            "limits-sliding", keys: 2, mainKey: 2,
             does: {
                 .slide(
                     SlidingCounters(
@@ -101,7 +187,7 @@ extension KnownScript {
             },
             replies: { $0.flag($1.result.isDone) }),
         KnownScript(
-            "limits-sliding-look", "e7a0a27d4101baabb124af209bb0245197a359a1", keys: 2, mainKey: 2,
+            "limits-sliding-look", keys: 2, mainKey: 2,
             does: {
                 .slide(SlidingCounters(.rollingLook, previous: $0.otherKey, length: $0.seconds(1), limit: 0, cost: 0))
             },
@@ -113,47 +199,42 @@ extension KnownScript {
                 $0.integer($1.result.left)
             }),
         KnownScript(
-            "throttled-sliding", "e2be2bb446d8824c5a0ef425a63ad79984f4ceac", keys: 2,
-            does: {
-                let length: Int64 = $0.seconds(1)
-                let overlap: Double = 1 - Double($0.integer(4, from: 0) % length) / Double(length)
-                return .slide(
-                    SlidingCounters(
-                        .named, previous: $0.otherKey, length: length, limit: $0.limit(2), cost: $0.integer(3),
-                        overlap: overlap))
-            },
-            replies: throttledSliding),
+            "throttled-sliding", keys: 2,
+            does: { namedWindows(&$0, counts: true) },
+            replies: { throttledSliding(&$0, $1, isLimited: !$1.result.isDone) }),
+        earlyThrottledSliding("throttled-2.2.1-sliding", refusesLooks: false),
+        earlyThrottledSliding("throttled-1.1-sliding", refusesLooks: true),
         KnownScript(
-            "laravel-duration", "29cc07bd431ccbf64637e5dcb60484560fdfa2da",
+            "laravel-duration",
             does: { period(&$0, counts: true) },
             replies: {
                 $0.array(count: 3)
-                $0.flag($1.result.isNew || $1.result.number <= $1.limit)
+                $0.flag($1.result.isNew || $1.result.number <= $1.kept)
                 if $1.result.isNew { $0.integer($1.result.end) } else { $0.bulk(String($1.result.end)) }
-                $0.integer($1.limit - $1.result.number)
+                $0.integer($1.kept - $1.result.number)
             }),
         KnownScript(
-            "laravel-duration-look", "1c5d436d6863e949247f4fa66fa1e32b7fa18da9",
+            "laravel-duration-look",
             does: { period(&$0, counts: false) },
             replies: {
                 guard !$1.result.isNew else { return $0.pair(0, $1.result.end) }
                 $0.array(count: 2)
                 $0.bulk(String($1.result.end))
-                $0.integer($1.limit - $1.result.number)
+                $0.integer($1.kept - $1.result.number)
             }),
     ]
 
     private static let buckets: [KnownScript] = [
         KnownScript(
-            "throttled-bucket", "0b375fed3ba31d8ff89c0d87f05a47222c294639",
+            "throttled-bucket",
             does: { $0.bucket(.wholeTokens, rate: $0.number(1), capacity: $0.number(2), cost: $0.number(3)) },
             replies: throttledBucket),
         KnownScript(
-            "throttled-leaking", "3e5979d2e18e05ce09fefed798c7dcce85173ad3",
+            "throttled-leaking",
             does: { $0.bucket(.leaking, rate: $0.number(1), capacity: $0.number(2), cost: $0.number(3)) },
             replies: throttledBucket),
         KnownScript(
-            "throttled-gcra", "6451cdc7599bd26c524ecfadb8e3daa985d63baf",
+            "throttled-gcra",
             does: { $0.bucket(.cellRate, rate: 1 / $0.number(1), capacity: $0.number(2), cost: $0.number(3)) },
             replies: {
                 cellRate(
@@ -161,27 +242,27 @@ extension KnownScript {
                 )
             }),
         KnownScript(
-            "throttled-gcra-look", "90b6d68823beeb34f07442b055f7712786bb4247",
+            "throttled-gcra-look",
             does: { $0.bucket(.cellRate, rate: 1 / $0.number(1), capacity: $0.number(2), cost: 0) },
             replies: {
                 guard $1.tokens < 1 else { return cellRate(&$0, 0, $1.tokens, $1.timeToFill, 0) }
                 cellRate(&$0, 1, 0, $1.timeToFill, abs($1.tokens) / $1.bucket.rate)
             }),
         KnownScript(
-            "redis-rate", "f52a5b566060d79fd321d695df55bc918339c4aa",
+            "redis-rate",
             does: {
                 $0.bucket(.cellRate, rate: $0.number(2) / $0.number(3), capacity: $0.number(1), cost: $0.number(4))
             },
             replies: { redisRate(&$0, $1, needs: $1.bucket.cost) }),
         KnownScript(
-            "redis-rate-at-most", "054143318f521948424aa25df61d7f7ba835a9d7",
+            "redis-rate-at-most",
             does: {
                 $0.bucket(
                     .cellRateInPart, rate: $0.number(2) / $0.number(3), capacity: $0.number(1), cost: $0.number(4))
             },
             replies: { redisRate(&$0, $1, needs: 1) }),
         KnownScript(
-            "spring", "0ad5736ed1c04aae6ec194376c784b89b8c08a7a", "775635cca91092477cbcee85fd800accb6adc4b2", keys: 2,
+            "spring", keys: 2,
             does: {
                 $0.bucket(
                     .wholeSeconds, rate: $0.number(1), capacity: $0.number(2), cost: $0.number(4),
@@ -189,7 +270,7 @@ extension KnownScript {
             },
             replies: { $0.pair($1.result.isDone ? 1 : 0, Int64(saturating: $1.tokens)) }),
         KnownScript(
-            "traefik", "a82138cfb0cc9aa6e05d666c1f912744aefbe711",
+            "traefik",
             does: {
                 $0.bucket(
                     .borrowing, rate: $0.number(1), capacity: $0.number(2), cost: 1, time: $0.number(4),
@@ -206,8 +287,59 @@ extension KnownScript {
     // MARK: Shared parts
 
     private static func period(_ input: inout ScriptInput, counts: Bool) -> PlainCommand.Action {
-        _ = input.limit(4)
+        input.kept = input.limit(4)
         return .period(now: input.number(1), start: input.integer(2), length: input.integer(3), counts: counts)
+    }
+
+    /// The two places are those of the flags `continueExceeding` and `exponentialBackoff`.
+    private static func fastify(
+        _ input: inout ScriptInput, renewsAt: Int, doublesAt: Int? = nil, otherwise usual: Addition.Style
+    ) -> PlainCommand.Action {
+        var style: Addition.Style = usual
+        if let doublesAt, input.says(doublesAt, "true") { style = .doublesAboveLimit }
+        if input.says(renewsAt, "true") { style = .renewsAboveLimit }
+        return .add(Addition(1, .after(input.milliseconds(1)), style, limit: input.limit(2)))
+    }
+
+    /// Creates NestJS' key for a block if the hits in the other key are above the limit.
+    ///
+    /// Sliding counters are the log's only operation that writes one key depending on another. With an overlap of -1,
+    /// they admit if 1 - hits ≤ -limit. A new key lives for three lengths, so a block may be 2 ms short.
+    private static func blockAboveLimit(_ input: inout ScriptInput) -> PlainCommand.Action {
+        input.kept = input.milliseconds(4)
+        return .slide(
+            SlidingCounters(
+                .named, previous: input.otherKey, length: max(1, input.kept / 3), limit: -input.limit(3), cost: 1,
+                overlap: -1))
+    }
+
+    /// The two windows of throttled-py. The script's own cost is kept for the reply.
+    private static func namedWindows(_ input: inout ScriptInput, counts: Bool) -> PlainCommand.Action {
+        let length: Int64 = input.seconds(1)
+        let overlap: Double = 1 - Double(input.integer(4, from: 0) % length) / Double(length)
+        input.kept = input.integer(3)
+        return .slide(
+            SlidingCounters(
+                .named, previous: input.otherKey, length: length, limit: input.limit(2), cost: counts ? input.kept : 0,
+                overlap: overlap))
+    }
+
+    /// Before 2.2.2, throttled-py counts refused requests too. Before 2.2.1, it also refuses those that cost nothing.
+    private static func earlyThrottledSliding(_ name: String, refusesLooks: Bool) -> KnownScript {
+        let count: Step = { .add(Addition($0.integer(3), .after(3 * min($0.seconds(1), .max / 3)), .fromZero)) }
+        return KnownScript(
+            name, keys: 2, first: [count],
+            does: { namedWindows(&$0, counts: false) },
+            replies: { output, outcome in
+                let used: Double =
+                    outcome.counters.weight(of: outcome.result.other, left: 0) + Double(outcome.result.number)
+                let isLimited: Bool = used > Double(outcome.counters.limit) && (refusesLooks || outcome.kept != 0)
+                throttledSliding(&output, outcome, isLimited: isLimited)
+            })
+    }
+
+    private static func stampAndCount(_ output: inout ReplyBuffer, _ stamp: Double, _ count: Int64) {
+        if count > 0 { output.pair(Int64(saturating: stamp), count) } else { output.array(count: 0) }
     }
 
     private static func countAndTime(_ output: inout ReplyBuffer, _ outcome: ScriptOutcome) {
@@ -227,16 +359,14 @@ extension KnownScript {
         output.whole(outcome.tokens)
     }
 
-    private static func throttledSliding(_ output: inout ReplyBuffer, _ outcome: ScriptOutcome) {
-        guard case .slide(let counters) = outcome.action else {
-            preconditionFailure("\(outcome.action) does not slide")
-        }
-        let (previous, cost) = (counters.weight(of: outcome.result.other, left: 0), Double(counters.cost))
+    private static func throttledSliding(_ output: inout ReplyBuffer, _ outcome: ScriptOutcome, isLimited: Bool) {
+        let counters: SlidingCounters = outcome.counters
+        let (previous, cost) = (counters.weight(of: outcome.result.other, left: 0), Double(outcome.kept))
         let seconds: Double = counters.overlap * Double(counters.length / 1_000)
         output.array(count: 3)
-        output.flag(!outcome.result.isDone)
-        output.whole(previous + Double(outcome.result.number) + cost)
-        output.text(outcome.result.isDone ? 0 : cost <= previous ? seconds * cost / previous : seconds)
+        output.flag(isLimited)
+        output.whole(previous + Double(outcome.result.number) + Double(counters.cost))
+        output.text(!isLimited ? 0 : cost <= previous ? seconds * cost / previous : seconds)
     }
 
     private static func redisRate(_ output: inout ReplyBuffer, _ outcome: ScriptOutcome, needs tokens: Double) {

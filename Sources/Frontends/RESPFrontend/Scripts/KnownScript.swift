@@ -1,24 +1,29 @@
 import MillraceAccounts
 import MillraceLimiterCore
 
-/// A script of a limiter library, as one operation of the log and the reply that its result becomes.
+/// A script of a limiter library, as operations of the log and the reply that their results become.
 struct KnownScript: Sendable {
-    /// For `--redis-script`.
+    /// One operation of the log, for the arguments of a call.
+    typealias Step = @Sendable (inout ScriptInput) -> PlainCommand.Action
+
+    /// For `--redis-script` and ``ScriptVersions``.
     let name: String
-    /// The SHA-1 of each version of its text.
-    let digests: [String]
-    /// How many keys it takes, and which of them, from 1, the operation is about.
+    /// How many keys it takes, and which of them, from 1, the main operation is about.
     let keyCount: Int
     let mainKey: Int
-    let action: @Sendable (inout ScriptInput) -> PlainCommand.Action
+    /// Operations on the first key that precede the main one in the same entry of the log, so nothing comes in between.
+    let steps: [Step]
+    let action: Step
     let reply: @Sendable (inout ReplyBuffer, ScriptOutcome) -> Void
 
+    var operationCount: Int { steps.count + 1 }
+
     init(
-        _ name: String, _ digests: String..., keys: Int = 1, mainKey: Int = 1,
-        does action: @escaping @Sendable (inout ScriptInput) -> PlainCommand.Action,
+        _ name: String, keys: Int = 1, mainKey: Int = 1, first steps: [Step] = [],
+        does action: @escaping Step,
         replies reply: @escaping @Sendable (inout ReplyBuffer, ScriptOutcome) -> Void
     ) {
-        (self.name, self.digests, keyCount, self.mainKey) = (name, digests, keys, mainKey)
+        (self.name, keyCount, self.mainKey, self.steps) = (name, keys, mainKey, steps)
         (self.action, self.reply) = (action, reply)
     }
 }
@@ -29,8 +34,8 @@ struct ScriptInput {
     var arguments: InlineArray<5, UnsafeRawBufferPointer> = .init(repeating: .init(start: nil, count: 0))
     /// The key beside the main one.
     var otherKey: BucketID = .none
-    /// The last result of ``limit(_:)``, for the reply.
-    private(set) var limit: Int64 = 0
+    /// A number that the reply needs, and that the operation does not have.
+    var kept: Int64 = 0
     private(set) var fault: CommandFault?
 
     /// Up to here, Lua's numbers are exact.
@@ -54,10 +59,7 @@ struct ScriptInput {
         return whole
     }
 
-    mutating func limit(_ place: Int) -> Int64 {
-        limit = min(max(0, Int64(saturating: number(place))), ScriptInput.largest)
-        return limit
-    }
+    mutating func limit(_ place: Int) -> Int64 { min(max(0, Int64(saturating: number(place))), ScriptInput.largest) }
 
     /// A time that the argument has in seconds, in milliseconds.
     mutating func seconds(_ place: Int) -> Int64 { 1_000 * milliseconds(place) }
@@ -95,7 +97,15 @@ struct ScriptInput {
 struct ScriptOutcome {
     let action: PlainCommand.Action
     let result: PlainResult
-    let limit: Int64
+    /// The result of the step before the main operation; that of the operation itself if the script has no steps.
+    let earlier: PlainResult
+    /// See ``ScriptInput/kept``.
+    let kept: Int64
+
+    var counters: SlidingCounters {
+        guard case .slide(let counters) = action else { preconditionFailure("\(action) does not slide") }
+        return counters
+    }
 
     var bucket: LibraryBucket {
         guard case .bucket(let bucket) = action else { preconditionFailure("\(action) asks no bucket") }

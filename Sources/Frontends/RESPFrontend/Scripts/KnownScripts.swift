@@ -1,7 +1,7 @@
 import Crypto
 public import MillraceBasics
 
-/// The libraries' scripts that a node answers, by their digests.
+/// The libraries' scripts that a node answers, by their digests and fingerprints.
 public struct KnownScripts: Equatable, Sendable {
     /// A SHA-1. Making one allocates nothing.
     struct Digest: Hashable {
@@ -38,11 +38,15 @@ public struct KnownScripts: Equatable, Sendable {
 
     private init() {
         for (place, script) in KnownScript.all.enumerated() {
-            for digest in script.digests { places[Digest(digest.utf8)!] = place }
+            for version in ScriptVersions.all[script.name] ?? [] {
+                places[Digest(version.digest.utf8)!] = place
+                places[Digest(version.fingerprint.utf8)!] = place
+            }
         }
     }
 
-    /// The standard ones, and those of a list of `DIGEST=NAME` with commas in between.
+    /// The standard ones, and those of a list of `DIGEST=NAME` with commas in between. A fingerprint is
+    /// the digest of one spelling, so it may be given too.
     public init(adding list: String) throws(InvalidValue) {
         self = .standard
         var added: [Digest: Substring] = [:]
@@ -66,5 +70,12 @@ public struct KnownScripts: Equatable, Sendable {
     /// The place of the script with this text, or else with this digest.
     func place(of script: UnsafeRawBufferPointer, isText: Bool) -> Int? {
         (isText ? Digest(ofScript: script) : Digest(script)).flatMap { places[$0] }
+    }
+
+    /// What a text means, whatever its spacing and comments are; nil if Millrace cannot answer it.
+    func recognise(_ text: UnsafeRawBufferPointer) -> RecognisedScript? {
+        guard let tokens = ScriptToken.all(in: Array(text)) else { return nil }
+        let known: Int? = ScriptToken.plainText(of: tokens).withUnsafeBytes { place(of: $0, isText: true) }
+        return known.map { .known($0) } ?? ScriptReader.read(tokens)
     }
 }

@@ -3,7 +3,7 @@
 /// Clients without a method for a command send it this way. Millrace recognises such scripts, and runs no Lua.
 struct Script: Sendable {
     /// An argument of the call.
-    enum Argument: Sendable {
+    enum Argument: Equatable, Sendable {
         case literal([UInt8])
         /// `KEYS[n]` or `ARGV[n]`, counted from 1.
         case element(Table, Int)
@@ -17,16 +17,11 @@ struct Script: Sendable {
         case arguments = "ARGV"
     }
 
-    /// The script reads an element that the client did not send.
-    struct MissingElement: Error {
-        let name: String
-    }
-
     var command: CommandName
     var arguments: [Argument]
 
-    /// The arguments of the call for this input.
-    func arguments(keys: [[UInt8]], others: [[UInt8]]) throws(MissingElement) -> [[UInt8]] {
+    /// What arguments stand for with this input.
+    static func values(of arguments: [Argument], keys: [[UInt8]], others: [[UInt8]]) throws(CommandFault) -> [[UInt8]] {
         var result: [[UInt8]] = []
         for argument in arguments {
             switch argument {
@@ -35,7 +30,7 @@ struct Script: Sendable {
             case .element(let table, let number):
                 let elements = table == .keys ? keys : others
                 guard elements.indices.contains(number - 1) else {
-                    throw MissingElement(name: "\(table.rawValue)[\(number)]")
+                    throw CommandFault("the script uses \(table.rawValue)[\(number)], which the command does not have")
                 }
                 result.append(elements[number - 1])
             }

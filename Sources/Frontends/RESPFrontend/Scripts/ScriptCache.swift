@@ -1,12 +1,12 @@
 import Crypto
 
-/// The scripts that clients can call by their SHA-1 digest.
+/// The scripts that clients can call by their SHA-1 digest, beside those that ``KnownScripts`` lists.
 ///
 /// A full cache forgets its oldest script, and clients send that again when they get `NOSCRIPT`. Scripts from
 /// `SCRIPT LOAD` go last, because some programs make a new script for each `EVAL`.
 package struct ScriptCache {
     private struct Entry {
-        var script: Script
+        var script: RecognisedScript
         var isLoaded: Bool
         /// Later entries have higher numbers.
         var number: Int
@@ -29,9 +29,9 @@ package struct ScriptCache {
             decoding: digits.map { $0 + ($0 < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10) }, as: UTF8.self)
     }
 
-    subscript(_ digest: String) -> Script? { entries[digest]?.script }
+    subscript(_ digest: String) -> RecognisedScript? { entries[digest]?.script }
 
-    mutating func add(_ script: Script, digest: String, isLoaded: Bool) {
+    mutating func add(_ script: RecognisedScript, digest: String, isLoaded: Bool) {
         if entries[digest] == nil, entries.count >= ScriptCache.capacity,
             let oldest = entries.min(by: { $0.value.rank < $1.value.rank })
         {

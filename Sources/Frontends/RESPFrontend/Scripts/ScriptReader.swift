@@ -1,16 +1,30 @@
-/// Recognises the scripts that a ``Script`` can stand for:
+/// Recognises the scripts that a ``Script`` or a ``CounterScript`` can stand for:
 ///
-///     script   = { "local" name "=" value } ( "return" call | "local" name "=" call "return" name )
+///     script   = locals ( "return" call | result "return" name | result counter )
+///     locals   = { "local" name [ "=" value ] }
+///     result   = [ "local" ] name "=" ( call | "tonumber" "(" call ")" )
+///     counter  = locals "if" ( test | "(" test ")" ) "then" call "end" "return" count
+///     test     = count "==" value | value "==" count
+///     count    = name | "tonumber" "(" name ")"
 ///     call     = ( "redis" | "server" ) "." ( "call" | "pcall" ) "(" value { "," value } [ "," unpack ] ")"
 ///     unpack   = "unpack" "(" table ")"
 ///     value    = simple | ( "tonumber" | "tostring" ) "(" simple ")"
 ///     simple   = string | [ "-" ] number | name | table "[" number "]"
 ///     table    = "KEYS" | "ARGV"
 ///
-/// A statement may end with a semicolon.
+/// A statement may end with a semicolon. A counter's first call is `INCR` or `INCRBY`, its test compares with the
+/// amount, and its second call is `EXPIRE` or `PEXPIRE` of the same key.
 struct ScriptReader {
+    /// Redis turns every argument of a call into text, but to Lua no number equals a string.
+    private struct Value: Equatable {
+        var argument: Script.Argument
+        var isNumber: Bool
+    }
+
     private var rest: ArraySlice<ScriptToken>
-    private var locals: [String: Script.Argument] = [:]
+    private var locals: [String: Value] = [:]
+    /// The local variables, also those without a value.
+    private var declared: Set<String> = []
 
     /// The maximum number of arguments of the call. No request has more.
     private static let maximumArguments = 11
@@ -19,34 +33,82 @@ struct ScriptReader {
         "redis", "server", "KEYS", "ARGV", "unpack", "tonumber", "tostring",
     ]
 
-    /// Nil if the script does anything else than to return the reply to one request.
-    static func read(_ source: [UInt8]) -> Script? {
-        guard let tokens = ScriptToken.all(in: source) else { return nil }
+    /// Nil if the script does anything else.
+    static func read(_ tokens: [ScriptToken]) -> RecognisedScript? {
         var reader = ScriptReader(rest: tokens[...])
         guard let script = reader.statements() else { return nil }
-        _ = reader.skip(.sign(";"))
+        reader.endStatement()
         return reader.rest.isEmpty ? script : nil
     }
 
-    private mutating func statements() -> Script? {
-        while skip(.name("local")) {
-            guard case .name(let name) = rest.popFirst(), !ScriptReader.reservedNames.contains(name), skip(.sign("="))
-            else { return nil }
-            if rest.first == .name("redis") || rest.first == .name("server") {
-                let script = call()
-                _ = skip(.sign(";"))
-                return skip(.name("return")) && skip(.name(name)) ? script : nil
-            }
-            guard let value = value() else { return nil }
-            locals[name] = value
-            _ = skip(.sign(";"))
-        }
-        return skip(.name("return")) ? call() : nil
+    // MARK: Statements
+
+    private mutating func statements() -> RecognisedScript? {
+        readLocals()
+        if skip(.name("return")) { return call().map { .call($0) } }
+        let isLocal: Bool = skip(.name("local"))
+        guard let name = variable(), isLocal || declared.contains(name), skip(.sign("=")) else { return nil }
+        let isConverted: Bool = skip(.name("tonumber"), .sign("("))
+        guard let first = call(), !isConverted || skip(.sign(")")) else { return nil }
+        endStatement()
+        if !isConverted, skip(.name("return"), .name(name)) { return .call(first) }
+        locals[name] = nil
+        declared.remove(name)
+        readLocals()
+        // A later variable of the same name would hide the result.
+        return declared.contains(name) ? nil : counter(after: first, count: name).map { .counter($0) }
     }
+
+    /// Reads up to the first statement that is no variable with a plain value.
+    private mutating func readLocals() {
+        var start: ArraySlice<ScriptToken> = rest
+        while skip(.name("local")), let name = variable() {
+            let hasValue: Bool = skip(.sign("="))
+            let given: Value? = hasValue ? value() : nil
+            if hasValue, given == nil { break }
+            locals[name] = given
+            declared.insert(name)
+            endStatement()
+            start = rest
+        }
+        rest = start
+    }
+
+    /// The rest of a script whose first call has put its reply into the variable `count`.
+    private mutating func counter(after first: Script, count: String) -> CounterScript? {
+        let added: [Script.Argument] = first.arguments + (first.command == .incr ? [.literal(Array("1".utf8))] : [])
+        guard first.command == .incr || first.command == .incrBy, added.count == 2,
+            case .element(let table, let number) = added[0], skip(.name("if")),
+            comparedValue(with: count) == Value(argument: added[1], isNumber: true), skip(.name("then")),
+            let expiry = call(), expiry.command == .expire || expiry.command == .pexpire, expiry.arguments.count == 2,
+            expiry.arguments[0] == added[0]
+        else { return nil }
+        if case .all = expiry.arguments[1] { return nil }
+        endStatement()
+        guard skip(.name("end")) else { return nil }
+        endStatement()
+        guard skip(.name("return")), skip(count: count) else { return nil }
+        return CounterScript(
+            key: (table, number), amount: added[1], window: expiry.arguments[1],
+            unit: expiry.command == .expire ? 1_000 : 1)
+    }
+
+    private mutating func comparedValue(with count: String) -> Value? {
+        let hasBrackets: Bool = skip(.sign("("))
+        let isCountFirst: Bool = skip(count: count)
+        guard !isCountFirst || skip(.sign("==")), let value = value(),
+            isCountFirst || skip(.sign("==")) && skip(count: count), !hasBrackets || skip(.sign(")"))
+        else { return nil }
+        return value
+    }
+
+    private mutating func endStatement() { _ = skip(.sign(";")) }
+
+    // MARK: Expressions
 
     private mutating func call() -> Script? {
         guard skip(.name("redis")) || skip(.name("server")), skip(.sign(".")),
-            skip(.name("call")) || skip(.name("pcall")), skip(.sign("(")), case .literal(let name) = value(),
+            skip(.name("call")) || skip(.name("pcall")), skip(.sign("(")), case .literal(let name) = value()?.argument,
             let command = name.withUnsafeBytes({ CommandName($0) }), command.isRequest
         else { return nil }
         var arguments: [Script.Argument] = []
@@ -57,29 +119,30 @@ struct ScriptReader {
                 break
             }
             guard let value = value() else { return nil }
-            arguments.append(value)
+            arguments.append(value.argument)
         }
         return skip(.sign(")")) ? Script(command: command, arguments: arguments) : nil
     }
 
-    private mutating func value() -> Script.Argument? {
-        // Redis turns every argument of a call back into text.
-        guard skip(.name("tonumber")) || skip(.name("tostring")) else { return simpleValue() }
+    private mutating func value() -> Value? {
+        let isNumber: Bool = skip(.name("tonumber"))
+        guard isNumber || skip(.name("tostring")) else { return simpleValue() }
         guard skip(.sign("(")), let value = simpleValue(), skip(.sign(")")) else { return nil }
-        return value
+        return Value(argument: value.argument, isNumber: isNumber)
     }
 
-    private mutating func simpleValue() -> Script.Argument? {
+    private mutating func simpleValue() -> Value? {
         if let table = table() {
             guard skip(.sign("[")), case .number(let digits) = rest.popFirst(), let number = Int(digits),
                 skip(.sign("]"))
             else { return nil }
-            return .element(table, number)
+            return Value(argument: .element(table, number), isNumber: false)
         }
         let isNegative = skip(.sign("-"))
         switch rest.popFirst() {
-        case .number(let digits): return .literal(Array(((isNegative ? "-" : "") + digits).utf8))
-        case .string(let text) where !isNegative: return .literal(text)
+        case .number(let digits) where digits.allSatisfy({ $0.isNumber || $0 == "." }):
+            return Value(argument: .literal(Array(((isNegative ? "-" : "") + digits).utf8)), isNumber: true)
+        case .string(let text) where !isNegative: return Value(argument: .literal(text), isNumber: false)
         case .name(let name) where !isNegative: return locals[name]
         default: return nil
         }
@@ -91,10 +154,19 @@ struct ScriptReader {
         return table
     }
 
-    /// Removes the next token if it is this one.
-    private mutating func skip(_ token: ScriptToken) -> Bool {
-        guard rest.first == token else { return false }
-        rest.removeFirst()
+    private mutating func variable() -> String? {
+        guard case .name(let name) = rest.popFirst(), !ScriptReader.reservedNames.contains(name) else { return nil }
+        return name
+    }
+
+    private mutating func skip(count: String) -> Bool {
+        skip(.name(count)) || skip(.name("tonumber"), .sign("("), .name(count), .sign(")"))
+    }
+
+    /// Removes the next tokens if they are these.
+    private mutating func skip(_ tokens: ScriptToken...) -> Bool {
+        guard rest.starts(with: tokens) else { return false }
+        rest.removeFirst(tokens.count)
         return true
     }
 }

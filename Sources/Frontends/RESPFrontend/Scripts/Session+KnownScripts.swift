@@ -14,17 +14,15 @@ extension Session {
         for i in 0..<min(input.arguments.count, parser.argumentCount - keys.upperBound) {
             input.arguments[i] = parser.argument(keys.upperBound + i, in: bytes)
         }
+        let steps: [PlainCommand] = KnownScript.all[place].steps.map { step in
+            command(step(&input), key: parser.argument(keys.lowerBound, in: bytes))
+        }
         let action: PlainCommand.Action = KnownScript.all[place].action(&input)
         if let fault = input.fault { return refuse(known: place, fault) }
-        if case .deleteGroup = action {
-            let end = parser.argument(main, in: bytes).drop { !":*?[\\".utf8.contains($0) }
-            guard end.elementsEqual(":*".utf8) else {
-                return refuse(
-                    known: place, CommandFault("Millrace can clear only PREFIX:*, with no colon in the prefix"))
-            }
-            guard !gathered.scans else { return refuse(.badArguments, "ERR a transaction can clear only one prefix") }
+        if case .deleteGroup = action, let fault = fault(ofClearing: parser.argument(main, in: bytes)) {
+            return refuse(known: place, fault)
         }
-        gather(action, keys: main..<main + 1, .script(place, limit: input.limit), bytes)
+        gather(action, after: steps, keys: main..<main + 1, .script(place, kept: input.kept), bytes)
     }
 
     private mutating func refuse(known place: Int, _ fault: CommandFault) {

@@ -1,3 +1,4 @@
+import MillraceAccounts
 import Synchronization
 
 /// `EVAL`, `EVALSHA` and `SCRIPT`, for ``KnownScripts`` and those that ``ScriptReader`` recognises.
@@ -17,34 +18,60 @@ extension Session {
         if let place = options.scripts.place(of: first, isText: command == .eval) {
             return evaluate(known: place, keyCount: Int(keyCount), bytes)
         }
-        let input = (3..<parser.argumentCount).map { Array(parser.argument($0, in: bytes)) }
-        guard let script = command == .eval ? remember(first, isLoaded: false) : script(named: first) else {
-            if command == .eval { return refuse(.unknownCommands, noteUnknown(script: first)) }
+        switch command == .eval ? remember(first, isLoaded: false) : script(named: first) {
+        case .known(let place): evaluate(known: place, keyCount: Int(keyCount), bytes)
+        case .call(let script): evaluate(call: script, keyCount: Int(keyCount), bytes)
+        case .counter(let script): evaluate(counter: script, keyCount: Int(keyCount), bytes)
+        case nil where command == .eval: refuse(.unknownCommands, noteUnknown(script: first))
+        case nil:
             noteUnsupported(.script, Session.text(first).lowercased(), awaitsText: true)
-            return reply { $0.error("NOSCRIPT No matching script. Please use EVAL.") }
-        }
-        do throws(Script.MissingElement) {
-            let (keys, others) = (Array(input[..<Int(keyCount)]), Array(input[Int(keyCount)...]))
-            call(script.command, try script.arguments(keys: keys, others: others))
-        } catch {
-            refuse(.badArguments, "ERR the script uses \(error.name), which the command does not have")
+            reply { $0.error("NOSCRIPT No matching script. Please use EVAL.") }
         }
     }
 
-    /// The command that a script calls, or a plain one for a library's; nil if the script is unknown.
-    func command(ofScript bytes: UnsafeRawBufferPointer, isText: Bool) -> CommandName? {
+    private mutating func evaluate(call script: Script, keyCount: Int, _ bytes: UnsafeRawBufferPointer) {
+        let (keys, others) = input(keyCount: keyCount, bytes)
+        do throws(CommandFault) {
+            call(script.command, try Script.values(of: script.arguments, keys: keys, others: others))
+        } catch {
+            refuse(.badArguments, "ERR \(error.text)")
+        }
+    }
+
+    private mutating func evaluate(counter script: CounterScript, keyCount: Int, _ bytes: UnsafeRawBufferPointer) {
+        let (keys, others) = input(keyCount: keyCount, bytes)
+        do throws(CommandFault) {
+            let addition: Addition = try script.addition(keys: keys, others: others)
+            let key: Int = 2 + (script.key.table == .keys ? 0 : keyCount) + script.key.number
+            gather(.add(addition), keys: key..<key + 1, .number, bytes)
+        } catch {
+            noteUnsupported(.arguments, "INCR and EXPIRE")
+            refuse(.badArguments, "ERR \(error.text)")
+        }
+    }
+
+    /// `KEYS` and `ARGV`.
+    private func input(keyCount: Int, _ bytes: UnsafeRawBufferPointer) -> (keys: [[UInt8]], others: [[UInt8]]) {
+        let all: [[UInt8]] = (3..<parser.argumentCount).map { Array(parser.argument($0, in: bytes)) }
+        return (Array(all[..<keyCount]), Array(all[keyCount...]))
+    }
+
+    /// What the script of an `EVAL` or `EVALSHA` means; nil if it is unknown. It leaves the cache as it is.
+    func meaning(ofScript bytes: UnsafeRawBufferPointer, isText: Bool) -> RecognisedScript? {
         let first: UnsafeRawBufferPointer = parser.argument(1, in: bytes)
-        guard options.scripts.place(of: first, isText: isText) == nil else { return .incr }
-        return (isText ? ScriptReader.read(Array(first)) : script(named: first))?.command
+        if let place = options.scripts.place(of: first, isText: isText) { return .known(place) }
+        return isText ? options.scripts.recognise(first) : script(named: first)
     }
 
     /// Tells operators of a script, and returns the error for its client.
     private func noteUnknown(script: UnsafeRawBufferPointer) -> String {
         let digest: String = ScriptCache.digest(of: script)
         noteUnsupported(.script, digest)
-        return "ERR Millrace runs no Lua, and does not know the script \(digest): see --redis-script in "
-            + "docs/guides/libraries.md. Any other script may only return one call, such as: "
-            + "return redis.call('CL.THROTTLE', KEYS[1], ARGV[1], ARGV[2], ARGV[3], ARGV[4])"
+        let plain: [UInt8]? = ScriptToken.all(in: Array(script)).map(ScriptToken.plainText)
+        let fingerprint: String = plain?.withUnsafeBytes { " (fingerprint \(ScriptCache.digest(of: $0)))" } ?? ""
+        return "ERR Millrace runs no Lua, and does not know the script \(digest)\(fingerprint): see --redis-script in "
+            + "docs/guides/libraries.md. Any other script may count with INCR and EXPIRE, or only return one call, "
+            + "such as: return redis.call('CL.THROTTLE', KEYS[1], ARGV[1], ARGV[2], ARGV[3], ARGV[4])"
     }
 
     /// Executes a script's call as if the client had sent it.
@@ -82,15 +109,15 @@ extension Session {
         }
     }
 
-    private func script(named digest: UnsafeRawBufferPointer) -> Script? {
+    private func script(named digest: UnsafeRawBufferPointer) -> RecognisedScript? {
         let digest = Session.text(digest).lowercased()
         return state.scripts.withLock { $0[digest] }
     }
 
     /// Puts a script into the cache. Nil if it is not recognised.
-    private func remember(_ source: UnsafeRawBufferPointer, isLoaded: Bool) -> Script? {
+    private func remember(_ source: UnsafeRawBufferPointer, isLoaded: Bool) -> RecognisedScript? {
         let digest = ScriptCache.digest(of: source)
-        guard let script = state.scripts.withLock({ $0[digest] }) ?? ScriptReader.read(Array(source)) else {
+        guard let script = state.scripts.withLock({ $0[digest] }) ?? options.scripts.recognise(source) else {
             return nil
         }
         state.scripts.withLock { $0.add(script, digest: digest, isLoaded: isLoaded) }

@@ -23,6 +23,25 @@ import Testing
         #"fastify k 5000 2 true true > :1 :5000; 1; " > :2 :4000; " > :3 :5000; fastify-look k > :3 :5000"#,
         #"kong k 60 > :0; " > :1; TTL k > :60; kong-sync j 4 9000 > nil; kong-sync j 1 9999 > nil; EXPIRETIME j > :9000"#,
         #"apisix k 9 5 2 > 2 :5000; 1; " > :4 :4000"#,
+        #"INCR k > :1; apisix-3.3 k 3 5 2 > :1 5; 1.4; " > :-1 :4; GET k > -1; 4; apisix-3.3 k 3 5 1 > :2 5"#,
+        #"DECR k > :-1; express-6 k 5000 > :1 :5000; 1; " > :2 :4000; 5; " > :1 :5000"#,
+        #"rate-limiter-flexible-valkey k 3 5 > :3 :5000; 1; " > :6 :4000; PERSIST k > :1; "#
+            + #"rate-limiter-flexible-valkey k 3 5 > :9 :-1"#,
+        #"fastify-9 k 5000 1 1 false > :1 :5000 nil; 1; " > :2 :4000 nil; " > :3 :4000 :1; "#
+            + #"fastify-9 k 5000 1 -1 true > :4 :5000 nil"#,
+        #"INCR k > :1; fastify-10.0 k 5000 2 false > :2 :5000; 1; " > :3 :4000; fastify-10.0 k 5000 2 true > :4 :5000"#,
+        #"INCR k > :1; fastify-10.2 k 5000 1 false false > :2 :5000; fastify-10.2 k 5000 1 false true > :3 :10000"#,
+        #"nestjs h b x 5000 2 9000 > :1 :5000 :0 :0; " > :2 :5000 :0 :0; 1; " > :3 :4000 :1 :9000; 1; "#
+            + #"" > :4 :3000 :1 :8000; 4; " > :1 :5000 :1 :4000; 4.5; " > :2 :500 :0 :0; EXISTS b > :0"#,
+        #"ulule-look k > :0 :0; ulule k 2 5000 > :2 :5000; 1; " > :4 :4000; ulule-look k > :4 :4000"#,
+        #"envoy-refund k 2 60 > :0; EXISTS k > :0; INCRBY k 3 > :3; envoy-refund k 2 60 > :1; TTL k > :60; "#
+            + #"envoy-refund k 2 60 > :0; INCR k > :1"#,
+        #"throttled-fixed k 60 3 2 > :0 :2; 1; " > :1 :4; TTL k > :59"#,
+        #"limits-3.10-moving-look k 0 3 > ; limits-moving k 1.5 3 10 2 > :1; limits-moving k 5.5 3 10 1 > :1; "#
+            + #"limits-3.10-moving-look k 1 3 > :1 :3; limits-3.0-moving-look k 1 3 > :5 :3"#,
+        #"SET p 4 > +OK; throttled-1.1-sliding c p 10 4 1 2500 > nil :4 0; " > :1 :5 2.5; " > :1 :6 2.5; TTL c > :30; "#
+            + #"throttled-1.1-sliding c p 10 4 0 2500 > :1 :6 0; throttled-2.2.1-sliding c p 10 4 0 2500 > nil :6 0"#,
+        #"kong-sync k 1 1800000000060 > nil; EXPIRETIME k > :1800000060"#,
         #"limits-moving k 1.5 3 10 2 > :1; limits-moving k 5 3 10 1 > :1; limits-moving k 11.5 3 10 1 > nil; "#
             + #"limits-moving-look k 1 3 > 1.5 :3; limits-moving k 12 3 10 1 > :1; " > :1; " > nil; "#
             + #"limits-moving-look k 6 3 > 12 :2; 11; limits-moving-look k 0 3 > nil; "#
@@ -42,14 +61,15 @@ import Testing
 
     private static func command(_ call: some StringProtocol) -> String {
         guard let script = KnownScript.all.first(where: { call.hasPrefix($0.name + " ") }) else { return String(call) }
-        return "EVALSHA \(script.digests[0]) \(script.keyCount)\(call.dropFirst(script.name.count))"
+        let digest: String = ScriptVersions.all[script.name]![0].digest
+        return "EVALSHA \(digest) \(script.keyCount)\(call.dropFirst(script.name.count))"
     }
 
     @Test(arguments: stories)
     func aScriptAnswersAsItsLibraryExpects(story: String) throws {
         var conversation = Conversation(try TestNode())
         var last: String = ""
-        for step in story.split(separator: "; ").map({ $0.split(separator: " > ") }) {
+        for step in story.split(separator: "; ").map({ $0.split(separator: " > ", omittingEmptySubsequences: false) }) {
             guard step.count == 2 else {
                 conversation.node.clock.advance(seconds: try #require(Double(step[0])))
                 continue
@@ -65,6 +85,37 @@ import Testing
         for name in KnownScript.all.map(\.name) {
             #expect(Self.stories.contains { $0.contains(name + " ") } && guide.contains("`\(name)`"), "\(name)")
         }
+    }
+
+    @Test func eachVersionIsOneScriptsAndNeedsNoLoading() throws {
+        #expect(ScriptVersions.all.keys.sorted() == KnownScript.all.map(\.name).sorted())
+        for (place, script) in KnownScript.all.enumerated() {
+            for hash in try #require(ScriptVersions.all[script.name]).flatMap({ [$0.digest, $0.fingerprint] }) {
+                #expect(
+                    Array(hash.utf8).withUnsafeBytes { KnownScripts.standard.place(of: $0, isText: false) } == place)
+            }
+        }
+    }
+
+    /// 1 January 2027 begins at 1,798,761,600.
+    @Test(
+        arguments: [
+            (1_798_761_660, 60), (1_798_761_600_001, 1), (1_798_761_600_060, 60), (1_798_761_603_600, 3_600),
+            (1_798_761_686_400, 86_400), (1_798_764_192_000, 31 * 86_400), (1_798_793_136_000, 366 * 86_400),
+            (1_798_761_660_000, 60),
+        ] as [(Int64, Int64)])
+    func kongsKeysEndWithTheirWindow(given: Int64, seconds: Int64) {
+        #expect(KongEnd.milliseconds(given) == 1_000 * (1_798_761_600 + seconds))
+    }
+
+    @Test func aTransactionCountsEachOperationOfAScript() throws {
+        var conversation = Conversation(try TestNode())
+        let most: Int = Transaction.maximumKeys / 3
+        func transaction(_ count: Int) -> String {
+            "MULTI\n" + String(repeating: Self.command("apisix-3.3 k 9000 5 1") + "\n", count: count) + "EXEC\nGET k"
+        }
+        #expect(conversation.send(transaction(most + 1)).hasSuffix("keys at most; split it|$-1"))
+        #expect(conversation.send(transaction(most)).hasSuffix("|$4|\(9_000 - most)"))
     }
 
     @Test(arguments: ["GET k", "INCR k", "INCREX k UBOUND 5 EX 9", "limits-moving k 1 1 1 1", "express-look k"])
@@ -107,6 +158,14 @@ import Testing
         for wrong in [digest, "abc=kong", "\(digest)=king", "\(digest)=kong,\(digest.uppercased())=spring"] {
             #expect(throws: InvalidValue.self) { try KnownScripts(adding: wrong) }
         }
+    }
+
+    @Test func askingForModulesIsNotReported() throws {
+        let (node, state) = (try TestNode(), ServerState(.alone))
+        var conversation = Conversation(node, state: state)
+        #expect(conversation.send("MODULE LIST\nMODULE LOAD x").hasPrefix("*0|-ERR unknown subcommand 'LOAD'"))
+        let news: [String] = state.unsupported.withLock { $0.takeNew(now: node.clock.now).map(\.text) }
+        #expect(news.isEmpty)
     }
 
     @Test func aKeyThatIsTooLongIsReported() throws {
