@@ -59,7 +59,18 @@ package struct UsageRow: Codable, Equatable, Sendable {
         if months.contains(word) { return true }
         guard ("0"..."9").contains(first) else { return false }
         let others: [UInt8] = text.utf8.filter { !(0x30...0x39).contains($0) }
-        guard others.isEmpty else { return others.count <= 2 && others.allSatisfy("eE.,+-/:%".utf8.contains) }
-        return text.utf8.count > (first == "0" ? 1 : 15)
+        if others.isEmpty { return text.utf8.count > (first == "0" ? 1 : 15) }
+        return others.count <= 2 && others.allSatisfy("eE.,+-/:%".utf8.contains) || hasThousands(text)
+    }
+
+    /// Whether it is a number with separators of thousands in some country, like the address `192.168.100.200`.
+    private static func hasThousands(_ text: String) -> Bool {
+        let separators: [UInt8] = text.utf8.filter { !(0x30...0x39).contains($0) }
+        guard separators.allSatisfy(".,' ".utf8.contains) else { return false }
+        let groups: [Substring.UTF8View] = text[...].utf8.split(omittingEmptySubsequences: false) {
+            !(0x30...0x39).contains($0)
+        }
+        // The last separator may be the decimal one.
+        return groups.dropFirst().dropLast(separators.first == separators.last ? 0 : 1).allSatisfy { $0.count >= 3 }
     }
 }

@@ -3,6 +3,7 @@ import MillraceAccessTokens
 import MillraceAdminAPI
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceRuleFiles
 import Synchronization
 import TestSupport
 import Testing
@@ -150,6 +151,34 @@ import Testing
                 #expect(answer.headers["millrace-progress"] == "0.5" && answer.headers["millrace-incomplete"] == "true")
             }
             #expect(requests(bench).prefix(3).map(\.query?.after) == [nil, page.next, page.next])
+        }
+    }
+
+    @Test func anExportCanHaveOnePeriod() async throws {
+        let rules: [Rule] = try RuleFile.parse(
+            "rules: [{name: shop, quota: [10/day, 5/2h], plans: {pro: {quota: 1000/month}}}]", file: "r")
+        let (day, month): (WindowUsage, WindowUsage) = (
+            WindowUsage(period: .calendar(.day), start: 0, end: 1, used: 7),
+            WindowUsage(period: .calendar(.month), start: 0, end: 1, used: 1_500)
+        )
+        try await Bench.run { (bench) async throws in
+            _ = try await bench.control.apply(rules, by: "test")
+            var page = KeyPage()
+            page.keys = [[day, month], [day]].map { .init(key: [0x61], state: KeyState(limits: []), usage: $0) }
+            bench.control.state.withLock { $0.keyAnswer = .listed(page) }
+            for (query, used): (String, [Int64]) in [
+                ("", [7, 1_500, 7]), ("?per=month", [1_500]), ("?per=Daily", [7, 7]), ("?per=120m", []),
+            ] {
+                let body: String = try await bench.call("GET", "/v1/rules/shop/usage" + query).body
+                #expect(try JSONDecoder().decode(KeyList.self, from: Data(body.utf8)).usage?.map(\.used) == used)
+            }
+            for (path, status, text): (String, Int, String) in [
+                ("shop/usage?per=week", 422, "its periods: 2h, day, month"), ("shop/usage?per=", 400, "such as month"),
+                ("api/usage?per=day", 422, "give the rule a quota"), ("shop/keys?per=day", 400, "unknown parameter"),
+            ] {
+                let answer: Answer = try await bench.call("GET", "/v1/rules/" + path)
+                #expect(answer.status == status && answer.body.contains(text), "\(answer)")
+            }
         }
     }
 

@@ -1,3 +1,4 @@
+import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceLimiterCore
@@ -42,6 +43,16 @@ struct KeyTermTests {
         #expect(fault?.line == 3)
     }
 
+    @Test func anExportOfSeveralPeriodsWarns() throws {
+        let (free, pro): (PlanList.Entry, PlanList.Entry) = (
+            .init(name: nil, periods: ["day"], slidingPeriods: ["1h"]), .init(name: "pro", periods: ["month"])
+        )
+        #expect(UsageCommand.warning(forAllPeriodsOf: [free, pro])?.hasSuffix("--per day or --per month") == true)
+        #expect(UsageCommand.warning(forAllPeriodsOf: [free, free]) == nil)
+        #expect(throws: (any Error).self) { try UsageCommand.parse(["api", "--per", "mnth"]) }
+        #expect(throws: (any Error).self) { try UsageCommand.parse(["api", "--bom", "--json"]) }
+    }
+
     @Test func columnsBecomeFields() throws {
         let table = try KeyTable(
             "Used;Key;start_day;Time Zone;quota\n3/day, 9/month;a;17,0;Asia/Tokyo;0 per month\n;b;;;")
@@ -80,6 +91,8 @@ struct KeyTermTests {
         ("1e5", "'1e5"), ("1234567890123456", "'1234567890123456"), ("42", "42"), ("TRUE", "'TRUE"), ("MAR1", "'MAR1"),
         ("$5", "'$5"), ("(5)", "'(5)"), (".5", "'.5"), ("#N/A", "'#N/A"),
         ("1-Sept", "'1-Sept"), ("may", "may"), ("mark1", "mark1"), ("10.0.0.1", "10.0.0.1"),
+        ("192.168.100.200", "'192.168.100.200"), ("192.168.100.20", "192.168.100.20"), ("1 234", #""'1 234""#),
+        ("1,234,567.5", #""'1,234,567.5""#),
         ("a\r\n=1\u{1B}", #"a\x0d\x0a=1\x1b"#),
     ])
     func anExportedKeyIsTextAndComesBack(key: String, cell: String) throws {

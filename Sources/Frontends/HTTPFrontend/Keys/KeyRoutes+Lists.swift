@@ -19,8 +19,10 @@ extension KeyRoutes {
         async throws(Problem) -> Response
     {
         if !caller.seesKeyChanges(ofRule: rule) { try caller.need(.read) }
-        let (query, isTable) = try Self.query(parameters, ofUsage: route == .usage)
-        let page: KeyPage = try await page(of: rule, query, for: caller)
+        let (query, isTable, per) = try Self.query(parameters, ofUsage: route == .usage)
+        let page: KeyPage = try await page(of: rule, query, per: per, for: caller)
+        // Reading the page has brought the node's rules up to date.
+        if let per { try await check(period: per, ofRule: rule) }
         return try await rendering.run(for: caller) {
             let list = KeyList(page, ofUsage: query.usage != nil)
             var response: Response
@@ -59,12 +61,34 @@ extension KeyRoutes {
         return AdminRoutes.ok(encoding: list)
     }
 
-    private func page(of rule: String, _ wanted: KeyQuery, for caller: Caller) async throws(Problem) -> KeyPage {
+    /// An empty export for a mistyped period would look like a month without customers.
+    private func check(period: String, ofRule name: String) async throws(Problem) {
+        guard let rule = await control.rules().first(where: { $0.rule.name == name })?.rule else {
+            throw await unknownRule(name)
+        }
+        let quotas: [Quota] = rule.quotas + rule.plans.flatMap { $0.quotas ?? [] }
+        let known: Set<String> = Set(quotas.map(\.period).filter { !$0.isSliding }.map(QuotaText.render))
+        guard !known.contains(period) else { return }
+        let remedy: String =
+            known.isEmpty
+            ? "give the rule a quota such as 1000/month"
+            : "name one of its periods: " + known.sorted().joined(separator: ", ")
+        throw Self.refusal("rule '\(name)' has no quota with windows per \(period)", remedy: remedy)
+    }
+
+    /// With `per`, the page has only the usage of the period with that name, and only the keys that have such usage.
+    private func page(of rule: String, _ wanted: KeyQuery, per: String?, for caller: Caller) async throws(Problem)
+        -> KeyPage
+    {
         var (page, query, bytes): (KeyPage, KeyQuery, Int) = (KeyPage(), wanted, 0)
         for _ in 0..<Self.maximumSearches {
             query.top = min(Self.keysPerSearch, wanted.top - page.keys.count)
-            guard case .listed(let part) = try await submit(KeyRequest(rule: rule, listing: query), by: caller) else {
+            guard case .listed(var part) = try await submit(KeyRequest(rule: rule, listing: query), by: caller) else {
                 throw .unavailable("the keys could not be read in time", remedy: "try again")
+            }
+            if let per {
+                for i in part.keys.indices { part.keys[i].usage.removeAll { QuotaText.render($0.period) != per } }
+                part.keys.removeAll { $0.usage.isEmpty }
             }
             page.keys += part.keys
             bytes += part.keys.reduce(0) { $0 + $1.key.count * max(1, $1.usage.count) }
@@ -75,9 +99,9 @@ extension KeyRoutes {
     }
 
     private static func query(_ parameters: [(name: String, value: String)], ofUsage: Bool) throws(Problem) -> (
-        KeyQuery, isTable: Bool
+        KeyQuery, isTable: Bool, per: String?
     ) {
-        var (query, isTable): (KeyQuery, Bool) = (KeyQuery(), false)
+        var (query, isTable, per): (KeyQuery, Bool, String?) = (KeyQuery(), false, nil)
         if ofUsage { query.usage = .current }
         for (name, value) in parameters {
             func wrong(_ remedy: String) -> Problem {
@@ -99,14 +123,20 @@ extension KeyRoutes {
                 }
             case "window" where ofUsage:
                 query.usage = try choice(of: "previous", over: "current") ? .previous : .current
+            case "per" where ofUsage:
+                guard let period = QuotaText.parse(period: value[...]) else {
+                    throw wrong("use a period of the rule, such as month or 15m")
+                }
+                per = QuotaText.render(period)
             case "format" where ofUsage: isTable = try choice(of: "csv", over: "json")
             default:
                 throw AdminRoutes.unknownParameter(
                     name,
-                    possible: (ofUsage ? "'window', 'format', " : "") + "'plan', 'blocked', 'prefix', 'top' and 'after'"
+                    possible: (ofUsage ? "'window', 'per', 'format', " : "")
+                        + "'plan', 'blocked', 'prefix', 'top' and 'after'"
                 )
             }
         }
-        return (query, isTable)
+        return (query, isTable, per)
     }
 }

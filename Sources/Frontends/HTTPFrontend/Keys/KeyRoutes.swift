@@ -128,10 +128,10 @@ struct KeyRoutes: Sendable {
         .unknownRule(name, near: NearestName.near(name, among: await control.rules().map(\.rule.name), limit: 5))
     }
 
-    static func refusal(_ reason: String) -> Problem {
+    static func refusal(_ reason: String, remedy: String = "correct it; nothing was changed") -> Problem {
         Problem(
             status: .unprocessableContent, name: "refused", title: "The request is refused", detail: reason,
-            remedy: "correct it; nothing was changed")
+            remedy: remedy)
     }
 
     private static func scan<Value>(

@@ -28,6 +28,9 @@ extension HTTPClient {
                 if answer.status == 405 || answer.says("unknown-path") {
                     throw StartFailure(.failed, "the node at \(answer.node) is too old to list keys: upgrade it")
                 }
+                if answer.says("unknown parameter 'per'") {
+                    throw StartFailure(.failed, "the node at \(answer.node) is too old for --per: upgrade it")
+                }
                 guard answer.status == 200, answer.headers.contains(name: KeyList.progressField) else {
                     throw failure(answer)
                 }
