@@ -67,6 +67,19 @@ import Testing
             ])
     }
 
+    @Test(arguments: [
+        ("name: a, qouta: 5/day", "quota"), ("name: a, rtae: 5/s, burst: 9", "rate"), ("nmae: a, rate: 5/s", "name"),
+        ("name: a, quota: {token: 5, per: day}", "tokens"), ("name: a, rate: {tokens: 5, pre: 1s}", "per"),
+        ("name: a, rate: 5/s, onLimit: {dealy: 1s}", "delay"), ("name: a, concurency: 5", "concurrency"),
+    ])
+    func aMistypedFieldIsNotAlsoMissing(fields: String, meant: String) {
+        #expect(problems("rules: [{\(fields)}]").map { $0.contains("did you mean '\(meant)'?") } == [true])
+    }
+
+    @Test func anotherFieldIsStillMissing() {
+        #expect(problems("rules: [{name: a, shadwo: true}, {name: b, qouta: 5/day}, {name: c}]").count == 4)
+    }
+
     @Test func missingFields() {
         #expect(
             problems("rules:\n  - rate: {tokens: 1, per: 1s}\n  - name: b\n") == [

@@ -58,8 +58,8 @@ struct DomainReader {
         guard let fields = fields(of: root, path: "the file", at: .file) else { return nil }
         let name = text(fields["domain"], path: "the file", name: "domain")
         guard let name, (1...Domain.maximumNameBytes).contains(name.utf8.count) else {
-            reader.report(
-                (fields["domain"] ?? root).position,
+            reader.reportMissing(
+                "domain", in: fields["domain"] ?? root,
                 "the file: field 'domain': expected the domain's name, 1 to \(Domain.maximumNameBytes) bytes")
             return nil
         }
@@ -115,7 +115,7 @@ struct DomainReader {
             let key = text(fields["key"], path: place.text, name: "key") ?? ""
             let value = text(fields["value"], path: place.text, name: "value") ?? ""
             guard !key.isEmpty else {
-                reader.report(item.position, "\(place.text): a descriptor has no 'key'")
+                reader.reportMissing("key", in: item, "\(place.text): a descriptor has no 'key'")
                 continue
             }
             guard max(key.utf8.count, value.utf8.count) <= Descriptor.maximumTextBytes else {
@@ -185,8 +185,8 @@ struct DomainReader {
         }
         guard let known else {
             let names = TimeUnit.byLength.map(\.name)
-            reader.report(
-                (fields["unit"] ?? node).position,
+            reader.reportMissing(
+                "unit", in: fields["unit"] ?? node,
                 "\(path): field 'unit': found '\(Document.excerpt(unit))'; expected \(names.joined(separator: ", "))"
                     + reader.hint(unit, among: names))
             return nil
@@ -251,7 +251,9 @@ struct DomainReader {
         return items.compactMap { item in
             guard let fields = fields(of: item, path: "\(path): replaces", at: .replaced) else { return nil }
             let name = text(fields["name"], path: path, name: "name") ?? ""
-            if name.isEmpty { reader.report(item.position, "\(path): field 'replaces': an entry has no 'name'") }
+            if name.isEmpty {
+                reader.reportMissing("name", in: item, "\(path): field 'replaces': an entry has no 'name'")
+            }
             if !name.isEmpty, name == ownName {
                 reader.report(item.position, "\(path): field 'replaces': a limit cannot replace itself")
             }
@@ -269,7 +271,7 @@ struct DomainReader {
         var fields: [String: Document] = [:]
         for entry in entries {
             guard DomainReader.fields.contains(entry.key) else {
-                reader.reportUnknown(entry, path: path, known: level.fields)
+                reader.reportUnknown(entry, in: node, path: path, known: level.fields)
                 continue
             }
             if !level.fields.contains(entry.key),

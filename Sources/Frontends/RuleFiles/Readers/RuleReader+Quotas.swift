@@ -35,7 +35,8 @@ extension RuleReader {
             return nil
         }
         for missing in ["tokens", "per"] where fields[missing] == nil {
-            report(node.position, "\(path): field 'quota': '\(missing)' is missing: write {tokens: 10000, per: month}")
+            reportMissing(
+                missing, in: node, "\(path): field 'quota': '\(missing)' is missing: write {tokens: 10000, per: month}")
         }
         let tokens: Int64? = fields["tokens"].flatMap {
             integer($0, path: path, name: "quota.tokens", range: 0...Quota.maximumTokens)

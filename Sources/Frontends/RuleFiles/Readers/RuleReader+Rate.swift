@@ -11,9 +11,9 @@ extension RuleReader {
         let hasQuota: Bool =
             fields["quota"].map { !$0.isEmptyList || fields["plans"]?.entries.isEmpty == false } ?? false
         if hasQuota || fields["concurrency"] != nil { return .unlimited }
-        report(
-            node.position, "\(path): field 'rate' is missing: write rate: 100/s, quota: 10000/month or concurrency: 100"
-        )
+        reportMissing(
+            "rate", "quota", "concurrency", "plans", in: node,
+            "\(path): field 'rate' is missing: write rate: 100/s, quota: 10000/month or concurrency: 100")
         return nil
     }
 
@@ -23,7 +23,7 @@ extension RuleReader {
     ) -> Limit? {
         let burst = fields["burst"].map { integer($0, path: path, name: "burst", range: 1...RuleFile.maximumTokens) }
         if fields["rate"] == nil, other == nil {
-            report(node.position, "\(path): field 'rate' is missing: write rate: 100/s")
+            reportMissing("rate", in: node, "\(path): field 'rate' is missing: write rate: 100/s")
         }
         let rate: (tokens: Int64, period: Int64)? =
             fields["rate"].map { self.rate($0, path: path) } ?? other.map { ($0.tokens, $0.period) }
@@ -73,7 +73,8 @@ extension RuleReader {
     private mutating func longRate(_ node: Document, path: String) -> (tokens: Int64, period: Int64)? {
         guard let fields = fields(of: node, path: "\(path): field 'rate'", known: ["tokens", "per"]) else { return nil }
         for missing in ["tokens", "per"] where fields[missing] == nil {
-            report(node.position, "\(path): field 'rate': '\(missing)' is missing: write {tokens: 100, per: 1s}")
+            reportMissing(
+                missing, in: node, "\(path): field 'rate': '\(missing)' is missing: write {tokens: 100, per: 1s}")
         }
         let tokens = fields["tokens"].flatMap {
             integer($0, path: path, name: "rate.tokens", range: 1...RuleFile.maximumTokens)

@@ -16,7 +16,7 @@ extension RuleReader {
         var fields: [String: Document] = [:]
         for entry in entries where !ignored.contains(entry.key) {
             guard known.contains(entry.key) else {
-                reportUnknown(entry, path: path, known: known)
+                reportUnknown(entry, in: node, path: path, known: known)
                 continue
             }
             if fields.updateValue(entry.value, forKey: entry.key) != nil {
@@ -38,7 +38,7 @@ extension RuleReader {
         return fields(of: node, path: path, known: known, ignored: ignored)?.filter { !$0.value.isNull }
     }
 
-    mutating func reportUnknown(_ entry: Document.Entry, path: String, known: [String]) {
+    mutating func reportUnknown(_ entry: Document.Entry, in node: Document, path: String, known: [String]) {
         if known.contains("quota"), ["timeZone", "startDay"].contains(entry.key) {
             return report(
                 entry.position,
@@ -48,6 +48,9 @@ extension RuleReader {
         if known == ["rules"], entry.key == "load" {
             return report(
                 entry.position, "\(path): field 'load' belongs to a workload: copy 'rules' into a file of its own")
+        }
+        if problems.count < RuleFileError.maximumProblems {
+            mistyped += NearestName.near(entry.key, among: known, limit: 1).map { (node.position, $0) }
         }
         report(
             entry.position,

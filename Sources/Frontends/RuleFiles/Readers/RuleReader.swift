@@ -7,6 +7,8 @@ package struct RuleReader {
     var isJSON = false
     private(set) var problems: [RuleFileError.Problem] = []
     private var omitted = 0
+    /// The fields that reported ones seem to mean.
+    var mistyped: [(mapping: Position, meant: String)] = []
     /// What is allowed but probably not meant.
     private(set) var warnings: [RuleFileError.Problem] = []
     private(set) var omittedWarnings: Int = 0
@@ -34,6 +36,12 @@ package struct RuleReader {
         problems.append(.init(file: file, line: position.line, column: position.column, message: message))
     }
 
+    /// Reports that a mapping lacks a field, unless a mistyped one has been reported that seems to be one of `names`.
+    mutating func reportMissing(_ names: String..., in node: Document, _ message: String) {
+        guard !mistyped.contains(where: { $0.mapping == node.position && names.contains($0.meant) }) else { return }
+        report(node.position, message)
+    }
+
     mutating func warn(_ position: Position, _ message: String) {
         guard warnings.count < RuleFileError.maximumProblems else {
             omittedWarnings += 1
@@ -47,7 +55,7 @@ package struct RuleReader {
     package mutating func rules(of root: Document) -> [Rule] {
         guard let fields = fields(of: root, path: "the file", known: ["rules"], ignored: ["stale"]) else { return [] }
         guard let list = fields["rules"] else {
-            report(root.position, "the file has no field 'rules': write 'rules:' and a list of rules")
+            reportMissing("rules", in: root, "the file has no field 'rules': write 'rules:' and a list of rules")
             return []
         }
         guard case .list(let items) = list.content else {
@@ -133,7 +141,7 @@ package struct RuleReader {
 
     private mutating func name(_ node: Document?, of rule: Document, path: String, givenName: String?) -> String? {
         guard let node else {
-            if givenName == nil { report(rule.position, "\(path): field 'name' is missing") }
+            if givenName == nil { reportMissing("name", in: rule, "\(path): field 'name' is missing") }
             return givenName
         }
         guard let name = text(node), Rule.isName(name) else {
@@ -208,7 +216,7 @@ package struct RuleReader {
         }
         guard let fields = fields(of: node, path: "\(path): field 'onLimit'", known: ["delay"]) else { return nil }
         guard let delay = fields["delay"] else {
-            report(node.position, "\(path): field 'onLimit': 'delay' is missing; \(allowed)")
+            reportMissing("delay", in: node, "\(path): field 'onLimit': 'delay' is missing; \(allowed)")
             return nil
         }
         return duration(delay, path: path, name: "onLimit.delay", range: 1...Rule.maximumDelay).map { .delay($0) }
