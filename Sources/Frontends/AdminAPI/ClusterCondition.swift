@@ -24,6 +24,14 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
 
     /// What a node without a log says, in all releases.
     private static let emptyFolder: String = "the data folder is empty"
+    /// What a node without a log says while it has seen no sign of a cluster, in all releases.
+    private static let signsOfForming: [String] = [
+        "the cluster is being formed", "A new cluster waits for", "a new cluster forms only when",
+    ]
+    /// In place of the first two, whose advice is for lost disks. They may arrive after a leader has been elected.
+    private static let forming: String = "the cluster is forming"
+    /// The term of a new cluster's first leader.
+    private static let firstTerm: UInt64 = 2
     private static let recovery: String =
         "recover with 'millrace backup FILE --from-data DIR' (docs/operating/backup.md)"
 
@@ -42,7 +50,17 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         }
         if let problem = ClockStatus.problem(offsetMs: clockOffsetMs) { problems.append(problem) }
         // Messages may go through third nodes. So a node that can decide has a majority, whatever it reaches itself.
-        if status.leader == nil || (spare < 0 && status.health != "ok") {
+        let isDown: Bool = status.leader == nil || (spare < 0 && status.health != "ok")
+        if isDown, Self.isForming(status) {
+            (state, title) = (.down, "Forming")
+            summary = "\(count). The cluster is forming, and cannot decide requests yet."
+            problems.removeAll { $0.contains("not ready: no leader is known") || $0.contains(Self.forming) }
+            if status.leader == nil {
+                problems.append(
+                    "A new cluster waits for all its nodes. If it has run before, keep the other nodes' data folders "
+                        + "(docs/operating/backup.md).")
+            }
+        } else if isDown {
             (state, title) = (.down, "Down")
             let needed: Int = voters.map(Self.majority).max() ?? 1
             let cause: String =
@@ -53,7 +71,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             problems.removeAll { $0.contains("not ready: no leader is known") }
             if let advice = Self.adviceAfterLostDisks(status, voters: voters) {
                 problems = [advice] + problems.filter { !$0.contains(Self.emptyFolder) }
-            } else if spare < 0, !status.health.contains(Self.emptyFolder) {
+            } else if spare < 0, status.leader == nil, !status.health.contains(Self.emptyFolder) {
                 problems.append("If most disks are lost, keep the remaining data folders, and \(Self.recovery).")
             }
             if up.count < total {
@@ -71,6 +89,14 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                 : "\(count). The cluster keeps working if \(others) "
                     + (spare == 1 ? "fails." : "fail.")
         }
+    }
+
+    /// Whether some nodes wait for a new cluster, and no node without a log knows of an earlier one.
+    private static func isForming(_ status: ClusterStatus) -> Bool {
+        let texts: [String] = [status.health] + status.members.compactMap(\.problem)
+        func isSign(_ text: String) -> Bool { signsOfForming.contains { text.contains($0) } }
+        return status.term <= firstTerm && texts.contains(where: isSign)
+            && texts.allSatisfy { isSign($0) || !$0.contains(emptyFolder) }
     }
 
     /// What to do if this node has its data, and too few others have theirs for a majority.
@@ -102,10 +128,15 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         }
         let expected: [Int] = gone.filter { $0.state == .expected }.map(\.id)
         if !expected.isEmpty { problems.append("\(subject(expected, "was", "were")) added, but did not connect yet.") }
+        func shortened(_ text: String) -> String {
+            let isNew: Bool = status.leader != nil || isForming(status)
+            return isNew && signsOfForming.prefix(2).contains { text.contains($0) } ? forming : text
+        }
         // Most causes affect several nodes, and are named once.
-        var causes: [(text: String, nodes: [Int])] = status.health == "ok" ? [] : [(status.health, [status.node])]
+        var causes: [(text: String, nodes: [Int])] =
+            status.health == "ok" ? [] : [(shortened(status.health), [status.node])]
         for member in status.members where member.id != status.node {
-            guard let text = member.problem else { continue }
+            guard let text = member.problem.map(shortened) else { continue }
             if !causes.contains(where: { $0.text == text }) { causes.append((text, [])) }
             for i in causes.indices where causes[i].text == text { causes[i].nodes.append(member.id) }
         }

@@ -49,6 +49,26 @@ import Testing
         #expect(leaderless.state == .down && leaderless.summary.contains("no leader") && leaderless.problems.isEmpty)
     }
 
+    @Test("A first start is not taken for lost disks, and lost disks are not taken for a first start")
+    func forming() {
+        let waits: String = "the data folder is empty. A new cluster waits for these nodes to start: 3. (log format 4)"
+        var first: ClusterStatus = status(of: 3, dead: [3], leader: nil, health: waits)
+        first.members[1].problem = waits
+        // The first node has begun the log, and the others' reports are older than that.
+        var begun: ClusterStatus = status(of: 3, leader: nil, health: "no leader is known: wait")
+        (begun.term, begun.members[1].problem, begun.members[2].problem) = (1, waits, waits)
+        var led: ClusterStatus = begun
+        (led.leader, led.term, led.health) = (1, 2, "64 of 64 key ranges have no owner yet")
+        #expect(ClusterCondition(of: led, voters: [[1, 2, 3]], abstaining: [2, 3]).title == "Forming")
+        for text in [first, begun, led].map(StatusCommand.text) {
+            #expect(
+                text.contains("cluster is forming") && !text.contains("format") && !text.contains("lost"), "\(text)")
+        }
+        #expect(condition(first).state == .down && condition(first).problems.last?.contains("keep the other") == true)
+        begun.members[1].problem = "the data folder is empty, and node 1 belongs to a cluster"
+        #expect(condition(begun).title == "Down" && condition(begun).problems[0].contains("holds the last copy"))
+    }
+
     @Test("Only votes that count are a spare")
     func votes() {
         let abstaining = ClusterCondition(of: status(of: 3), voters: [[1, 2, 3]], abstaining: [3])
