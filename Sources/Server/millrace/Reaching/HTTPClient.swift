@@ -87,8 +87,7 @@ struct HTTPClient {
         let problem: Problem? = try? JSONDecoder().decode(Problem.self, from: answer.body)
         let title: String =
             (problem?.title ?? "HTTP status \(answer.status)") + (nodes.count > 1 ? " (at \(answer.node))" : "")
-        return StartFailure(
-            .failed, [title, problem?.detail, problem?.remedy].compactMap { $0 }.joined(separator: "\n  "))
+        return StartFailure(.failed, ([title] + (problem?.explanation ?? [])).joined(separator: "\n  "))
     }
 
     /// Returns any answer. `id` is an idempotency key.
@@ -237,11 +236,4 @@ struct HTTPClient {
             }
         }
     }
-}
-
-/// The body of an answer with an error.
-private struct Problem: Decodable {
-    var title: String?
-    var detail: String?
-    var remedy: String?
 }

@@ -1,0 +1,32 @@
+/// The body of an answer with an error.
+///
+/// A node words it for callers of HTTP. It is reworded here, so that nodes of earlier releases advise commands, too.
+struct Problem: Decodable {
+    var title: String?
+    var detail: String?
+    var remedy: String?
+
+    /// What a node advises, and the same for the user of a command.
+    private static let remedies: [(call: String, command: String)] = [
+        ("PUT /v1/rules/{name}", "'millrace rules apply'"), ("GET /v1/rules", "'millrace rules list'"),
+        ("GET /v1/history", "'millrace rules history'"), ("GET /v1/keys/history", "'millrace key history'"),
+        ("GET /v1/cluster", "'millrace status'"), ("GET /v1/members", "'millrace member list'"),
+        ("GET /v1/clock", "'millrace clock'"),
+        ("send it again with the same 'Idempotency-Key', at any node", "repeat it only with the same --id"),
+        ("send it again", "run the command again"),
+        ("use one of these paths", "check the node's URL, or upgrade the node"),
+    ]
+
+    /// The detail and the remedy, in terms of commands and their options.
+    var explanation: [String] {
+        let detail: String? = self.detail?.replacing(#/^body, byte \d+: /#, with: "")
+            .replacing(#/^the parameter '(top|part|prefix)' is/#) { "--\($0.1) is" }
+            .replacing("this 'Idempotency-Key'", with: "this --id").replacing(#"{"month":1234} or "#, with: "")
+        let remedy: String? = self.remedy.map { remedy in
+            // The command has written the JSON, from its user's values.
+            if remedy.hasPrefix("send JSON such as") { return "correct the value; nothing was changed" }
+            return Self.remedies.reduce(remedy) { $0.replacing($1.call, with: $1.command) }
+        }
+        return [detail, remedy].compactMap(\.self)
+    }
+}
