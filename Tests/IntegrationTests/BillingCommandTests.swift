@@ -44,6 +44,49 @@ extension SystemTests {
                 #expect(try run("key", "history", "--top", "1").output.contains("reset, forgot 950 per 30d"))
                 let without: String = try cluster.folder.write("rules.yaml", "rules: [{name: api, quota: 100/720h}]")
                 #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key\n"))
+                #expect(try run("rules", "apply", without).errors.contains("'pro' is stored for 1 key\n"))
+            }
+        }
+
+        @Test func commandsSayWhatTheyHaveNotDone() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                func run(_ words: [String], code: Int32 = 0) throws -> Binary.Result {
+                    let result: Binary.Result = try Binary.run(
+                        program: Binary.path(), words + ["--http", "127.0.0.1:\(cluster.nodes[0].httpPort)"])
+                    #expect(result.code == code, "\(result)")
+                    return result
+                }
+                func errors(_ words: String..., code: Int32 = 0) throws -> String { try run(words, code: code).errors }
+                let plans: String =
+                    #"{"pro":{"quota":"9/month"},"even":{"quota":{"tokens":5,"per":"1h","sliding":true}}}"#
+                try cluster.apply(
+                    #"{"rules":[{"name":"a","quota":"5/month","plans":\#(plans)},{"name":"b","quota":"5/month"}]}"#)
+                #expect(
+                    try errors("key", "set", "a", "k", "--plan", "pro", "--used", "1").contains("'millrace key plan'"))
+                #expect(try errors("key", "grant", "a", "taem1", "5", "--lasting").contains("check its spelling"))
+                #expect(try errors("key", "grant", "a", "k", "5", "--lasting") == "")
+                #expect(try errors("key", "plan", "a", "k", "Even") == "")
+                #expect(try errors("key", "grant", "a", "k", "5", "--lasting").contains("spends no credits"))
+                #expect(try errors("key", "show", "c", "k", code: 1).contains("'millrace rules list' lists"))
+
+                // Few keys are looked at, and many are listed.
+                for count in [2, 40] {
+                    func file(_ day: Int) throws -> String {
+                        let rows: String = (1...count).map { "\(count)k\($0),\(day),3\n" }.joined()
+                        return try cluster.folder.write("days.csv", "key,startDay,used\n" + rows)
+                    }
+                    #expect(try errors("key", "load", "a", file(17)) == "")
+                    let export: String = try run(["usage", "a", "--prefix", "\(count)k"]).output
+                    let path: String = try cluster.folder.write("export.csv", export)
+                    #expect(try !errors("key", "load", "a", path).contains("window"))
+                    for text in [
+                        try errors("key", "load", "b", path, "--dry-run"), try errors("key", "load", "b", path),
+                    ] {
+                        #expect(text.contains("as in the export") && text.contains("(\(count) such rows)"), "\(text)")
+                    }
+                    #expect(try errors("key", "load", "a", file(9), "--dry-run").contains("keeps its end"))
+                    #expect(try errors("key", "load", "a", file(9)).contains("(\(count) such rows)"))
+                }
             }
         }
 

@@ -80,7 +80,14 @@ extension SystemTests {
                     return result.output + result.errors
                 }
                 for written in ["2001:db8:9::5", "2001:db8:9::/64"] {
-                    #expect(try key("block", "r", written, "1h").contains("the key '2001:db8:9:0::/64'"))
+                    #expect(try key("block", "r", written, "1h").contains("'2001:db8:9:0::/64' in r: blocked"))
+                    #expect(try passed(node, "2001:db8:9::6") == 0)
+                    let shown: String = try key("show", "r", written)
+                    #expect(shown.contains("blocked") && shown.contains("the key '2001:db8:9:0::/64'"))
+                    #expect(try !key("unblock", "r", written).contains("spelling"))
+                    for name in [written, "2001:db8:9:0::/64"] {
+                        #expect(try !key("show", "r", name).contains("blocked"))
+                    }
                 }
                 #expect(try !key("block", "r", "2001:db8:9:0::/64", "1h").contains("warning"))
                 #expect(try passed(node, "2001:db8:9::5") == 0)

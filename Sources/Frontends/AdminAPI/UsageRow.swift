@@ -27,6 +27,14 @@ package struct UsageRow: Codable, Equatable, Sendable {
             + "\(limit.map { String($0) } ?? ""),\(final)\n"
     }
 
+    /// A cell without the apostrophe that an export puts before such a text. Any other apostrophe is part of the text.
+    package static func withoutApostrophe(_ cell: [UInt8]) -> [UInt8] {
+        guard cell.first == UInt8(ascii: "'") else { return cell }
+        let text = String(decoding: cell.dropFirst(), as: UTF8.self)
+        // The first character may be a blank that was escaped.
+        return needsApostrophe(text) || text.hasPrefix("\\x") ? Array(cell.dropFirst()) : cell
+    }
+
     /// Text that neither a spreadsheet nor a terminal acts on. Different keys keep different cells.
     private static func cell(_ text: String) -> String {
         var cell: String = needsApostrophe(text) ? "'" : ""
@@ -59,7 +67,8 @@ package struct UsageRow: Codable, Equatable, Sendable {
         if months.contains(word) { return true }
         guard ("0"..."9").contains(first) else { return false }
         let others: [UInt8] = text.utf8.filter { !(0x30...0x39).contains($0) }
-        if others.isEmpty { return text.utf8.count > (first == "0" ? 1 : 15) }
+        // Excel saves a number of 12 digits as 1.23457E+11.
+        if others.isEmpty { return text.utf8.count > (first == "0" ? 1 : 11) }
         return others.count <= 2 && others.allSatisfy("eE.,+-/:%".utf8.contains) || hasThousands(text)
     }
 

@@ -17,7 +17,8 @@ import Testing
 
     @Test(arguments: [
         "ann,pro\nbob,", "key,plan\nann,pro\nbob,\n", "\u{FEFF}Key;Plan\r\nann;pro\r\nbob;\r\n;\r\n",
-        "sep=|\r\nann|pro\r\nbob|\r\n", "plan\tcustomer\rpro\tann\r\tbob\r", "\n ann , pro \n\nbob, \nann,pro\n",
+        "key,plan\nann,Pro\nbob,\nann,PRO", "sep=|\r\nann|pro\r\nbob|\r\n", "plan\tcustomer\rpro\tann\r\tbob\r",
+        "\n ann , pro \n\nbob, \nann,pro\n",
         "\"name\",\"plan\",\"key\"\n\"Ann, \"\"A\"\"\nSmith\",\"pro\",\"ann\"\n,\"\",bob\n",
     ])
     func aTableIsReadAsProgramsSaveIt(text: String) throws { #expect(try rows(text) == ["ann=pro", "bob=none"]) }
@@ -37,9 +38,9 @@ import Testing
         ("ann\nbob", 1, "expected two columns"), ("a,b,c\n", 1, "expected two columns"),
         ("\"a\nb\",pro\r\nbob", 3, "expected 2 cells"), ("a,pro\n\"b,pro\n", 2, "never closed"),
         ("\"a\"b,pro", 1, "follows a closing quote"), ("a,pro\n,pro", 2, "a key must have"),
-        ("a,pro\nb,pro\na,free", 3, "another plan in line 1"), ("Id,Tier\na,pro", 1, "--plan-column"),
+        ("a,pro\nb,pro\na,free", 3, "another plan in line 1"), ("Id,Price Tier\na,pro", 1, "--plan-column"),
         ("a,pro\nb,\u{1B}[2J", 2, #"'\u{1b}[2J' cannot be a plan"#),
-        ("key,plan\na,Pro", 2, "did you mean 'pro'?"), ((0...64).map { "\($0),p\($0)\n" }.joined(), 65, "at most 64"),
+        ((0...64).map { "\($0),p\($0)\n" }.joined(), 65, "at most 64"),
     ])
     func aMistakeNamesItsLine(text: String, line: Int, message: String) throws {
         let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) { try KeyTable(text) }

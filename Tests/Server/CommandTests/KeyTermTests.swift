@@ -12,7 +12,8 @@ struct KeyTermTests {
     @Test func aDryRunNamesThePeriodsThatLeaveTheExport() throws {
         let old: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [1/day, 9/month]}]", file: "old")
         let new: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [], plans: {b: {quota: 2/day}}}]", file: "new")
-        #expect(RulesCommand.Apply.lostPeriods(of: old, in: new).map { $0.contains("per month leaves") } == [true])
+        #expect(
+            RuleLosses(current: old, new: new).periods(remedy: "").map { $0.contains("per month leaves") } == [true])
     }
 
     @Test func aDryRunSaysThatASlidingQuotaCountsApart() throws {
@@ -20,7 +21,9 @@ struct KeyTermTests {
             try RuleFile.parse("rules: [{name: a, quota: \($0)}]", file: "r")
         }
         for (old, new) in zip(rules, rules.reversed()) {
-            #expect(RulesCommand.Apply.lostPeriods(of: old, in: new).map { $0.contains("starts from zero") } == [true])
+            #expect(
+                RuleLosses(current: old, new: new).periods(remedy: "").map { $0.contains("starts from zero") } == [true]
+            )
         }
     }
 
@@ -53,6 +56,24 @@ struct KeyTermTests {
         #expect(throws: (any Error).self) { try UsageCommand.parse(["api", "--bom", "--json"]) }
     }
 
+    @Test func tokensInRepeatedRowsAreNoticed() throws {
+        for (text, count): (String, Int) in [
+            ("key,used\na,1\na,1\na,1", 2), ("key,credits\na,500\na,500", 1), ("key,used\na,0\na,0", 0),
+            ("key,used,credits\na,1/day,5\na,1/month,5", 0), ("key,plan\na,pro\na,pro", 0),
+        ] { #expect(try KeyTable(text).repeatedRows.count == count, "\(text)") }
+    }
+
+    @Test func aColumnSetsCredits() throws {
+        let table = try KeyTable("key,plan,Credits\na,pro,500.0\nb,pro,\nc,slide,\nc,slide,7\nd,slide,none")
+        #expect(
+            table.rows.map { Array($0.actions.dropFirst()) } == [
+                [.setCredits(500)], [], [.setCredits(7)], [.setCredits(0)],
+            ])
+        let plans: [PlanList.Entry] = [.init(name: "slide", periods: []), .init(name: "pro", periods: ["day"])]
+        #expect(table.rows.filter { KeyTerm.leaveCreditsIdle($0.actions, under: plans) }.map(\.line) == [4])
+        #expect(KeyTerm.fault(of: [.setCredits(5)], under: [plans[0]])?.contains("omit the credits") == true)
+    }
+
     @Test func columnsBecomeFields() throws {
         let table = try KeyTable(
             "Used;Key;start_day;Time Zone;quota\n3/day, 9/month;a;17,0;Asia/Tokyo;0 per month\n;b;;;")
@@ -65,7 +86,8 @@ struct KeyTermTests {
 
     @Test(arguments: [
         ("used", "-1"), ("used", "1.000"), ("used", "1,234"), ("used", "1.2E+11"), ("used", "9223372036854775807"),
-        ("quota", "50,000/month"), ("quota", "1/day,2/day"), ("startDay", "32"), ("timeZone", "EST"),
+        ("quota", "50,000/month"), ("quota", "1/day,2/day"), ("startDay", "32"), ("credits", "-5"),
+        ("credits", "5/month"), ("timeZone", "EST"),
     ])
     func aDoubtfulValueNamesItsPlace(column: String, value: String) throws {
         let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) {
@@ -88,7 +110,8 @@ struct KeyTermTests {
 
     @Test(arguments: [
         ("=1+1", "'=1+1"), ("@a", "'@a"), ("'a", "''a"), (" +1", #""' +1""#), ("a;=\"", #""a;=""""#), ("007", "'007"),
-        ("1e5", "'1e5"), ("1234567890123456", "'1234567890123456"), ("42", "42"), ("TRUE", "'TRUE"), ("MAR1", "'MAR1"),
+        ("1e5", "'1e5"), ("123456789012", "'123456789012"), ("12345678901", "12345678901"), ("42", "42"),
+        ("TRUE", "'TRUE"), ("MAR1", "'MAR1"),
         ("$5", "'$5"), ("(5)", "'(5)"), (".5", "'.5"), ("#N/A", "'#N/A"),
         ("1-Sept", "'1-Sept"), ("may", "may"), ("mark1", "mark1"), ("10.0.0.1", "10.0.0.1"),
         ("192.168.100.200", "'192.168.100.200"), ("192.168.100.20", "192.168.100.20"), ("1 234", #""'1 234""#),
@@ -96,8 +119,8 @@ struct KeyTermTests {
         ("a\r\n=1\u{1B}", #"a\x0d\x0a=1\x1b"#),
     ])
     func anExportedKeyIsTextAndComesBack(key: String, cell: String) throws {
-        let line: String = UsageRow(key: key, per: "day", start: "s", end: "e", used: 3).line
-        #expect(line == cell + ",,day,s,e,3,0,,false\n")
+        let line: String = UsageRow(key: key, per: "day", start: "", end: "", used: 3).line
+        #expect(line == cell + ",,day,,,3,0,,false\n")
         #expect(try KeyTable(UsageRow.heading + "\n" + line).rows.map(\.key) == [Array(key.utf8)])
     }
 }

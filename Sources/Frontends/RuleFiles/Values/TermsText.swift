@@ -56,6 +56,13 @@ package enum TermsText {
         return parts.map { .used($0.tokens, per: $0.period) }
     }
 
+    package static func credits(_ text: String) throws(Fault) -> Int64 {
+        guard let tokens = number(text), tokens <= Quota.maximumTokens else {
+            throw fault(text, "0 or more credits without separators, such as 1234")
+        }
+        return tokens
+    }
+
     /// Spreadsheets write `17.0` and `17,00`. But `17.000` may be thousands, and `1.2E+11` has lost digits.
     private static func number(_ text: String) -> Int64? {
         let digits: Substring = text.prefix { $0.isASCII && $0.isNumber }

@@ -1,3 +1,5 @@
+import MillraceTerminalOutput
+
 /// Reads the rows of a table as spreadsheets and databases save it: RFC 4180, with commas, semicolons or tabs.
 struct CSVReader {
     /// What is wrong with a table, and where.
@@ -119,5 +121,12 @@ struct CSVReader {
         guard offset < bytes.count, bytes[offset] == byte else { return false }
         offset += 1
         return true
+    }
+}
+
+extension CSVReader.Fault {
+    /// A wrong value in a cell.
+    init(line: Int, column: String, _ message: String) {
+        self.init(line: line, message: "column '\(column)': \(message.visible)")
     }
 }

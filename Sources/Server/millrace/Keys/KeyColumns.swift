@@ -12,8 +12,10 @@ struct KeyColumns {
     private(set) var terms: [(term: KeyTerm, place: Int)] = []
     /// The headings of the columns that it skips.
     private(set) var others: [String] = []
-    /// The places of a row's period and of its window's end, if `millrace usage` has written the table.
-    private var export: (per: Int, end: Int)?
+    /// Nil unless `millrace usage` has written the table.
+    private var export: ExportColumns?
+    /// The keys that look like those of an export, in a table that does not.
+    private(set) var escapedKeys = RowWarning()
     /// Finding a zone reads a file.
     private var zones: [String: [KeyRequest.Action]] = [:]
 
@@ -45,46 +47,61 @@ struct KeyColumns {
         guard first.count == 2 || haveHeadings && keyAt != nil, keyAt == nil || keyAt != planAt else {
             throw fault(
                 "expected two columns, or the headings '\(keyName ?? "key")' and '\(planName ?? "plan")', 'startDay', "
-                    + "'timeZone', 'quota' or 'used': --key-column and --plan-column name others")
+                    + "'timeZone', 'quota', 'used' or 'credits': --key-column and --plan-column name others")
         }
         guard haveHeadings else { return }
         (key, plan) = (keyAt ?? (planAt == 0 ? 1 : 0), planAt)
-        if names.joined(separator: ",") == UsageRow.heading.lowercased() {
-            export = (names.firstIndex(of: "per")!, names.firstIndex(of: "end")!)
-        }
-        let known: [Int?] = [key, plan, export?.per, export?.end] + terms.map(\.place)
+        export = ExportColumns(headings: names.indices.map { $0 == key || $0 == plan ? "" : names[$0] })
+        let known: [Int] = [key, plan ?? key] + terms.map(\.place) + (export?.places ?? [])
         others = names.indices.filter { !known.contains($0) }.map { names[$0] }.filter { !$0.isEmpty }
     }
 
+    /// Whether it is an export with usage, but without the ends of its windows.
+    var lacksEnds: Bool { export?.hasEnds == false && terms.contains { $0.term == .used } }
+
     mutating func row(_ cells: [[UInt8]], line: Int, now: Date) throws(CSVReader.Fault) -> KeyTable.Row {
-        func text(_ place: Int, upTo bytes: Int) -> String {
-            String(decoding: cells[place].prefix(bytes), as: UTF8.self)
+        var row = KeyTable.Row(key: try unescaped(cells[key], line: line), actions: [], line: line)
+        if let plan {
+            // Plans have no capitals, so only one can be meant.
+            let name = String(decoding: UsageRow.withoutApostrophe(cells[plan]).prefix(80), as: UTF8.self)
+            row.actions = [.plan(name.isEmpty ? nil : Rule.isName(name.lowercased()) ? name.lowercased() : name)]
         }
-        var row = KeyTable.Row(key: cells[key], actions: [], line: line)
-        if let export {
-            if let end = try? Date(text(export.end, upTo: 80), strategy: .iso8601), end <= now {
-                throw CSVReader.Fault(
-                    line: line,
-                    message: "this window has ended, and its usage would count again in the current one: export the "
-                        + "current windows, or remove the column 'used'")
-            }
-            let escaped: ArraySlice<UInt8> = row.key.dropFirst(row.key.first == UInt8(ascii: "'") ? 1 : 0)
-            row.key = KeyText.key(of: String(decoding: escaped, as: UTF8.self))
-            guard String(validating: row.key, as: UTF8.self) != nil else {
-                throw CSVReader.Fault(line: line, message: "the key is not text: use 'millrace key set' for it")
-            }
-        }
-        if let plan { row.actions = [.plan(cells[plan].isEmpty ? nil : text(plan, upTo: 80))] }
         for (term, place) in terms {
-            var value: String = text(place, upTo: 1_024)
-            if let export, !value.isEmpty { value += "/" + text(export.per, upTo: 80) }
+            let value = String(decoding: cells[place].prefix(1_024), as: UTF8.self)
+            var actions: [KeyRequest.Action]
             do {
-                let actions: [KeyRequest.Action] =
-                    if term == .timeZone, let known = zones[value] { known } else { try term.actions(value) }
-                if term == .timeZone { zones[value] = actions }
-                row.actions += actions
-            } catch { throw CSVReader.Fault(line: line, message: "column '\(term)': \(error.message.visible)") }
+                actions = if term == .timeZone, let known = zones[value] { known } else { try term.actions(value) }
+            } catch { throw CSVReader.Fault(line: line, column: term.rawValue, error.message) }
+            if term == .timeZone { zones[value] = actions }
+            if case .used(let tokens, let period)? = actions.first,
+                let window = try export?.window(of: cells, line: line, now: now)
+            {
+                if period == nil { actions = [.used(tokens, per: window.period)] }
+                if window.end != nil { row.windows = [window] }
+            }
+            row.actions += actions
         }
         return row
+    }
+
+    private mutating func unescaped(_ cell: [UInt8], line: Int) throws(CSVReader.Fault) -> [UInt8] {
+        let bare: [UInt8] = UsageRow.withoutApostrophe(cell)
+        guard export != nil else {
+            if bare.count < cell.count {
+                escapedKeys.add(
+                    line: line,
+                    "the apostrophe before this key is removed, as in an export: write two if it is part of the key")
+            } else if cell.contains(UInt8(ascii: "\\")), KeyText.key(of: String(decoding: cell, as: UTF8.self)) != cell
+            {
+                escapedKeys.add(
+                    line: line, "the backslash is part of this key: if it is from an export, keep the column 'per'")
+            }
+            return bare
+        }
+        let key: [UInt8] = KeyText.key(of: String(decoding: bare, as: UTF8.self))
+        guard String(validating: key, as: UTF8.self) != nil else {
+            throw CSVReader.Fault(line: line, message: "the key is not text: use 'millrace key set' for it")
+        }
+        return key
     }
 }

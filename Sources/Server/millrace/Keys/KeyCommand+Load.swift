@@ -16,8 +16,8 @@ extension KeyCommand {
                 more columns if its first row names them. An empty plan removes the key's stored one, and keys that \
                 the file does not list stay as they are. The whole file is checked first. Loading it twice does no harm.
 
-                The columns startDay, timeZone, quota and used take what 'millrace key set' takes. An empty cell \
-                removes the term, but leaves the usage.
+                The columns startDay, timeZone, quota, used and credits take what 'millrace key set' takes. An empty \
+                cell removes the term, but leaves the usage and the credits.
 
                   key,plan,startDay,used
                   user:42,pro,17,1234
@@ -48,6 +48,7 @@ extension KeyCommand {
                 let (name, table) = try read()
                 try await check(table, of: name, with: client)
                 if !dryRun { try await store(table, with: client) }
+                await warnOfWindows(in: table, of: name, with: client)
                 if !table.columns.terms.isEmpty { return print(summary(ofTerms: table)) }
                 let removed: Int = table.rows.count { $0.plan == nil }
                 print(
@@ -80,6 +81,12 @@ extension KeyCommand {
                 let names: [String] = table.columns.others.prefix(20).map { "'\($0.visible)'" }
                 warn("these columns are skipped: \(names.joined(separator: ", "))")
             }
+            if table.columns.lacksEnds {
+                warn(
+                    "this export has lost its column 'end': its usage counts in the current windows, however old it is")
+            }
+            table.columns.escapedKeys.print(file: text.name)
+            table.repeatedRows.print(file: text.name)
             if let row = table.rowOfSums {
                 warn("\(text.name):\(row.line): this looks like a row of sums, but counts as a key")
             }
@@ -113,11 +120,25 @@ extension KeyCommand {
                 throw StartFailure(
                     .failed, "this node's release stores only plans: upgrade it, or omit the other columns")
             }
+            var idle = RowWarning()
             for row in table.rows {
                 if let fault = KeyTerm.fault(of: row.actions, under: plans) {
                     throw StartFailure(.failed, "\(name):\(row.line): \(fault)")
                 }
+                if KeyTerm.leaveCreditsIdle(row.actions, under: plans) {
+                    idle.add(line: row.line, KeyWarnings.idleCredits)
+                }
             }
+            idle.print(file: name)
+        }
+
+        /// A failure here must not make a stored table look as if it had not been stored.
+        private func warnOfWindows(in table: KeyTable, of name: String, with client: HTTPClient) async {
+            var check = WindowCheck(isStored: !dryRun)
+            do { try await check.run(on: table, of: rule, with: client) } catch {
+                warn("the ends of the keys' windows could not be checked: \(error)")
+            }
+            for warning in check.warnings { warning.print(file: name) }
         }
 
         private func store(_ table: KeyTable, with client: HTTPClient) async throws {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import MillraceAdminAPI
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceTerminalOutput
@@ -25,19 +26,30 @@ extension KeyCommand {
         var used: String?
 
         @Option(help: ArgumentHelp("In place of the credits that it has left, as after a refund.", valueName: "tokens"))
-        var credits: UInt64?
+        var credits: String?
 
         func validate() throws { _ = try actions() }
 
-        func run() async throws { try await subject.send("PUT", body: KeyTerm.json(actions()), done: "set") }
+        func run() async throws {
+            let actions: [KeyRequest.Action] = try actions()
+            let status: KeyStatus? = try await subject.send(
+                "PUT", body: KeyTerm.json(actions), done: "set", actions: actions)
+            guard let plan = subject.requestedPlan, status?.planStored != true || status?.plan != plan else { return }
+            warn("the plan '\(plan.visible)' is not stored: " + SetTerms.planHint)
+        }
+
+        private static let planHint: String =
+            "--plan only says which plan the key's requests name, and 'millrace key plan' stores one"
 
         private func actions() throws -> [KeyRequest.Action] {
             var actions: [KeyRequest.Action] = []
-            for case (let term, let text?) in zip(KeyTerm.allCases, [startDay, timeZone, quota, used]) {
+            for case (let term, let text?) in zip(KeyTerm.allCases, [startDay, timeZone, quota, used, credits]) {
                 do { actions += try term.actions(text) } catch { throw ValidationError(error.message.visible) }
             }
-            if let credits { actions.append(.setCredits(Int64(clamping: credits))) }
-            if actions.isEmpty { throw ValidationError("write --start-day, --time-zone, --quota, --used or --credits") }
+            guard !actions.isEmpty else {
+                let hint: String = subject.requestedPlan == nil ? "" : "; " + SetTerms.planHint
+                throw ValidationError("write --start-day, --time-zone, --quota, --used or --credits" + hint)
+            }
             return actions
         }
     }

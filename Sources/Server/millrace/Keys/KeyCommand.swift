@@ -5,6 +5,7 @@ import MillraceCommandLineSupport
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceServer
+import MillraceTerminalOutput
 
 /// `millrace key`: the state of single keys.
 struct KeyCommand: AsyncParsableCommand {
@@ -44,41 +45,77 @@ struct KeyCommand: AsyncParsableCommand {
         @OptionGroup var target: Target
 
         /// Sends a request about the key, and prints `done` and the key's state. With `expectsUsage`, it says so if
-        /// the key looks mistyped.
+        /// the key looks mistyped. `actions` are those to warn of.
+        @discardableResult
         func send(
             _ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil,
-            expectsUsage: Bool = false
-        ) async throws {
-            try await send(suffix: suffix, done: done, expectsUsage: expectsUsage) { client, path in
+            expectsUsage: Bool = false, actions: [KeyRequest.Action] = []
+        ) async throws -> KeyStatus? {
+            try await send(suffix: suffix, done: done, expectsUsage: expectsUsage, actions: actions) { client, path in
                 try await client.answer(method, path, body: body.map { Data($0.utf8) })
             }
         }
 
         /// The same with any way to ask for the key's path.
+        @discardableResult
         func send(
-            suffix: String, done: String?, expectsUsage: Bool = false, isGrant: Bool = false,
+            suffix: String, done: String?, expectsUsage: Bool = false, actions: [KeyRequest.Action],
             request: (HTTPClient, String) async throws -> HTTPClient.Answer
-        ) async throws {
+        ) async throws -> KeyStatus? {
+            var status: KeyStatus?
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
-                let bytes: [UInt8] = KeyText.key(of: key)
-                let path: String = KeyCommand.path(rule: rule, key: bytes, suffix, plan: requestedPlan)
-                let before: KeyStatus? = (expectsUsage || isGrant) && done != nil && !json ? await look() : nil
+                let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), suffix, plan: requestedPlan)
+                let before: KeyStatus? = done != nil && (expectsUsage || suffix == "/grant") ? await look() : nil
                 let answer: HTTPClient.Answer = try await request(HTTPClient(target.http), path)
-                let data: Data = answer.body
-                if json { return print(String(decoding: data, as: UTF8.self)) }
                 // After a change, the node may not have been able to read the state.
-                let status: KeyStatus? = try? JSONDecoder().decode(KeyStatus.self, from: data)
-                guard status != nil || done != nil else { throw KeyCommand.notANode(target) }
-                let isBlank: Bool = expectsUsage && (done == nil ? status : before)?.isBlank == true
-                let result: String? =
-                    answer.isReplayed
-                    ? "done before under this id: nothing has changed" : isBlank ? KeyStatusText.blank : done
-                say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
+                status = try? JSONDecoder().decode(KeyStatus.self, from: answer.body)
+                if json {
+                    say(String(decoding: answer.body, as: UTF8.self))
+                } else {
+                    guard status != nil || done != nil else { throw KeyCommand.notANode(target) }
+                    let isBlank: Bool = expectsUsage && (done == nil ? status : before)?.isBlank == true
+                    let result: String? =
+                        answer.isReplayed
+                        ? "done before under this id: nothing has changed" : isBlank ? KeyStatusText.blank : done
+                    show(status, result: result)
+                }
                 guard let status else { return }
-                say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n"))
-                KeyStatusText.warnings(status, before: before, isGrant: isGrant).forEach(warn)
+                if let visitor = status.visitorKey {
+                    warn(
+                        "this key does not apply to a reverse proxy's visitors from this address: repeat the command "
+                            + "with the key '\(visitor.visible)'")
+                }
+                KeyWarnings(actions: actions, before: before, after: status).lines.forEach(warn)
             }
+            return status
+        }
+
+        /// Blocks the key for a time, or ends its block.
+        ///
+        /// An address may be an application's key as it is written, while a proxy's visitors from there count under
+        /// their network. A rule does not say who calls it, so both keys are changed.
+        func block(for duration: String?) async throws {
+            let body: String = #"{"blockFor":\#(duration.map(RuleFile.quoted) ?? "null")}"#
+            let done: String = duration.map { "blocked for \($0)" } ?? "unblocked"
+            var subject: Subject = self
+            try await withExitCodes {
+                try RulesCommand.checkName(rule)
+                let client = try HTTPClient(target.http)
+                let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), plan: requestedPlan)
+                let state: Data = try await client.get("GET", path)
+                guard let visitor = (try? JSONDecoder().decode(KeyStatus.self, from: state))?.visitorKey else { return }
+                _ = try await client.get("PUT", path, body: Data(body.utf8))
+                subject.key = visitor
+                guard !json else { return }
+                show(nil, result: "\(done), like the key of a reverse proxy's visitors from this address")
+            }
+            try await subject.send("PUT", body: body, done: done, expectsUsage: duration == nil && subject.key == key)
+        }
+
+        private func show(_ status: KeyStatus?, result: String?) {
+            say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
+            if let status { say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n")) }
         }
 
         /// Nil after any failure, which must not keep a change from being tried.
@@ -140,8 +177,7 @@ struct KeyCommand: AsyncParsableCommand {
             guard let time = DurationText.parse(clamping: duration) else {
                 throw ValidationError("the duration must be \(DurationText.shape)")
             }
-            let text: String = DurationText.render(time)
-            try await subject.send("PUT", body: #"{"blockFor":"\#(text)"}"#, done: "blocked for \(text)")
+            try await subject.block(for: DurationText.render(time))
         }
     }
 
@@ -152,9 +188,7 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var subject: Subject
 
-        func run() async throws {
-            try await subject.send("PUT", body: #"{"blockFor":null}"#, done: "unblocked", expectsUsage: true)
-        }
+        func run() async throws { try await subject.block(for: nil) }
     }
 
     struct StorePlan: AsyncParsableCommand {
@@ -177,7 +211,7 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await subject.send(
-                "PUT", body: #"{"plan":\#(name.map(RuleFile.quoted) ?? "null")}"#,
+                "PUT", body: #"{"plan":\#(name.map { RuleFile.quoted($0.lowercased()) } ?? "null")}"#,
                 done: remove ? "plan removed" : "plan stored")
         }
     }
@@ -205,7 +239,8 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             let done: String = "granted \(KeyStatusText.count(tokens, lasting ? "credit" : "token"))"
-            try await subject.send(suffix: "/grant", done: done, isGrant: true) { client, path in
+            let action: KeyRequest.Action = lasting ? .credit(Int64(clamping: tokens)) : .grant(Int64(clamping: tokens))
+            try await subject.send(suffix: "/grant", done: done, actions: [action]) { client, path in
                 try await client.grant(tokens, isLasting: lasting, id: id, at: path)
             }
         }

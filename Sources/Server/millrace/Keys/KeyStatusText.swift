@@ -8,29 +8,6 @@ enum KeyStatusText {
 
     static let blank: String = "no usage, plan or block is stored for this key: check its spelling"
 
-    /// Why a command may not have the effect that its user expects.
-    static func warnings(_ status: KeyStatus, before: KeyStatus?, isGrant: Bool) -> [String] {
-        var warnings: [String] = []
-        if let key = status.visitorKey {
-            warnings.append(
-                "this key does not apply to a reverse proxy's visitors from this address: repeat the command with "
-                    + "the key '\(key.visible)'")
-        }
-        // A new customer may well begin with credits.
-        if isGrant, status.credits ?? 0 == 0, before?.isBlank == true {
-            warnings.append("this key has used nothing: check its spelling")
-        }
-        if isGrant, status.blockedUntil != nil {
-            warnings.append("the key is still blocked: use 'millrace key unblock'")
-        }
-        if before?.blockedUntil != nil, status.blockedUntil == nil, status.remaining == 0 {
-            warnings.append(
-                "the key has no tokens left, so a rule with 'blockFor' blocks it again at its next request: use "
-                    + "'millrace key reset', or 'millrace key grant' for a quota")
-        }
-        return warnings
-    }
-
     static func lines(_ status: KeyStatus, now: Date) -> [String] {
         var rows: [[String]] = [["plan", status.plan.map { $0 + (status.planStored ? ", stored" : "") } ?? "none"]]
         if let until = status.blockedUntil {

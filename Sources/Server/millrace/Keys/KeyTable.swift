@@ -10,22 +10,39 @@ struct KeyTable {
         /// In the order in which they act.
         var actions: [KeyRequest.Action]
         var line: Int
+        /// The windows from which an export has its usage.
+        var windows: [ExportColumns.Window] = []
 
         /// Nil unless it stores one.
         var plan: String? { if case .plan(let name) = actions.first { name } else { nil } }
 
-        /// Takes the usage of further periods from another row of its key, as an export has one row for each period.
-        /// Returns false if the rows disagree.
+        /// Takes the usage of further periods, and credits, from another row of its key, as an export has one row for
+        /// each period. Returns false if the rows disagree.
         fileprivate mutating func join(_ other: Row) -> Bool {
             let further: [KeyRequest.Action] = other.actions.filter { !actions.contains($0) }
             let periods: [Period?] = actions.compactMap { if case .used(_, let per) = $0 { .some(per) } else { nil } }
+            let hasCredits: Bool = actions.contains { if case .setCredits = $0 { true } else { false } }
             for action in further {
-                guard case .used(_, let period?) = action, !periods.contains(period), !periods.contains(nil) else {
-                    return false
+                switch action {
+                case .used(_, let period?) where !periods.contains(period) && !periods.contains(nil): continue
+                case .setCredits where !hasCredits: continue
+                default: return false
                 }
             }
             actions += further
+            windows += other.windows.filter { new in !windows.contains { $0.period == new.period } }
             return true
+        }
+
+        /// Whether another row has the same tokens once more, like the rows of a list of calls or of purchases.
+        fileprivate func isRepeated(by other: Row) -> Bool {
+            other.actions.contains { action in
+                switch action {
+                case .used(1..., _): actions.contains(action)
+                case .setCredits(1...): other.actions.allSatisfy(actions.contains)
+                default: false
+                }
+            }
         }
     }
 
@@ -34,6 +51,7 @@ struct KeyTable {
     /// The first row of each plan.
     private(set) var firstOfPlans: [Row] = []
     private(set) var columns = KeyColumns()
+    private(set) var repeatedRows = RowWarning()
 
     /// The maximum length of a file, in bytes.
     static let maximumBytes: Int = 512 << 20
@@ -67,16 +85,19 @@ struct KeyTable {
         }
         guard !row.actions.isEmpty else { return }
         if let place = places[row.key] {
+            if rows[place].isRepeated(by: row) {
+                let first: Int = rows[place].line
+                repeatedRows.add(
+                    line: row.line,
+                    "the same key is in line \(first), and its tokens are not added up: write one row with their sum")
+            }
             if rows[place].join(row) { return }
             let what: String = rows[place].plan == row.plan ? "other terms" : "another plan"
             throw fault("the same key has \(what) in line \(rows[place].line): keep one")
         }
         if let plan = row.plan, !firstOfPlans.contains(where: { $0.plan == plan }) {
             guard Rule.isName(plan), firstOfPlans.count < Plan.maximumCount else {
-                let isMiswritten: Bool = !Rule.isName(plan) && Rule.isName(plan.lowercased())
-                let hint: String =
-                    (isMiswritten ? ": did you mean '\(plan.lowercased())'?" : ".")
-                    + (row.line == 1 ? " " + KeyTable.headingHint : "")
+                let hint: String = row.line == 1 ? ". " + KeyTable.headingHint : ""
                 throw fault(
                     "'\(plan.visible)' cannot be a plan: a rule has at most \(Plan.maximumCount), with names of a-z, "
                         + "0-9, '.', '_' and '-'" + hint)

@@ -4,16 +4,19 @@ import MillraceRuleFiles
 
 /// What a key can have beside its plan: a column of `millrace key load`, and an option of `millrace key set`.
 enum KeyTerm: String, CaseIterable {
-    case startDay, timeZone, quota, used
+    case startDay, timeZone, quota, used, credits
 
     /// The term with a heading such as `startday`, `start_day` or `start day`.
     init?(heading: String) {
-        let word: String = heading.filter { !" _-".contains($0) }
+        let word: String = KeyTerm.word(heading)
         guard let term = KeyTerm.allCases.first(where: { $0.rawValue.lowercased() == word }) else { return nil }
         self = term
     }
 
-    /// An empty text removes a term, and leaves a usage as it is.
+    /// A heading without what separates its words.
+    static func word(_ heading: String) -> String { heading.filter { !" _-".contains($0) } }
+
+    /// An empty text removes a term, and leaves a usage or credits as they are.
     func actions(_ text: String) throws(TermsText.Fault) -> [KeyRequest.Action] {
         let isRemoved: Bool = text.isEmpty || text == "none"
         return switch self {
@@ -21,6 +24,7 @@ enum KeyTerm: String, CaseIterable {
         case .timeZone: [.timeZone(isRemoved ? nil : try TermsText.timeZone(text))]
         case .quota: [.quotas(isRemoved ? [] : try TermsText.quotas(text))]
         case .used: text.isEmpty ? [] : try TermsText.usage(text)
+        case .credits: text.isEmpty ? [] : [.setCredits(isRemoved ? 0 : try TermsText.credits(text))]
         }
     }
 
@@ -45,6 +49,20 @@ enum KeyTerm: String, CaseIterable {
         return "{\(fields.joined(separator: ","))}"
     }
 
+    /// Whether these actions give credits to a key, and a plan under which it cannot spend them.
+    static func leaveCreditsIdle(_ actions: [KeyRequest.Action], under plans: [PlanList.Entry]) -> Bool {
+        var (hasCredits, hasWindows): (Bool, Bool) = (false, true)
+        for action in actions {
+            switch action {
+            case .plan(let name): hasWindows = plans.contains { $0.name == name && !$0.periods.isEmpty }
+            case .quotas(let quotas) where !quotas.isEmpty: hasWindows = true
+            case .setCredits(let tokens): hasCredits = tokens > 0
+            default: continue
+            }
+        }
+        return hasCredits && !hasWindows
+    }
+
     /// Why a rule with these plans would refuse one key's actions; nil if nothing speaks against them.
     static func fault(of actions: [KeyRequest.Action], under plans: [PlanList.Entry]) -> String? {
         func lack(_ period: Period, maySlide: Bool = false) -> String? {
@@ -65,6 +83,8 @@ enum KeyTerm: String, CaseIterable {
             case .quotas(let quotas) where !quotas.isEmpty:
                 for quota in quotas { if let fault = lack(quota.period, maySlide: true) { return fault } }
                 possible = [quotas.filter { lack($0.period) == nil }.map { QuotaText.render($0.period) }]
+            case .setCredits where plans.allSatisfy(\.periods.isEmpty):
+                return "the rule has no quota with windows for credits to follow: omit the credits"
             case .used(_, let period?): if let fault = lack(period) { return fault }
             case .used(let tokens, nil) where possible.isEmpty || possible.contains { $0.count != 1 }:
                 return "the key may have several quotas, or none: name the period of its usage, as in \(tokens)/month"

@@ -39,6 +39,7 @@ extension RulesCommand {
             try await withExitCodes {
                 let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: files + paths) }
                 if dryRun { return try await preview(set) }
+                let warnings: [String] = try await losses(by: set)
                 let (text, format) = set.body
                 _ = try await HTTPClient(target.http).get(
                     "PUT", "/v1/rules", body: Data(text.utf8),
@@ -48,7 +49,20 @@ extension RulesCommand {
                     "\(names.count) rule\(names.count == 1 ? "" : "s") in force" + (names.isEmpty ? "" : ": ")
                         + names.joined(separator: ", "))
                 for line in set.domains.flatMap({ DomainOutline($0).linesWithoutRules }) { print(line) }
+                warnings.forEach(warn)
             }
+        }
+
+        /// The warnings of a dry run. There are none if the rules cannot be read: a token may only be allowed to change
+        /// them.
+        private func losses(by set: RuleSet) async throws -> [String] {
+            let client = try HTTPClient(target.http)
+            let answer: HTTPClient.Answer = try await client.send("GET", "/v1/rules", body: nil)
+            guard answer.status == 200, let current = try? rules(in: answer) else { return [] }
+            let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try? await domains(at: target)
+            let losses = RuleLosses(current: current, new: set.parts.flatMap { $0.settled(among: outlines).rules })
+            let plans: [String]? = try? await losses.plans(asking: client)
+            return losses.periods(remedy: "to export it, undo this with 'millrace rules rollback'") + (plans ?? [])
         }
 
         private func preview(_ set: RuleSet) async throws {
@@ -60,8 +74,9 @@ extension RulesCommand {
             let difference = RuleDifference(from: current, domains: outlines, to: set)
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
             let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
-            for line in Apply.lostPeriods(of: current, in: new) { say(line) }
-            try await countKeys(losingPlansOf: current, to: new)
+            let losses = RuleLosses(current: current, new: new)
+            for line in losses.periods(remedy: "run 'millrace usage' first") { say("! " + line) }
+            for line in try await losses.plans(asking: HTTPClient(target.http)) { say("! " + line) }
             let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
@@ -72,36 +87,6 @@ extension RulesCommand {
             guard old.isEmpty else {
                 let numbers: String = old.map(String.init).joined(separator: ", ")
                 throw StartFailure(.failed, "the cluster would refuse this until these nodes are upgraded: \(numbers)")
-            }
-        }
-
-        /// A warning for each period that a rule would no longer count.
-        static func lostPeriods(of current: [Rule], in new: [Rule]) -> [String] {
-            func periods(_ rule: Rule) -> [Period] {
-                (rule.quotas + rule.plans.flatMap { $0.quotas ?? [] }).map(\.period)
-            }
-            return current.flatMap { old -> [String] in
-                guard let next = new.first(where: { $0.name == old.name }) else { return [] }
-                var seen = Set(periods(next).map(\.counter))
-                return periods(old).filter { seen.insert($0.counter).inserted }.compactMap { lost in
-                    let usage: String = "! \(old.name): the usage per \(QuotaText.render(lost))"
-                    let isReplaced: Bool = periods(next).contains { $0.length == lost.length }
-                    guard !lost.isSliding else { return isReplaced ? "\(usage) starts from zero" : nil }
-                    return "\(usage) \(isReplaced ? "starts from zero, and " : "")leaves the export: "
-                        + "run 'millrace usage' first"
-                }
-            }
-        }
-
-        private func countKeys(losingPlansOf current: [Rule], to new: [Rule]) async throws {
-            for old in current where !old.plans.isEmpty {
-                guard let kept = new.first(where: { $0.name == old.name })?.plans.map(\.name),
-                    !old.plans.allSatisfy({ kept.contains($0.name) })
-                else { continue }
-                for plan in try await HTTPClient(target.http).plans(ofRule: old.name) ?? [] {
-                    guard let name = plan.name, !kept.contains(name), let keys = plan.keys, keys > 0 else { continue }
-                    say("! \(old.name): the removed plan '\(name)' is stored for \(KeyStatusText.count(keys, "key"))")
-                }
             }
         }
 

@@ -1,0 +1,39 @@
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceTerminalOutput
+
+/// Why a command about one key may not have the effect that its user expects.
+struct KeyWarnings {
+    /// What the command has asked for.
+    var actions: [KeyRequest.Action]
+    /// The key's state before the command, if it has looked.
+    var before: KeyStatus?
+    var after: KeyStatus
+
+    static let idleCredits: String = "the key has no quota with windows under its plan, so it spends no credits"
+
+    var lines: [String] {
+        var lines: [String] = []
+        let hasWindows: Bool = after.limits.contains { $0.kind == .quota && $0.sliding != true }
+        for action in actions {
+            switch action {
+            case .grant: lines += ofAnyGrant
+            case .credit: lines += ofAnyGrant + (hasWindows ? [] : [Self.idleCredits])
+            case .setCredits(1...) where !hasWindows: lines.append(Self.idleCredits)
+            default: continue
+            }
+        }
+        if let kept = WindowCheck.keptEnd(despite: actions, of: after) { lines.append(kept) }
+        if before?.blockedUntil != nil, after.blockedUntil == nil, after.remaining == 0 {
+            lines.append(
+                "the key has no tokens left, so a rule with 'blockFor' blocks it again at its next request: use "
+                    + "'millrace key reset', or 'millrace key grant' for a quota")
+        }
+        return lines
+    }
+
+    private var ofAnyGrant: [String] {
+        (before?.isBlank == true ? ["this key has used nothing: check its spelling"] : [])
+            + (after.blockedUntil != nil ? ["the key is still blocked: use 'millrace key unblock'"] : [])
+    }
+}

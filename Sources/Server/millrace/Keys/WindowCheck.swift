@@ -1,0 +1,111 @@
+import Foundation
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceTerminalOutput
+
+/// Finds the keys of a table whose windows do not end when the table says, since an open window keeps its end.
+struct WindowCheck {
+    /// Whether the table has been stored, or would be.
+    let isStored: Bool
+    private var keptEnds = RowWarning()
+    private var otherEnds = RowWarning()
+
+    /// Up to so many keys are looked at one by one. For more, it is quicker to list all keys of the rule.
+    private static let maximumLooks: Int = 32
+
+    init(isStored: Bool) { self.isStored = isStored }
+
+    var warnings: [RowWarning] { [keptEnds, otherEnds] }
+
+    /// Asks the cluster about the rows that have a calendar, or the end of a window.
+    mutating func run(on table: KeyTable, of rule: String, with client: HTTPClient) async throws {
+        let rows: [KeyTable.Row] = table.rows.filter { !$0.windows.isEmpty || Self.hasCalendar($0.actions) }
+        func look(at row: KeyTable.Row) async throws -> KeyStatus {
+            let path: String = KeyCommand.path(rule: rule, key: row.key, plan: row.plan)
+            return try JSONDecoder().decode(KeyStatus.self, from: await client.get("GET", path))
+        }
+        guard rows.count > Self.maximumLooks else {
+            for row in rows { judge(row, try await look(at: row)) }
+            return
+        }
+        var unlisted: [[UInt8]: Int] = Dictionary(uniqueKeysWithValues: rows.indices.map { (rows[$0].key, $0) })
+        try await client.readPages("/v1/rules/\(rule)/keys?blocked=false", progress: CommandProgress("keys")) { page in
+            let keys: [KeyStatus] = try JSONDecoder().decode(KeyList.self, from: page).keys ?? []
+            for status in keys {
+                if let i = unlisted.removeValue(forKey: KeyText.key(of: status.key ?? "")) { judge(rows[i], status) }
+            }
+            return keys.count
+        }
+        // Keys of which nothing is stored differ only in their plans.
+        var blank: [String?: KeyStatus] = [:]
+        for i in unlisted.values.sorted() {
+            if blank[rows[i].plan] == nil { blank[rows[i].plan] = try await look(at: rows[i]) }
+            if let status = blank[rows[i].plan] { judge(rows[i], status) }
+        }
+    }
+
+    mutating func judge(_ row: KeyTable.Row, _ status: KeyStatus) {
+        var status: KeyStatus = status
+        // A window that is not open yet will follow the row's calendar.
+        if !isStored, Self.hasCalendar(row.actions) { status.limits.removeAll { $0.used == 0 } }
+        if let kept = Self.keptEnd(despite: row.actions, of: status) { return keptEnds.add(line: row.line, kept) }
+        for window in row.windows {
+            guard let exported = window.end,
+                let limit = status.limits.first(where: { $0.per == window.period.map(QuotaText.render) }),
+                let end = Self.end(of: limit), abs(end.timeIntervalSince(exported.time)) >= exported.precision
+            else { continue }
+            let remedy: String =
+                window.period?.unit == nil
+                ? "a window of this period begins with the key's first usage"
+                : "add the columns startDay and timeZone if the key has its own"
+                    + (isStored ? ", reset the key, and load it again" : "")
+            let verb: String = isStored ? "ends" : "would end"
+            return otherEnds.add(
+                line: row.line,
+                "the key's window per \(limit.per ?? "") \(verb) at \(end.ISO8601Format()), "
+                    + "and not at \(exported.time.ISO8601Format()) as in the export: \(remedy)")
+        }
+    }
+
+    /// A warning if a window of the key does not end where the start day or the time zone among `actions` puts it.
+    static func keptEnd(despite actions: [KeyRequest.Action], of status: KeyStatus) -> String? {
+        var (day, zone): (Int?, TimeZoneRules?) = (nil, nil)
+        for case .startDay(let given) in actions { day = given }
+        for case .timeZone(let given) in actions { zone = given }
+        for limit in status.limits {
+            guard let unit = limit.per.flatMap(CalendarUnit.init(name:)), zone != nil || day != nil && unit == .month,
+                let end = Self.end(of: limit), !isBoundary(end, of: unit, day: unit == .month ? day : nil, in: zone)
+            else { continue }
+            return "the key's open window per \(unit.name) keeps its end, \(end.ISO8601Format()): the new start day "
+                + "or time zone applies from then on"
+        }
+        return nil
+    }
+
+    /// Without a day or a zone, any will do: the rule has the missing one, and a token may not be allowed to read it.
+    private static func isBoundary(_ end: Date, of unit: CalendarUnit, day: Int?, in zone: TimeZoneRules?) -> Bool {
+        let second: Int64 = 1_000_000_000
+        // Zones are up to 14 hours ahead of UTC, and up to 12 behind.
+        let (ahead, behind): (Int64, Int64) = zone == nil ? (14 * 3_600 * second, 12 * 3_600 * second) : (0, 0)
+        guard (86_400..<7e9).contains(end.timeIntervalSince1970) else { return true }
+        let time: Int64 = Int64(end.timeIntervalSince1970) * second
+        let period: Period = .calendar(
+            day == nil && unit.seconds > CalendarUnit.day.seconds ? .day : unit, zone: zone ?? .utc, startDay: day ?? 1)
+        return period.end(ofWindowAt: time - behind - 1) <= time + ahead
+    }
+
+    private static func end(of limit: KeyStatus.Limit) -> Date? {
+        guard limit.kind == .quota, limit.sliding != true else { return nil }
+        return limit.resetsAt.flatMap { try? Date($0, strategy: .iso8601) }
+    }
+
+    private static func hasCalendar(_ actions: [KeyRequest.Action]) -> Bool {
+        actions.contains {
+            switch $0 {
+            case .startDay(.some), .timeZone(.some): true
+            default: false
+            }
+        }
+    }
+}
