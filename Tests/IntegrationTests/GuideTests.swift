@@ -3,14 +3,13 @@ import Testing
 import TestSupport
 
 extension SystemTests {
-    /// Runs every command of the guides, and compares what it prints with the page.
+    /// Runs every command of the guides, and compares what it prints with the page. The guides that use the Python
+    /// client are in `Tests/Client/Python/test_guides.py`.
     @Suite(.timeLimit(.minutes(10)))
     struct GuideTests {
         @Test(
             "The guide does what it says",
-            arguments: [
-                "http", "redis-py", "gubernator", "ai-gateway", "envoy", "ratelimit", "proxies", "plans", "billing",
-            ])
+            arguments: ["redis-py", "gubernator", "envoy", "ratelimit", "proxies", "plans"])
         func guide(name: String) throws {
             let page = Repository.file("docs/guides/\(name).md")
             let guide = Guide(try String(contentsOf: page, encoding: .utf8))

@@ -66,42 +66,5 @@ extension SystemTests {
             }
             #expect(answers[3].headers["access-control-expose-headers"] == "*", "\(proxy)")
         }
-
-        @Test("The shop of the billing guide counts a call once if a node is down and another loses its answer")
-        func repeats() throws {
-            try ClusterHarness.run(nodes: 1) { cluster in
-                try cluster.apply(#"{"rules":[{"name":"api","quota":"100/720h"}]}"#)
-                let guide: String = try Repository.text(of: "docs/guides/billing.md")
-                let code: Substring = try #require(guide.firstMatch(of: #/(?s)(import http.*)if __name__/#)).1
-                let (lost, alive) = (try FreePorts.take(1)[0], cluster.nodes[0].httpPort)
-                let script = String(code.replacing(#/808[123]/#) { "\($0.0 == "8081" ? lost : alive)" })
-                let calls: String = """
-                    load = json.load
-                    def lose(response: object) -> None:
-                        json.load = load
-                        raise ConnectionResetError
-                    json.load = lose
-                    serve("ann", "7")
-                    """
-                let result = try Binary.run(program: Tool.path("python3"), ["-c", script + calls])
-                #expect(result.output == "served, 93 left\n", "\(result)")
-            }
-        }
-
-        @Test("The service of the HTTP guide asks the next node if one is lost")
-        func failover() throws {
-            try ClusterHarness.run(nodes: 1) { cluster in
-                try cluster.apply(#"{"rules":[{"name":"quotes","rate":"1/day"}]}"#)
-                let guide: String = try Repository.text(of: "docs/guides/http.md")
-                let code: Substring = try #require(guide.firstMatch(of: #/(?s)(import http.*)class Quotes/#)).1
-                let (lost, alive) = (try FreePorts.take(1)[0], cluster.nodes[0].httpPort)
-                let script = String(code.replacing(#/808[123]/#) { "\($0.0 == "8083" ? alive : lost)" })
-                    .replacing("timeout=2", with: "timeout=20")
-                let calls: String = "print(ask('a')[0], ask('a')[0]); NODES.pop(); print(ask('a')[0])"
-                let result = try Binary.run(
-                    program: Tool.path("python3"), ["-c", script + calls], environment: ["no_proxy": "*"])
-                #expect(result.output == "200 429\n503\n", "\(result)")
-            }
-        }
     }
 }

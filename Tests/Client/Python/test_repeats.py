@@ -210,8 +210,9 @@ def test_an_authority_rules_out_plain_http():
 
 def test_a_list_that_lacks_keys_is_reported(connect, mock, caplog):
     mock.answers = [(200, {"usage": [], "next": "a+b"}), (200, {"usage": [], "next": None, "incomplete": True})]
-    assert list(connect(mock.addresses).usage("api", window="previous")) == []
-    assert mock.paths == ["/v1/rules/api/usage?window=previous", "/v1/rules/api/usage?window=previous&after=a%2Bb"]
+    assert list(connect(mock.addresses).usage("api", window="previous", per="month")) == []
+    first = "/v1/rules/api/usage?window=previous&per=month"
+    assert mock.paths == [first, first + "&after=a%2Bb"]
     assert "lacks keys" in caplog.text
 
 

@@ -1,0 +1,75 @@
+"""Runs the commands of a guide as they are printed."""
+
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from real_nodes import BINARY, ROOT, free_ports
+
+
+@dataclass
+class Step:
+    command: str
+    output: list[str] = field(default_factory=list)
+    """Lines in which `…` stands for anything."""
+
+
+def steps_of(name):
+    """Commands begin with `$ `, and may have a document that ends with `END`."""
+    steps = []
+    for block in re.findall(r"```console\n(.*?)\n```", (ROOT / f"docs/guides/{name}.md").read_text(), re.DOTALL):
+        is_in_document = False
+        for line in block.split("\n"):
+            if is_in_document:
+                steps[-1].command += "\n" + line
+                is_in_document = line != "END"
+            elif line.startswith("$ "):
+                steps.append(Step(line[2:]))
+                is_in_document = "<<'END'" in line
+            else:
+                steps[-1].output.append(line)
+    return steps
+
+
+def step_with(text, name):
+    (step,) = (step for step in steps_of(name) if text in step.command)
+    return step
+
+
+def follow(steps, addresses, folder):
+    """Runs the steps in one shell, with these nodes in place of `millrace dev`. All must print what the page says."""
+    script = "set -e\n" + "".join(f"printf '\\0'\n{step.command}\n" for step in steps)
+    script = re.sub(r"127\.0\.0\.1:808([123])", lambda match: addresses[int(match[1]) - 1], script)
+    script = re.sub(r"\b8000\b", str(free_ports(1)[0]), script)
+    # A minute lasts a day, so that a slow machine gets the same answers.
+    script = script.replace("per: 1m", "per: 1d")
+    outputs = _run(script, addresses[0], folder).split("\0")[1:]
+    for step, output in zip(steps, outputs, strict=True):
+        pattern = ".*".join(map(re.escape, "\n".join(step.output).split("…")))
+        assert not step.output or re.fullmatch(pattern, output.strip("\n")), f"{step}\nprinted\n{output}"
+
+
+def _run(script, node, folder):
+    environment = {
+        "PATH": os.pathsep.join([str(Path(BINARY).parent), str(Path(sys.executable).parent), os.environ["PATH"]]),
+        "PYTHONPATH": str(ROOT / "Sources/Client/Python"),
+        "PYTHONDONTWRITEBYTECODE": "1",
+        "MILLRACE_URL": node,
+    }
+    # A pipe would stay open as long as a server that the script has left behind.
+    with open(folder / "output", "w+") as output:
+        shell = subprocess.Popen(["bash", "-c", script], cwd=folder, env=environment, stdout=output, process_group=0)
+        try:
+            status = shell.wait(timeout=300)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(shell.pid, signal.SIGKILL)
+        output.seek(0)
+        printed = output.read()
+    assert status == 0, printed
+    return printed
