@@ -24,12 +24,15 @@ extension MillraceClient {
 
         /// Whether it is the rate or a quota.
         public var kind: Kind { core.kind == .rate ? .rate : .quota }
-        /// The burst of a rate, or the tokens of a quota's window with what was granted to it.
-        public var limit: Int { Int(core.limit) }
+        /// The burst of a rate, or the tokens of a quota's window with what was granted to it. It includes
+        /// ``credits`` and ``fromCredits``, so it is never below ``remaining``.
+        public var limit: Int { Int(core.limitWithCredits) }
         /// The tokens that are used. Charges, and a limit that was lowered, can take this above the limit.
         public var used: Int { Int(core.used) }
         /// The part of ``used`` that credits have paid for.
         public var fromCredits: Int { Int(core.fromCredits) }
+        /// The part of ``remaining`` that is credits.
+        public var credits: Int { Int(core.credits) }
         /// The tokens that are left, with the key's credits if this quota spends them.
         public var remaining: Int { Int(core.remaining) }
         /// The tokens that were used in the window before; 0 for a rate.

@@ -38,7 +38,7 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         package var kind: Kind
         /// A quota's period as a rule writes it, such as `month` or `15m`.
         package var per: String?
-        /// The burst, or the quota's tokens with what was granted.
+        /// The burst, or the quota's tokens with what was granted, and with `fromCredits` and `credits`.
         package var limit: Int64
         package var used: Int64
         package var remaining: Int64

@@ -93,6 +93,6 @@ package struct DescriptorCheck {
         guard let account = decision?.account else { return limit }
         guard let nearest = decision?.nearestLimit else { return nil }
         if nearest.kind == .rate, account.plan == nil { return limit }
-        return CurrentLimit(tokens: nearest.limit, per: nearest.window)
+        return CurrentLimit(tokens: nearest.limitWithCredits, per: nearest.window)
     }
 }

@@ -83,6 +83,10 @@ extension SystemTests {
                 #expect(try await eventually { try await client.keyState("api", key: "k").credits == 70 })
                 #expect(
                     try await client.keyState("api", key: "k").limits.map { [$0.used, $0.fromCredits] } == [[40, 30]])
+                let state = try await client.keyState("api", key: "k").limits[0]
+                #expect(state.limit == 110 && state.remaining == 70 && state.credits == 70)
+                let look = try await client.peek("api", key: "k")
+                #expect(look.limit == 110 && look.limits?.map(\.limit) == [110])
                 #expect(held[0].cost == 20)
                 for (id, expected): (String, MillraceClientError.Code) in [
                     ("c", .idempotencyKeyReused), ("", .invalidKey),

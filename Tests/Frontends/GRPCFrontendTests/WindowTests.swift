@@ -74,6 +74,18 @@ import Testing
         }
     }
 
+    @Test func theLimitIncludesTheKeysCredits() async throws {
+        try await run { (server, client) async throws in
+            #expect(try await client.ask(1, RateLimitRequest(["user=1"])).statuses[0].limitRemaining == 2)
+            let asked: PendingRequest = try #require(server.handler.submitted.last)
+            let rule: String = try #require(server.path.directory?.ruleName(of: asked.bucket))
+            try server.handler.apply(.credit(300), to: String(decoding: asked.key, as: UTF8.self), of: rule)
+            server.clock.advance(2 * Self.second)
+            let status = try await client.ask(3, RateLimitRequest(["user=1"])).statuses[0]
+            #expect(status.limitRemaining == 301 && status.currentLimit.requestsPerUnit == 303)
+        }
+    }
+
     @Test func aReportedCostCountsInEveryBudget() async throws {
         try await run { _, client in
             for (stream, left) in [(1, 3_800), (3, 2_600)] as [(Int, UInt32)] {

@@ -45,4 +45,12 @@ import Testing
         let answer: String = conversation.send("MR.ACQUIRE \(arguments)")
         #expect(answer.hasPrefix(error), "\(answer)")
     }
+
+    @Test func theLimitIncludesTheKeysCredits() throws {
+        var conversation = Conversation(try Self.node())
+        conversation.node.limiter.isHolding = false
+        try conversation.node.limiter.apply(.credit(300), to: "ann", of: "sold")
+        let answer: String = conversation.send("MR.ACQUIRE sold ann")
+        #expect(answer.matches(of: #/:(-?\d+)/#).prefix(3).map { String($0.1) } == ["0", "310", "309"], "\(answer)")
+    }
 }

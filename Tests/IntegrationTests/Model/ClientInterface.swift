@@ -124,7 +124,7 @@ extension Model.State {
         func time(_ wait: Duration) -> Double { Date().timeIntervalSince1970 + wait / .seconds(1) }
         let quotas: [Quota] = state.limits.filter { $0.kind == .quota }.map {
             Quota(
-                limit: $0.limit, used: $0.used, previousUsed: $0.previousUsed,
+                limit: $0.limit - $0.credits - $0.fromCredits, used: $0.used, previousUsed: $0.previousUsed,
                 end: $0.resetAfter > .zero ? time($0.resetAfter) : nil)
         }
         self.init(

@@ -90,8 +90,8 @@ extension Model.State {
         func time(_ text: String) throws -> Double { try Date(text, strategy: .iso8601).timeIntervalSince1970 - 0.5 }
         let quotas: [Quota] = try status.limits.filter { $0.kind == .quota }.map {
             Quota(
-                limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed ?? 0),
-                end: try $0.resetsAt.map(time))
+                limit: Int($0.limit - ($0.credits ?? 0) - ($0.fromCredits ?? 0)), used: Int($0.used),
+                previousUsed: Int($0.previousUsed ?? 0), end: try $0.resetsAt.map(time))
         }
         self.init(
             plan: status.plan, blockedUntil: try status.blockedUntil.map(time),

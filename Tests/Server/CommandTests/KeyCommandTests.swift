@@ -73,6 +73,13 @@ import Testing
             ])
     }
 
+    @Test func aPrepaidKeyHasItsCreditsLeft() {
+        var month: KeyStatus.Limit = .init(kind: .quota, limit: 300, used: 1, remaining: 299, resetAfterMs: 0)
+        (month.per, month.credits, month.fromCredits) = ("month", 299, 1)
+        let lines: [String] = KeyStatusText.lines(KeyStatus(limits: [month]), now: Date())
+        #expect(lines[1].hasPrefix("  per month  299 of 300 left"), "\(lines)")
+    }
+
     @Test func keysAndAuthorsStayText() {
         var change: KeyHistory.Change = .init(
             version: 1, atMs: 0, by: "\u{7}", rule: "api", key: "\u{1B}[2J", others: 1)

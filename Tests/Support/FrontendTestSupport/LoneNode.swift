@@ -15,6 +15,7 @@ struct LoneNode: ~Copyable {
     private var decided: [Holder.Decided] = []
     private var completions: [Completion] = []
     private var plainAnswers: [PlainAnswer] = []
+    private var keyAnswers: [KeyAnswer] = []
     var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
 
     /// Forms the cluster.
@@ -54,6 +55,12 @@ struct LoneNode: ~Copyable {
         return completions.removeLast().result
     }
 
+    mutating func change(_ request: KeyRequest) -> KeyAnswer {
+        act { $0.submit(request, number: 1, by: ChangeOrigin(author: "test", wallTimeMs: 0), now: $1) }
+        tick(until: "the keys have changed") { !$0.keyAnswers.isEmpty }
+        return keyAnswers.removeLast()
+    }
+
     /// Catches up with the clock, and carries out an event.
     mutating func act(_ event: (inout NodeRuntime<SharedAllowances>, ClockTime) -> Void) {
         if now < clock.now {
@@ -91,6 +98,7 @@ struct LoneNode: ~Copyable {
             decided += outputs.decided
             completions += outputs.completions
             plainAnswers += outputs.plainAnswers.map(\.answer)
+            keyAnswers += outputs.keyAnswers.map(\.answer)
             slotAnswers += outputs.slotAnswers
             guard let write = outputs.writes.last else { return }
             runtime.written(write.number, now: now)

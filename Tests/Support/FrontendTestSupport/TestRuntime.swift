@@ -48,6 +48,14 @@ package final class TestRuntime: PendingRequestHandler {
 
     package func put(_ rules: [Rule]) throws { try change(rules.map { .put($0) }) }
 
+    /// Shows or changes one key, and returns its state. Throws if the cluster refuses.
+    @discardableResult
+    package func apply(_ action: KeyRequest.Action, to key: String, of rule: String) throws -> KeyState {
+        let answer: KeyAnswer = withNode { $0.change(KeyRequest(rule: rule, key: Array(key.utf8), action: action)) }
+        guard case .done(let state?) = answer else { throw InvalidValue("\(answer)") }
+        return state
+    }
+
     func withNode<Result: Sendable>(_ body: (inout LoneNode) -> Result) -> Result {
         node.withLock { [clock, path] node in
             if node == nil { node = LoneNode(clock: clock, path: path) }

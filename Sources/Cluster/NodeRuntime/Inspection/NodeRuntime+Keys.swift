@@ -123,9 +123,10 @@ extension NodeRuntime {
         var nearest = (tokens: tokens ?? known, limit: bucket.with(.critical).burst, holders: holders)
         guard bucket.isAccount || bucket.ruleHash != 0 else { return nearest }
         let answer: AccountAnswer = look(at: bucket, key: key, now: now)
-        for (i, window) in answer.windows.enumerated()
-        where bucket.isAccount && i == 0 || window.limit - window.used < nearest.tokens {
-            (nearest.tokens, nearest.limit) = (max(0, window.limit - window.used), window.limit)
+        for (i, window) in answer.windows.enumerated() {
+            let quota = LimitStanding(quota: window, answer.particulars?[i], after: 0, at: answer.time)
+            guard bucket.isAccount && i == 0 || quota.remaining < nearest.tokens else { continue }
+            (nearest.tokens, nearest.limit) = (quota.remaining, quota.limitWithCredits)
         }
         if answer.blockedUntil > 0 { nearest.tokens = 0 }
         return nearest

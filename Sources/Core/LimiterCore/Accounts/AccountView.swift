@@ -104,7 +104,7 @@ package final class AccountView: @unchecked Sendable {
             let standing: LimitStanding = standing(of: i, after: spent, now: now)
             guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
             isNearestKnown = true
-            (decision.limit, decision.remaining) = (standing.limit, standing.remaining)
+            (decision.limit, decision.remaining) = (standing.limitWithCredits, standing.remaining)
             (decision.resetAfter, decision.idle) = (standing.resetAfter, .none)
         }
         if answer.blockedUntil > 0 { decision.remaining = 0 }
@@ -132,7 +132,8 @@ package final class AccountView: @unchecked Sendable {
             else {
                 continue
             }
-            (decision.limit, decision.remaining, decision.resetAfter) = (short.limit, short.remaining, short.resetAfter)
+            (decision.limit, decision.remaining) = (short.limitWithCredits, short.remaining)
+            decision.resetAfter = short.resetAfter
             (decision.retryAfter, decision.idle) = (cost > largestCost(in: i, after: spent) ? -1 : wait, .none)
         }
         if answer.refusal == .noRoom {

@@ -58,6 +58,10 @@ public struct LimitStanding: Hashable, Sendable {
         (fromCredits, credits) = ((Amount(known.fromCredits) + paid).value, known.credits - paid)
     }
 
+    /// The limit that callers are told. It includes the credits, also those that this window has spent, so it is never
+    /// below ``remaining``. A quota of 0 with 300 credits has 299 of 300 left after one call.
+    public var limitWithCredits: Int64 { (Amount(limit) + fromCredits + credits).value }
+
     /// The tokens that are left, with the credits.
     public var remaining: Int64 { (Amount(max(0, (Amount(limit) - used + fromCredits).value)) + credits).value }
 }

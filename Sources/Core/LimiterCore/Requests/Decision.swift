@@ -37,7 +37,7 @@ public struct Decision: Equatable, Sendable {
     public var isReplayed: Bool = false
     /// True if it can never pass, because its idempotency key was used for another call or cost.
     public var isConflict: Bool = false
-    /// Tokens in a full bucket.
+    /// Tokens in a full bucket, or in a whole window: see ``LimitStanding/limitWithCredits``.
     public var limit: Int64
     /// Whole tokens left, as far as the deciding node knows.
     public var remaining: Int64

@@ -45,10 +45,11 @@ struct DecisionAnswer {
         }
         let who: String = account.plan.map { "the plan '\($0)'" } ?? "a key without a plan"
         // Credits extend only the longest quota, and another limit may be the one that is too small.
-        let named: [LimitStanding] = account.limits.filter { $0.limit == decision.limit }
-        let credits: Int64 = named.map(\.credits).min() ?? 0
+        let named: [LimitStanding] = account.limits.filter { $0.limitWithCredits == decision.limit }
+        let (tokens, credits): (Int64, Int64) =
+            named.min { $0.credits < $1.credits }.map { ($0.limit, $0.credits) } ?? (decision.limit, 0)
         return .neverPasses(
-            "the cost for this key is above the \(decision.limit) tokens that \(who) gets at a time"
+            "the cost for this key is above the \(tokens) tokens that \(who) gets at a time"
                 + (credits > 0 ? " plus \(credits) credits" : ""), raise: "the key's limits")
     }
 

@@ -24,7 +24,7 @@ struct LimitList {
         for (i, limit) in limits.enumerated() {
             if i > 0 { value.add(", ") }
             value.add("", quoted: name(of: limit))
-            value.add(";q=", min(limit.limit, LimitList.largestNumber))
+            value.add(";q=", min(limit.limitWithCredits, LimitList.largestNumber))
             value.add(";w=", max(1, LimitList.seconds(limit.window)))
         }
     }
@@ -55,7 +55,7 @@ struct LimitList {
     private var refusing: Int? {
         guard !decision.isAllowed else { return nil }
         let alike: [Int] = limits.indices.filter {
-            limits[$0].limit == decision.limit && limits[$0].remaining == decision.remaining
+            limits[$0].limitWithCredits == decision.limit && limits[$0].remaining == decision.remaining
         }
         return alike.first { limits[$0].resetAfter == decision.resetAfter } ?? alike.first
     }

@@ -14,7 +14,7 @@ extension KeyStatus {
         let now = Int64(exactly: (now.timeIntervalSince1970 * 1e9).rounded()) ?? 0
         let limits: [Limit] = state.limits.map { standing in
             var limit = Limit(
-                kind: standing.kind == .rate ? .rate : .quota, limit: standing.limit, used: standing.used,
+                kind: standing.kind == .rate ? .rate : .quota, limit: standing.limitWithCredits, used: standing.used,
                 remaining: standing.remaining, resetAfterMs: DecisionAnswer.ceiling(standing.resetAfter, 1_000_000))
             if standing.kind == .quota {
                 limit.per = standing.unit?.name ?? DurationText.render(standing.window)

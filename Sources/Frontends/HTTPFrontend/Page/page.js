@@ -479,8 +479,7 @@ function followedTokens() {
   const {state} = followed, status = followedStatus();
   if (status?.blockedUntil || hasAccounts(followedRule() ?? {})) {
     const [nearest] = [...status?.limits ?? []].sort((a, b) => a.remaining - b.remaining);
-    return nearest && {tokens: status.remaining,
-      limit: nearest.limit + (nearest.credits ?? 0) + (nearest.fromCredits ?? 0)};
+    return nearest && {tokens: status.remaining, limit: nearest.limit};
   }
   return state && !doubtAbout(state) ? {tokens: Math.max(0, state.tokens), limit: state.limit} : undefined;
 }
@@ -519,10 +518,11 @@ function showKeyStatus() {
     make('td', '', make('span'), make('span', 'note')), make('td', 'n'), make('td', 'n'), make('td', 'n'),
   ), (row, limit) => {
     const [name, used, left, before] = row.children, isRate = limit.kind === 'rate';
-    const tokens = exact(limit.limit);
+    const credits = (limit.credits ?? 0) + (limit.fromCredits ?? 0), tokens = exact(limit.limit - credits);
     const hasWindows = !isRate && !limit.sliding;
     set(name.firstChild, isRate ? `Rate, burst ${tokens}`
-      : `${tokens} per ${period(limit.per)}${limit.sliding ? ', sliding' : ''}`);
+      : `${tokens} per ${period(limit.per)}${limit.sliding ? ', sliding' : ''}`
+        + (credits ? ', and ' + plural(credits, 'credit') : ''));
     set(name.lastChild, !limit.resetsAt ? hasWindows ? 'begins with the next request' : 'full'
       : !hasWindows ? 'full in ' + span(limit.resetAfterMs)
       : `ends in ${span(limit.resetAfterMs)}, ${dayAndClock(limit.resetsAt)}`);

@@ -18,7 +18,7 @@ enum KeyStatusText {
         if let credits = status.credits, credits > 0 { rows.append(["credits", number(credits)]) }
         if status.limits.isEmpty { rows.append(["limits", "none"]) }
         for limit in status.limits {
-            let left: String = "\(number(limit.remaining &- (limit.credits ?? 0))) of \(number(limit.limit)) left"
+            let left: String = "\(number(limit.remaining)) of \(number(limit.limit)) left"
             let wait: String = span(seconds: Double(limit.resetAfterMs) / 1000)
             guard limit.kind == .quota, limit.sliding != true else {
                 let name: String = limit.per.map { "sliding \($0)" } ?? "rate"
@@ -43,7 +43,8 @@ enum KeyStatusText {
         }
         return keys.map { status in
             var notes: [String] = status.limits.map {
-                "\(number($0.used)) of \(number($0.limit)) used per \($0.per ?? "window")"
+                let quota: Int64 = $0.limit &- ($0.credits ?? 0) &- ($0.fromCredits ?? 0)
+                return "\(number($0.used)) of \(number(quota)) used per \($0.per ?? "window")"
             }
             if let credits = status.credits, credits > 0 { notes.append(count(credits, "credit")) }
             if let until = status.blockedUntil { notes.append("blocked until \(time(until))") }
