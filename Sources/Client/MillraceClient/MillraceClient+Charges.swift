@@ -14,7 +14,9 @@ extension MillraceClient {
     ///
     /// Use it when a cost is known only afterwards and nothing was reserved, or when more was used than reserved. The
     /// bucket may go into debt: for an hour, or for as long as it takes to fill if that is longer. A quota may be
-    /// exceeded, and then refuses requests until its window ends.
+    /// exceeded, and then refuses requests until its window ends. So at 1,000 a minute, one charge can have 61,000
+    /// tokens. A larger one is refused without a ``Decision/retryAfter``. A charge of 0 asks no node, and reports no
+    /// debt.
     ///
     /// ```swift
     /// let answer = try await model.complete(prompt)

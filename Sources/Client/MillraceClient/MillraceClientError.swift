@@ -100,10 +100,13 @@ extension MillraceClientError {
 
     static func costAboveBurst(_ cost: Int64, _ bucket: RequestedBucket, rule: String) -> MillraceClientError {
         if bucket.isAccount {
+            // Credits and grants extend a quota, but not a rate.
+            let (most, note): (Int64, String) =
+                bucket.time(of: cost) == nil ? (bucket.terms.tolerance, "") : (bucket.burst, " without credits")
             return MillraceClientError(
                 .costAboveBurst,
-                "a cost of \(cost) can never pass rule '\(rule)', which admits at most \(bucket.burst) tokens at a "
-                    + "time: ask for less, or raise the rule's quota or burst")
+                "a cost of \(cost) can never pass rule '\(rule)', which admits at most \(most) tokens at a "
+                    + "time\(note): ask for less, or raise the rule's quota or burst")
         }
         return MillraceClientError(
             .costAboveBurst,

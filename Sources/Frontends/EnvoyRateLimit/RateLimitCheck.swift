@@ -58,9 +58,7 @@ struct RateLimitCheck: Exchange {
         guard case .bucket(let bucket, _) = descriptors[index].target else { return }
         let hits: Int64 = descriptors[index].hits
         if use == .charge {
-            // This is the most that a bucket can hold and owe combined.
-            let maximum: Int64 = bucket.terms.tokens(in: bucket.terms.tolerance + bucket.terms.maximumDebt)
-            if hits != 0 { submit(min(hits, maximum), of: index, on: path) }
+            if hits != 0 { submit(min(hits, bucket.terms.largestCharge), of: index, on: path) }
         } else if hits <= 0 || descriptors[index].countsAlone && use == .take {
             submit(hits, of: index, on: path)
         } else if bucket.time(of: hits) == nil {

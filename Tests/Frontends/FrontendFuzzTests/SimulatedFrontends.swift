@@ -109,6 +109,7 @@ final class SimulatedFrontends {
     func charge(_ bytes: [UInt8]) {
         learnRules()
         guard let (request, body) = try? Charger(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
+        guard body.cost > 0, !request.permit.bucket.rejects(charge: body.cost) else { return }
         let key = String(decoding: request.permit.key, as: UTF8.self)
         cluster.charge(node: node, rule: request.answer.rule, key: key, cost: body.cost)
     }

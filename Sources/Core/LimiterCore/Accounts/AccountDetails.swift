@@ -36,6 +36,9 @@ public final class AccountDetails: Equatable, Sendable {
     /// How long the key's block lasted when its account was read, in nanoseconds; 0 if that is not known.
     package var blockedFor: Int64 { view.map { max(0, $0.answer.blockedUntil - $0.answer.time) } ?? 0 }
 
+    /// The largest charge that the rate of the key's plan takes; nil if it has no rate.
+    package var largestCharge: Int64? { view?.rate?.terms.largestCharge }
+
     /// The nanoseconds after which equal parts of a sliding quota's earlier usage come back; none for other quotas.
     package func returnTimes(ofQuota index: Int, parts most: Int) -> [Int64] {
         guard let answer = view?.answer, let slide = answer.particulars?[index].slide else { return [] }

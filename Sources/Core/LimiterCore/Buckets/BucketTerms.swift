@@ -42,6 +42,9 @@ public struct BucketTerms: Hashable, Sendable, BitwiseCopyable {
     /// is more.
     public var maximumDebt: Int64 { max(Rule.maximumDelay, tolerance) }
 
+    /// The tokens that a full bucket can pay and owe together.
+    package var largestCharge: Int64 { tokens(in: tolerance + maximumDebt) }
+
     /// How far a busy key's bound may be ahead of its usage, in nanoseconds.
     package var longestLookAhead: Int64 { tolerance / 10 }
 

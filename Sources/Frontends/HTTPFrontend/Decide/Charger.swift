@@ -9,9 +9,21 @@ struct Charger: Sendable {
 
     func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
         let (resolved, request) = try resolve(body)
-        let call = Call(charging: request.cost, to: resolved.permit.bucket, key: resolved.permit.key)
-        let decision: Decision = await acquirer.submit(call.idempotent(by: try IdempotencyKey(of: head))).decision
+        let (bucket, key): (RequestedBucket, [UInt8]) = (resolved.permit.bucket, resolved.permit.key)
+        // A charge of 0 only looks at the key. So does one that no plan can owe, to learn the bound of the key's plan.
+        let isRejected: Bool = bucket.rejects(charge: request.cost)
+        let call: Call =
+            request.cost == 0 || isRejected
+            ? Call(taking: 0, from: bucket, key: key) : Call(charging: request.cost, to: bucket, key: key)
+        var decision: Decision = await acquirer.submit(call.idempotent(by: try IdempotencyKey(of: head))).decision
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
+        let largest: Int64 = min(decision.account?.largestCharge ?? .max, bucket.terms.largestCharge)
+        // `Acquirer.answer` asks whether a call that throws is a repeat. The log has said so already for any other.
+        if isRejected { throw Charger.problem(request.cost, above: largest) }
+        if request.cost > largest, !decision.isAllowed, !decision.isConflict {
+            return Charger.problem(request.cost, above: largest).response
+        }
+        if request.cost == 0 { decision.dueIn = Charger.debtOfRate(by: decision, at: bucket) }
         // The debt would be too large, or the idempotency key is taken.
         guard decision.isAllowed else { return resolved.answer.response(decision, to: head) }
         var json = JSONText()
@@ -35,21 +47,28 @@ struct Charger: Sendable {
         else {
             throw .malformed("a charge has a rule, a key, a cost and a plan", remedy: "omit the other fields")
         }
-        guard request.cost > 0 else {
-            throw .malformed("a charge of 0 tokens changes nothing", remedy: "charge at least 1")
-        }
         // The cost may be above the burst: the bucket goes into debt.
         var look = request
         look.cost = 0
         let resolved = try acquirer.resolve(look, priority: .critical, in: bytes)
-        guard !resolved.permit.bucket.rejects(charge: request.cost) else {
-            throw Problem(
-                status: .unprocessableContent, name: "charge-too-large", title: "The charge is too large",
-                detail: resolved.permit.bucket.isAccount
-                    ? "no plan of the rule can owe \(request.cost) tokens"
-                    : "a bucket can owe at most one hour of refill, or its burst of \(resolved.permit.bucket.burst) tokens",
-                remedy: "charge less, or raise the rule's rate")
+        let bucket: RequestedBucket = resolved.permit.bucket
+        if !bucket.isAccount, bucket.rejects(charge: request.cost) {
+            throw Charger.problem(request.cost, above: bucket.terms.largestCharge)
         }
         return (resolved, request)
+    }
+
+    /// How long the key's rate is in debt, in nanoseconds.
+    private static func debtOfRate(by look: Decision, at bucket: RequestedBucket) -> Int64 {
+        let rate: LimitStanding? =
+            bucket.isAccount ? look.account?.limits.first { $0.kind == .rate } : LimitStanding(rate: bucket, look)
+        return rate.map { max(0, $0.usage - $0.window) } ?? 0
+    }
+
+    private static func problem(_ cost: Int64, above largest: Int64) -> Problem {
+        Problem(
+            status: .unprocessableContent, name: "charge-too-large", title: "The charge is too large",
+            detail: "a charge of \(cost) is above the \(largest) tokens that this key can pay and owe together",
+            remedy: "charge less, or raise the key's rate: it can owe an hour of refill, or its burst if that is more")
     }
 }
