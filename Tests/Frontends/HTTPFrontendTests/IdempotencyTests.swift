@@ -52,6 +52,27 @@ import Testing
         }
     }
 
+    @Test func theParametersOfAQuotedIDDoNotCount() async throws {
+        let same: [String] = [
+            #""abc""#, #""abc";x=1"#, #""abc";x=2;y"#, #""abc"; x="a;\"b";*z-1=?0;t=:YQ==:"#, #""abc";x=%"%c3%a9""#,
+        ]
+        // These are not strings with parameters, so all their bytes count.
+        let others: [String] = [
+            "abc;x=1", "abc;x=2", #""abc";1"#, #""abc";x="#, #""abc";"#, #""abc\";x=1"#, #""abc;x=1;y""#,
+        ]
+        try await run { (bench) async throws in
+            for id in ["abc"] + same + others {
+                let answer: Answer = try await bench.call(
+                    "POST", "/v1/acquire", call(1), headers: ["Idempotency-Key: " + id])
+                #expect(answer.status == 200, "\(id): \(answer)")
+                #expect((answer.headers["idempotent-replayed"] != nil) == same.contains(id), "\(id)")
+            }
+            let empty: Answer = try await bench.call(
+                "POST", "/v1/acquire", call(1), headers: [#"Idempotency-Key: "";x"#])
+            #expect(empty.status == 400)
+        }
+    }
+
     @Test func aRepeatedChargeTellsTheDebtOfItsRate() async throws {
         try await run { (bench) async throws in
             let limit = try Limit(tokens: 100, per: 86_400_000_000_000, burst: 100)

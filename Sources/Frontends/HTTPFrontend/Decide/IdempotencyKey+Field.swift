@@ -15,9 +15,12 @@ extension IdempotencyKey {
         guard !text.unicodeScalars.contains("\u{FFFD}") else {
             throw .malformed("'Idempotency-Key' is not valid UTF-8", remedy: remedy)
         }
-        guard let key = IdempotencyKey(text) else {
+        guard let key = IdempotencyKey(field: text) else {
             throw .malformed("'Idempotency-Key' is empty or too long", remedy: remedy)
         }
         self = key
     }
+
+    /// The key in a field's value. The parameters of a quoted id do not count, so `"abc";x=1` is `"abc"`.
+    init?(field text: String) { self.init(StructuredString.withoutParameters(text) ?? text) }
 }

@@ -55,7 +55,7 @@ struct PlainRequest {
         case 14 where name.isField("content-length"): return PlainRequest.set(&length, Int(value))
         case 15 where check == nil && name.isField("idempotency-key"):
             return value.utf8.allSatisfy { (0x21...0x7E).contains($0) }
-                && PlainRequest.set(&idempotencyKey, IdempotencyKey(value))
+                && PlainRequest.set(&idempotencyKey, IdempotencyKey(field: value))
         case 17: return !name.isField("transfer-encoding")
         default: return true
         }
