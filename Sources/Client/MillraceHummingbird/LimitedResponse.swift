@@ -21,7 +21,7 @@ enum LimitedResponse {
         guard let limits: [MillraceClient.LimitState] = decision.limits else {
             let wait: Duration = decision.isAllowed ? decision.timeUntilMore : decision.retryAfter ?? .seconds(1)
             add("\"\(decision.rule)\";q=\(decision.limit)", to: policy)
-            return add("\"\(decision.rule)\";r=\(decision.remaining);t=\(seconds(wait))", to: limit)
+            return add(item(decision.rule, remaining: decision.remaining, seconds: seconds(wait)), to: limit)
         }
         let refusing: MillraceClient.LimitState? = refusingLimit(of: decision, among: limits)
         for state in limits {
@@ -29,8 +29,13 @@ enum LimitedResponse {
             let remaining: Int = decision.isBlocked ? 0 : min(state.remaining, largestNumber)
             let retryAfter: Int64? = decision.isBlocked || state == refusing ? retryAfter(of: decision) : nil
             add("\"\(name)\";q=\(min(state.limit, largestNumber));w=\(max(1, seconds(state.window)))", to: policy)
-            add("\"\(name)\";r=\(remaining);t=\(retryAfter ?? seconds(state.timeUntilMore))", to: limit)
+            add(item(name, remaining: remaining, seconds: retryAfter ?? seconds(state.timeUntilMore)), to: limit)
         }
+    }
+
+    /// One item of `RateLimit`. Draft -12 has renamed `r` and `t` to `a` and `w`, so it has both pairs.
+    private static func item(_ name: String, remaining: Int, seconds: Int64) -> String {
+        "\"\(name)\";r=\(remaining);t=\(seconds);a=\(remaining);w=\(seconds)"
     }
 
     /// The name of a limit in the fields. No rule has a name with a slash.

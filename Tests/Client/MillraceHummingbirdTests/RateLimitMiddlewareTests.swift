@@ -73,9 +73,9 @@ struct RateLimitMiddlewareTests {
 
     @Test(
         arguments: [
-            ("", #""api";r=8;t=2, "api/86400s";r=70;t=500"#, nil), ("staff", nil, nil),
-            ("used-up", #""api";r=8;t=2, "api/86400s";r=0;t=500"#, #"["api/86400s"]}"#),
-            ("blocked", #""api";r=0;t=500, "api/86400s";r=0;t=500"#, #"["api"],"blocked":true}"#),
+            ("", #""api";r=8;t=2;a=8;w=2, "api/86400s";r=70;t=500;a=70;w=500"#, nil), ("staff", nil, nil),
+            ("used-up", #""api";r=8;t=2;a=8;w=2, "api/86400s";r=0;t=500;a=0;w=500"#, #"["api/86400s"]}"#),
+            ("blocked", #""api";r=0;t=500;a=0;w=500, "api/86400s";r=0;t=500;a=0;w=500"#, #"["api"],"blocked":true}"#),
         ] as [(String, String?, String?)])
     func theFieldsListAllLimitsOfThePlan(plan: String, field: String?, problem: String?) async throws {
         let middleware = RateLimitMiddleware<BasicRequestContext>(
@@ -103,7 +103,7 @@ struct RateLimitMiddlewareTests {
         if listsLimits { core.account = AccountDetails(limits: [rate]) }
         var headers = HTTPFields()
         LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers)
-        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=\#(100 + idleFirst)"#)
+        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=\#(100 + idleFirst);a=1;w=\#(100 + idleFirst)"#)
     }
 
     private static let user = HTTPField.Name("x-user")!
@@ -144,7 +144,7 @@ struct RateLimitMiddlewareTests {
         let (answer, isThrough) = try await get("rich")
         #expect(answer.status == .ok && isThrough)
         #expect(answer.headers[.init("RateLimit-Policy")!] == #""api";q=10"#)
-        #expect(answer.headers[.init("RateLimit")!] == #""api";r=6;t=2"#)
+        #expect(answer.headers[.init("RateLimit")!] == #""api";r=6;t=2;a=6;w=2"#)
     }
 
     @Test func aRefusedRequestLearnsWhenToComeBack() async throws {
@@ -173,7 +173,7 @@ struct RateLimitMiddlewareTests {
             _, _ in try await get("poor").0
         }
         #expect(answer.status == .tooManyRequests)
-        #expect(answer.headers[.init("RateLimit")!] == #""api";r=0;t=3, "address";r=9;t=2"#)
+        #expect(answer.headers[.init("RateLimit")!] == #""api";r=0;t=3;a=0;w=3, "address";r=9;t=2;a=9;w=2"#)
     }
 
     private struct Caller: RemoteAddressRequestContext {

@@ -30,7 +30,7 @@ import Testing
             #expect(fifth.body == #"{"allowed":false,"limit":4,"remaining":0,"retryAfterMs":500,"resetAfterMs":2000}"#)
             #expect(fifth.headers["content-type"] == "application/json")
             #expect(fifth.headers["ratelimit-policy"] == #""api";q=4;w=2"#)
-            #expect(fifth.headers["ratelimit"] == #""api";r=0;t=1"#)
+            #expect(fifth.headers["ratelimit"] == #""api";r=0;t=1;a=0;w=1"#)
             #expect(fifth.headers["retry-after"] == "1")
             #expect(fifth.headers["x-ratelimit-limit"] == "4")
             #expect(fifth.headers["x-ratelimit-remaining"] == "0")
@@ -38,7 +38,7 @@ import Testing
             bench.clock.advance(500_000_000)
             let sixth = try await bench.acquire(Self.call)
             #expect(sixth.status == 200)
-            #expect(sixth.headers["ratelimit"] == #""api";r=0;t=1"#)
+            #expect(sixth.headers["ratelimit"] == #""api";r=0;t=1;a=0;w=1"#)
             #expect(sixth.headers["retry-after"] == nil)
             #expect(sixth.headers["date"]?.hasSuffix(" GMT") == true)
         }
@@ -50,8 +50,9 @@ import Testing
             let waiting = try Rule(name: "hour", limit: limit, onLimit: .delay(Rule.maximumDelay))
             _ = try await bench.control.apply([waiting], by: "test")
             for (seconds, cost, expected): (Int64, Int, String) in [
-                (0, 0, "r=10;t=0"), (0, 1, "r=9;t=360"), (100, 9, "r=0;t=260"), (300, 0, "r=1;t=320"),
-                (0, 2, "r=0;t=360"),
+                (0, 0, "r=10;t=0;a=10;w=0"), (0, 1, "r=9;t=360;a=9;w=360"), (100, 9, "r=0;t=260;a=0;w=260"),
+                (300, 0, "r=1;t=320;a=1;w=320"),
+                (0, 2, "r=0;t=360;a=0;w=360"),
             ] {
                 bench.clock.advance(seconds * 1_000_000_000)
                 let answer = try await bench.acquire(#"{"rule":"hour","key":"k","cost":\#(cost)}"#)

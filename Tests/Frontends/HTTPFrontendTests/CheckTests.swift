@@ -43,7 +43,7 @@ import Testing
                 return answers
             }
             #expect(answers.map(\.status) == [200, 200, 200, 200, refusal, refusal])
-            #expect(answers[0].headers["ratelimit"] == #""api";r=3;t=1"#)
+            #expect(answers[0].headers["ratelimit"] == #""api";r=3;t=1;a=3;w=1"#)
             #expect(answers[4].headers["retry-after"] == "1" && answers[5].body.contains(#""allowed":false"#))
             #expect(Set(keys(bench)) == ["192.0.2.7"])
             #expect(try await bench.acquire(#"{"rule":"api","key":"192.0.2.7"}"#).status == 429)

@@ -143,7 +143,7 @@ import Testing
             let (_, id) = try await reserve(bench, 5)
             _ = try await bench.acquire(#"{"rule":"api","key":"k","cost":3}"#)
             _ = try await bench.call("POST", "/v1/reserve/\(id)/cancel")
-            for (cost, field) in [(0, "r=2;t=400"), (1, "r=1;t=100")] {
+            for (cost, field) in [(0, "r=2;t=400;a=2;w=400"), (1, "r=1;t=100;a=1;w=100")] {
                 let answer = try await bench.acquire(#"{"rule":"api","key":"k","cost":\#(cost)}"#)
                 #expect(answer.headers["ratelimit"]?.hasPrefix(#""api";"# + field) == true, "\(answer)")
             }

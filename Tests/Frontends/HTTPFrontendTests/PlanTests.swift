@@ -123,7 +123,10 @@ import Testing
             Decision(outcome: .allowed, limit: 100, remaining: 2), .init(plan: "free", limits: limits(used: (3, 98))))
         #expect(
             all.contains(#"RateLimit-Policy: "sold";q=10;w=1, "sold/month";q=100;w=2592000, "sold/900s";q=50;w=900"#))
-        #expect(all.contains(#"RateLimit: "sold";r=7;t=1, "sold/month";r=2;t=3600, "sold/900s";r=49;t=60"#))
+        #expect(
+            all.contains(
+                #"RateLimit: "sold";r=7;t=1;a=7;w=1, "sold/month";r=2;t=3600;a=2;w=3600, "#
+                    + #""sold/900s";r=49;t=60;a=49;w=60"#))
         #expect(all.contains("X-RateLimit-Remaining: 2") && all.last?.hasSuffix(#","plan":"free"}"#) == true)
         let huge = LimitStanding(kind: .quota, limit: 1 << 60, used: 0, resetAfter: 0, window: 1)
         let one: [String] = try lines(Decision(outcome: .allowed, limit: 1 << 60), .init(limits: [huge]))
@@ -134,11 +137,17 @@ import Testing
         let hour: Int64 = 3_600 * Self.second
         let refusal = Decision(outcome: .limited, limit: 100, retryAfter: hour, resetAfter: hour)
         let spent: [String] = try lines(refusal, .init(limits: limits(used: (0, 100))))
-        #expect(spent.contains(#"RateLimit: "sold";r=10;t=0, "sold/month";r=0;t=3600, "sold/900s";r=49;t=60"#))
+        #expect(
+            spent.contains(
+                #"RateLimit: "sold";r=10;t=0;a=10;w=0, "sold/month";r=0;t=3600;a=0;w=3600, "#
+                    + #""sold/900s";r=49;t=60;a=49;w=60"#))
         #expect(spent.last?.contains(#""violated-policies":["sold/month"]"#) == true)
         #expect(spent.last?.contains("blocked") == false)
         let blocked: [String] = try lines(refusal, .init(limits: limits(used: (0, 0)), blockedUntil: 1))
-        #expect(blocked.contains(#"RateLimit: "sold";r=0;t=3600, "sold/month";r=0;t=3600, "sold/900s";r=0;t=3600"#))
+        #expect(
+            blocked.contains(
+                #"RateLimit: "sold";r=0;t=3600;a=0;w=3600, "sold/month";r=0;t=3600;a=0;w=3600, "#
+                    + #""sold/900s";r=0;t=3600;a=0;w=3600"#))
         #expect(blocked.contains("Retry-After: 3600") && blocked.last?.hasSuffix(#","blocked":true}"#) == true)
         let never: [String] = try lines(
             Decision(outcome: .limited, limit: 100, remaining: 100), .init(plan: "free", limits: limits(used: (0, 0))))
@@ -151,6 +160,6 @@ import Testing
         #expect(!unlimited.contains { $0.contains("RateLimit") })
         #expect(unlimited.last?.hasSuffix(#","plan":"office","unlimited":true}"#) == true)
         let isolated: [String] = try lines(Decision(outcome: .allowed, limit: 10, remaining: 4), nil)
-        #expect(isolated.filter { $0.hasPrefix("RateLimit") } == [#"RateLimit: "sold";r=4;t=0"#])
+        #expect(isolated.filter { $0.hasPrefix("RateLimit") } == [#"RateLimit: "sold";r=4;t=0;a=4;w=0"#])
     }
 }

@@ -139,9 +139,8 @@ struct DecisionAnswer {
                 value.add(";w=", max(1, DecisionAnswer.ceiling(bucket.room, 1_000_000_000)))
             }
             fields.add(Self.rateLimitName) { value in
-                value.add("", quoted: rule)
-                value.add(";r=", decision.remaining)
-                value.add(";t=", decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds)
+                let seconds: Int64 = decision.isAllowed ? secondsUntilMore(after: decision) : retrySeconds
+                LimitList.writeState(of: rule, remaining: decision.remaining, seconds: seconds, into: &value)
             }
         } else if !isUnlimited(decision) {
             let list = LimitList(rule: rule, decision)

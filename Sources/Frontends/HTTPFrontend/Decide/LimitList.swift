@@ -31,24 +31,29 @@ struct LimitList {
 
     /// `retrySeconds` is the value of `Retry-After`, if the request was refused.
     func writeStates(retrySeconds: Int64, into value: inout TextBytes) {
-        func write(_ name: String, remaining: Int64, seconds: Int64) {
-            value.add("", quoted: name)
-            value.add(";r=", min(remaining, LimitList.largestNumber))
-            value.add(";t=", seconds)
-        }
         if limits.isEmpty {
             let seconds: Int64 = decision.isAllowed ? LimitList.seconds(decision.resetAfter) : retrySeconds
-            write(rule, remaining: decision.remaining, seconds: seconds)
+            LimitList.writeState(of: rule, remaining: decision.remaining, seconds: seconds, into: &value)
         }
         let isClosed: Bool = decision.hasNoRoom || decision.account?.blockedUntil != nil
         let (refusing, isRefused): (Int?, Bool) = (refusing, !decision.isAllowed)
         for (i, limit) in limits.enumerated() {
             if i > 0 { value.add(", ") }
-            write(
-                name(of: limit), remaining: isClosed ? 0 : limit.remaining,
-                seconds: isClosed && isRefused || i == refusing
-                    ? retrySeconds : LimitList.seconds(timeUntilMore(of: limit)))
+            let seconds: Int64 =
+                isClosed && isRefused || i == refusing ? retrySeconds : LimitList.seconds(timeUntilMore(of: limit))
+            LimitList.writeState(
+                of: name(of: limit), remaining: isClosed ? 0 : limit.remaining, seconds: seconds, into: &value)
         }
+    }
+
+    /// Writes one item of `RateLimit`. Draft -12 has renamed `r` and `t` to `a` and `w`, so it has both pairs.
+    static func writeState(of name: String, remaining: Int64, seconds: Int64, into value: inout TextBytes) {
+        let remaining: Int64 = min(remaining, largestNumber)
+        value.add("", quoted: name)
+        value.add(";r=", remaining)
+        value.add(";t=", seconds)
+        value.add(";a=", remaining)
+        value.add(";w=", seconds)
     }
 
     /// The place of the limit that a refusal describes.

@@ -175,6 +175,7 @@ test("Express limits a visitor who always sends the same Idempotency-Key", async
   for (let i = 0; i < 4; i++) responses.push(await fetch(`http://${address}`, { headers: { "Idempotency-Key": "a" } }));
   assert.equal(responses.map((response) => response.status).join(), "200,200,200,429");
   const { headers } = responses[3];
-  assert.equal(headers.get("ratelimit"), `"slow";r=0;t=${headers.get("retry-after")}`);
+  const seconds = headers.get("retry-after");
+  assert.equal(headers.get("ratelimit"), `"slow";r=0;t=${seconds};a=0;w=${seconds}`);
   assert.match(headers.get("ratelimit-policy"), /^"slow";q=3;w=/);
 });
