@@ -7,6 +7,7 @@ import MillraceLimiterCore
 import MillracePeerSecurity
 import MillraceRuleFiles
 import MillraceServer
+import NIOCore
 import NIOPosix
 import ServiceLifecycle
 
@@ -36,12 +37,22 @@ struct Dev: AsyncParsableCommand {
     @Option(help: "How much to log: trace, debug, info, notice, warning, error or critical.")
     var logLevel: Logger.Level = .warning
 
-    @Option(help: .hidden)
-    var portOffset = 0
+    @Option(
+        help: ArgumentHelp(
+            "Add this to all ports, if one of them is taken. With 10, HTTP is on 8091 to 8093.", valueName: "number"))
+    var portOffset: Int = 0
+
+    /// The offsets that keep the ports of five nodes, 6381 to 9085, between 1 and 65535.
+    private static let portOffsets: ClosedRange<Int> = -6_380...56_450
 
     func validate() throws {
         guard [1, 3, 5].contains(nodes) else {
             throw ValidationError("--nodes \(nodes): a cluster has 1, 3 or 5 nodes (a majority must be able to agree)")
+        }
+        guard Dev.portOffsets.contains(portOffset) else {
+            throw ValidationError(
+                "--port-offset \(portOffset): ports go from 1 to 65535, so use \(Dev.portOffsets.lowerBound) to "
+                    + "\(Dev.portOffsets.upperBound)")
         }
     }
 
@@ -71,7 +82,29 @@ struct Dev: AsyncParsableCommand {
                 options.keyMemory = KeyMemory.standard(nodes: nodes)
                 return options
             }
+            try await checkPorts(
+                all.flatMap { [$0.address, $0.http, $0.resp, $0.grpc, $0.clients].compactMap(\.self) })
             try await NodeProcess(nodes: all, endsWithTerminal: true) { say(welcome(all)) }.run()
+        }
+    }
+
+    /// Throws if a port cannot be opened. A node's own error would advise an option that only `serve` has.
+    func checkPorts(_ addresses: [Address]) async throws(StartFailure) {
+        for address in addresses {
+            do {
+                let listener: any Channel = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                    .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
+                    .bind(host: address.host, port: address.port).get()
+                try await listener.close().get()
+            } catch {
+                let isTaken: Bool = (error as? IOError)?.errnoCode == EADDRINUSE
+                let other: Int = isTaken && Dev.portOffsets.contains(portOffset + 10) ? portOffset + 10 : 0
+                throw StartFailure(
+                    .temporary,
+                    "cannot listen on \(address): "
+                        + (isTaken ? "another process listens there: stop it, or " : "\(error): ")
+                        + "move all ports, for example with --port-offset=\(other)")
+            }
         }
     }
 
