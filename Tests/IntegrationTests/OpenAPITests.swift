@@ -3,9 +3,25 @@ import TestSupport
 import Testing
 
 extension SystemTests {
-    /// schemathesis reads `/openapi.json`, sends what it allows and what it does not, and compares the answers with it.
+    /// Other projects' tools read `/openapi.json`, and call real nodes.
     @Suite(.timeLimit(.minutes(10)))
     struct OpenAPITests {
+        @Test("A client that is generated from the description works")
+        func generatedClient() throws {
+            let (python, generator): (String, String) = (
+                try Tool.path("python3"), try Tool.path("openapi-python-client")
+            )
+            let script: String = Repository.file("Tests/Fixtures/generated-client.py").path
+            try ClusterHarness.run(nodes: 3) { cluster in
+                let url: String = "http://127.0.0.1:\(cluster.nodes[0].httpPort)"
+                let result = try Binary.run(
+                    program: python, [script, generator, url, cluster.folder.path], within: 240)
+                #expect(result.code == 0, "\(result.output)\(result.errors.suffix(4_000))")
+                #expect(result.output == "rules\nlimits\nkeys\nslots\nother systems\ncluster\n")
+            }
+        }
+
+        /// schemathesis sends what the description allows and what it does not, and compares the answers with it.
         @Test("A node does what its description says", .long)
         func description() throws {
             let program = try Tool.path("schemathesis")
