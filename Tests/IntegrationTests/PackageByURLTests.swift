@@ -27,7 +27,7 @@ import Testing
         for name in own { _ = try folder.write("app/Sources/\(name)/Code.swift", "") }
 
         let guide = try Repository.text(of: "docs/guides/client.md")
-        let lines = try #require(guide.firstMatch(of: #/(?m)^dependencies: \[\.package\(url:.*\ntargets: .*/#)).0
+        let lines = try #require(guide.firstMatch(of: #/(?m)^platforms: .*\ndependencies: .*\ntargets: .*/#)).0
         let store = #".executableTarget(name: "Store", dependencies: [.product(name: "Raft", package: "millrace")]), "#
         let others = store + own.map { #".target(name: "\#($0)"), "# }.joined()
         for requirement in [#"branch: "main""#, #"from: "0.2.0""#] {

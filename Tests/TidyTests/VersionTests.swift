@@ -2,7 +2,9 @@ import TestSupport
 import Testing
 
 @Suite struct VersionTests {
-    @Test(arguments: ["Dockerfile", "README.md", "compose.yaml", "kubernetes.yaml", "helm/millrace/Chart.yaml"])
+    @Test(arguments: [
+        "Dockerfile", "README.md", "compose.yaml", "kubernetes.yaml", "helm/millrace/Chart.yaml", "../guides/client.md",
+    ])
     func deploymentFilesNameTheProgramsVersion(file: String) throws {
         let source = try Repository.text(of: "Sources/Server/MillraceServer/Node+Version.swift")
         let version = try #require(source.firstMatch(of: #/let version: String = "(.+)"/#)).1

@@ -17,6 +17,7 @@ x-settings: &settings
   MILLRACE_SECRET_FILE: /run/secrets/secret
   MILLRACE_HTTP: 0.0.0.0:8080
   MILLRACE_RESP: 0.0.0.0:6380
+  MILLRACE_CLIENTS: 0.0.0.0:7200
   # The ports below are open on this machine only.
   MILLRACE_INSECURE: "true"
 
@@ -25,19 +26,19 @@ services:
     <<: *node
     hostname: node-1
     environment: {<<: *settings, MILLRACE_NODE: "1", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6381"}
-    ports: ["127.0.0.1:8081:8080", "127.0.0.1:6381:6380"]
+    ports: ["127.0.0.1:8081:8080", "127.0.0.1:6381:6380", "127.0.0.1:7201:7200"]
     volumes: ["data-1:/data"]
   node-2:
     <<: *node
     hostname: node-2
     environment: {<<: *settings, MILLRACE_NODE: "2", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6382"}
-    ports: ["127.0.0.1:8082:8080", "127.0.0.1:6382:6380"]
+    ports: ["127.0.0.1:8082:8080", "127.0.0.1:6382:6380", "127.0.0.1:7202:7200"]
     volumes: ["data-2:/data"]
   node-3:
     <<: *node
     hostname: node-3
     environment: {<<: *settings, MILLRACE_NODE: "3", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6383"}
-    ports: ["127.0.0.1:8083:8080", "127.0.0.1:6383:6380"]
+    ports: ["127.0.0.1:8083:8080", "127.0.0.1:6383:6380", "127.0.0.1:7203:7200"]
     volumes: ["data-3:/data"]
 
 volumes:
