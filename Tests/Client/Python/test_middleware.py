@@ -1,5 +1,6 @@
 """The middleware in real frameworks, behind real servers."""
 
+import asyncio
 import http.client
 import socket
 import threading
@@ -19,7 +20,7 @@ from starlette.middleware import Middleware
 from starlette.responses import PlainTextResponse
 from starlette.routing import Route
 
-from millrace_client import ASGIMiddleware, AsyncClient, Client, WSGIMiddleware
+from millrace_client import ASGIMiddleware, AsyncClient, Client, InvalidCall, WSGIMiddleware
 from mock_nodes import ALLOWED, UNDECIDED, problem
 
 
@@ -148,3 +149,19 @@ class TestWithMocks:
         with serve(mock.addresses, rule="api") as port:
             assert get(port, None)[:2] == (200, "unchecked")
         assert mock.requests == []
+
+
+@pytest.mark.parametrize(("middleware", "wrong"), [(WSGIMiddleware, AsyncClient), (ASGIMiddleware, Client)])
+def test_the_wrong_kind_of_client_fails_at_once(middleware, wrong, mock):
+    with pytest.raises(InvalidCall, match=f"and not an? {wrong.__name__}"):
+        middleware(None, wrong(mock.addresses), rule="api", key=lambda _: "ann")
+
+
+@pytest.mark.parametrize("found", [42, b"ann", ("127.0.0.1", 50000)], ids=repr)
+def test_a_key_of_another_type_is_not_blamed_on_the_visitor(found, mock):
+    options = {"rule": "api", "key": lambda _: found, "fail_open": True}
+    with pytest.raises(InvalidCall, match=f"and not {type(found).__name__}"):
+        WSGIMiddleware(None, Client(mock.addresses), **options)({}, None)
+    with pytest.raises(InvalidCall, match=f"and not {type(found).__name__}"):
+        asyncio.run(ASGIMiddleware(None, AsyncClient(mock.addresses), **options)({"type": "http"}, None, None))
+    assert mock.requests == []

@@ -44,6 +44,13 @@ def _problem(status: HTTPStatus, detail: str, headers: dict[str, str]) -> Reject
     return Rejection(status, list(headers.items()), body)
 
 
+def _found_key(key: object) -> str | None:
+    """A visitor can cause a wrong text, and gets 400 for it. A key of another type is the application's mistake."""
+    if key is None or isinstance(key, str):
+        return key
+    raise InvalidCall(f"the function 'key' must return a str or None, and not {type(key).__name__}", "invalid-key")
+
+
 def _rejection(outcome: Decision | InvalidCall | Unavailable, fail_open: bool) -> Rejection | None:
     """None lets the request pass. Visitors never see the errors' own texts, which name nodes and rules."""
     match outcome:
@@ -83,8 +90,12 @@ class WSGIMiddleware:
     fail_open: bool = False
     timeout: float | None = None
 
+    def __post_init__(self) -> None:
+        if isinstance(self.client, AsyncClient):  # Nobody would await its calls, so every request would pass.
+            raise InvalidCall("WSGIMiddleware needs a Client, and not an AsyncClient")
+
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        if (key := self.key(environ)) is None:
+        if (key := _found_key(self.key(environ))) is None:
             return self.app(environ, start_response)
         cost = self.cost(environ) if callable(self.cost) else self.cost
         plan = self.plan(environ) if callable(self.plan) else self.plan
@@ -129,8 +140,12 @@ class ASGIMiddleware:
     fail_open: bool = False
     timeout: float | None = None
 
+    def __post_init__(self) -> None:
+        if isinstance(self.client, Client):
+            raise InvalidCall("ASGIMiddleware needs an AsyncClient, and not a Client")
+
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http" or (key := await _resolve(self.key, scope)) is None:
+        if scope["type"] != "http" or (key := _found_key(await _resolve(self.key, scope))) is None:
             return await self.app(scope, receive, send)
         cost, plan = await _resolve(self.cost, scope), await _resolve(self.plan, scope)
         outcome: Decision | InvalidCall | Unavailable
