@@ -34,6 +34,21 @@ test("a value that would be changed on its way is never sent", async (t) => {
   assert.equal(node.calls[0].body.cost, 2 ** 53 - 1);
 });
 
+test("the error says what was given in place of a number", async (t) => {
+  const client = new Client((await mockNode(t)).address, patient);
+  for (const [cost, words] of [
+    [undefined, "undefined"],
+    [null, "null"],
+    [1.5, "1.5"],
+    ["5", 'the string "5"'],
+    [5n, "the bigint 5n"],
+    [{ cost: 5 }, "an object"],
+  ]) {
+    const message = `'cost' must be a whole number from 0 to 2^53 - 1, and not ${words}`;
+    await assert.rejects(client.reserve("api", "ann", cost), { ...invalid, message });
+  }
+});
+
 test("every call checks its keys", async (t) => {
   const node = await mockNode(t);
   const client = new Client(node.address, patient);

@@ -5,6 +5,7 @@ import os
 import pickle
 import traceback
 from concurrent.futures import ThreadPoolExecutor
+from decimal import Decimal
 
 import pytest
 
@@ -195,6 +196,26 @@ def test_wrong_options_are_refused_before_any_request(connect, mock, options):
     with pytest.raises(InvalidCall):
         connect(mock.addresses).acquire("api", "ann", **options)
     assert mock.requests == []
+
+
+@pytest.mark.parametrize("count", [-1, 1.5, float("nan"), float("inf"), None, True, "2", Decimal(2)], ids=repr)
+def test_a_wrong_number_of_tokens_is_named(connect, mock, count):
+    limiter = connect(mock.addresses)
+    for call in (limiter.acquire, limiter.reserve, limiter.charge, limiter.grant):
+        with pytest.raises(InvalidCall) as caught:
+            call("api", "ann", count)
+        assert f"is {count!r}: use an int" in str(caught.value)
+    assert mock.requests == []
+
+
+def test_other_whole_numbers_are_sent_as_ints(connect, mock):
+    class LibraryInteger:
+        def __index__(self):
+            return 2
+
+    for cost in (2.0, LibraryInteger()):
+        connect(mock.addresses).acquire("api", "ann", cost)
+    assert [repr(request.body["cost"]) for request in mock.requests] == ["2", "2"]
 
 
 @pytest.mark.parametrize("nodes", [[], "", "a:1,", "a:port", "a:99999", "ftp://a", "http://a/v1", "a b:1", "[::1"])

@@ -35,7 +35,14 @@ export function checkKey(key) {
  */
 export function checkCount(name, value) {
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
-  throw new InvalidCall(`'${name}' must be a whole number from 0 to 2^53 - 1, and not ${typeof value} ${value}`);
+  throw new InvalidCall(`'${name}' must be a whole number from 0 to 2^53 - 1, and not ${describe(value)}`);
+}
+
+/** @type {(value: unknown) => string} */
+function describe(value) {
+  if (typeof value === "string") return `the string ${JSON.stringify(value)}`;
+  if (typeof value === "bigint") return `the bigint ${value}n`;
+  return typeof value === "object" && value !== null ? "an object" : String(value);
 }
 
 /** @type {(name: string, value: unknown) => number} */

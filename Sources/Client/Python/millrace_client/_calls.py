@@ -8,7 +8,7 @@ from typing import Any, Literal, TypedDict, Unpack
 
 from ._answers import Decision, KeyState, Usage, decision_of, key_state_of, usage_of
 from ._cluster import Call, Cluster, Node
-from ._encoding import call_id, checked_key, checked_seconds, milliseconds, present, target
+from ._encoding import call_id, checked_count, checked_key, checked_seconds, milliseconds, present, target
 from ._errors import InvalidCall, log
 from ._reservation import Hold
 from ._slot import Lease
@@ -180,7 +180,8 @@ class Calls:
     ) -> Steps[KeyState | None]:
         """Adds tokens to the key's current windows, or with `lasting` to its credits."""
         path = target("rules", rule, "keys", checked_key(key), "grant", plan=plan)
-        return self._change(key, "POST", path, {"tokens": tokens, "lasting": lasting}, idempotency_key, timeout)
+        body = {"tokens": checked_count("tokens", tokens), "lasting": lasting}
+        return self._change(key, "POST", path, body, idempotency_key, timeout)
 
     def reset(
         self,
@@ -259,7 +260,7 @@ class Calls:
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
-    return {"rule": rule, "key": checked_key(key), "cost": cost} | present(plan=plan)
+    return {"rule": rule, "key": checked_key(key), "cost": checked_count("cost", cost)} | present(plan=plan)
 
 
 def _fields(change: KeyChange) -> dict[str, Any]:

@@ -1,8 +1,10 @@
 """Turns arguments into the parts of a request, and refuses those that would change on the way."""
 
 import math
+import operator
 import re
 import uuid
+from contextlib import suppress
 from typing import Any
 from urllib.parse import quote
 
@@ -25,6 +27,15 @@ def checked_key(key: str) -> str:
             f"a key must be a str of 1 to {MAXIMUM_KEY_BYTES} bytes in UTF-8, without lone surrogates", "invalid-key"
         )
     return key
+
+
+def checked_count(name: str, count: Any) -> int:
+    """A number of tokens. It may also be a whole float, or an integer of a library such as NumPy."""
+    with suppress(TypeError):
+        whole = int(count) if isinstance(count, float) and count.is_integer() else operator.index(count)
+        if whole >= 0 and not isinstance(count, bool):
+            return whole
+    raise InvalidCall(f"'{name}' is {count!r}: use an int of 0 or more")
 
 
 def call_id(given: str | None) -> str:

@@ -4,7 +4,7 @@ from typing import Any, Literal
 
 from ._answers import Decision, Settlement, decision_of, reason_for
 from ._cluster import Answer, Call, Cluster
-from ._encoding import target
+from ._encoding import checked_count, target
 from ._errors import InvalidCall, MillraceError, Refused, log
 from ._steps import Steps
 
@@ -37,8 +37,7 @@ class Hold:
         has expired, and `Refused` if the key cannot owe the tokens above it. In both cases, all reserved tokens count.
         """
         self.require()
-        if isinstance(actual, bool) or not isinstance(actual, int) or actual < 0:
-            raise InvalidCall(f"'actual' is {actual!r}: use an int of 0 or more")
+        actual = checked_count("actual", actual)
         if self._end not in (None, actual):
             how = "cancelled" if self._end == "cancelled" else f"committed with {self._end} tokens"
             raise InvalidCall(f"the reservation was {how} already; charge further tokens")
