@@ -39,10 +39,8 @@ package struct Histories {
         judges.contains { $0.closesWindowOfTurn(during: times) }
     }
 
-    package mutating func gaveUpTurn(
-        of permit: Model.Permit, id: String?, asked: Double, dueIn: Double, at time: Double
-    ) {
-        for i in judges.indices { judges[i].gaveUpTurn(of: permit, id: id, asked: asked, dueIn: dueIn, at: time) }
+    package mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double, at time: Double) {
+        for i in judges.indices { judges[i].gaveUpTurn(of: permit, asked: asked, dueIn: dueIn, at: time) }
     }
 
     package mutating func blockedLate(by call: Model.Call) {

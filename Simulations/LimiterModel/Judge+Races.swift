@@ -174,8 +174,8 @@ extension Judge {
                     model[name].windows, model[name].blockedUntil
                 )
                 (uncounted.model[name].credits, uncounted.model[name].ids) = (model[name].credits, model[name].ids)
-                // With an id they stay for its repeat, unless its turn is given up.
-                guard call == call.plain || done.model.turns(of: name) != model.turns(of: name) else { continue }
+                // With an id they stay for its repeat.
+                guard call == call.plain else { continue }
                 (returned.model[name].credits, returned.model[name].ids) = (model[name].credits, model[name].ids)
                 // Tokens that were counted too late go back, and leave their window open.
                 for (counter, window) in key.windows {
@@ -250,7 +250,7 @@ extension Judge {
             Doubt(
                 fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more), crashed: min($0.crashed, $1.crashed),
                 seconds: max($0.seconds, $1.seconds),
-                unlogged: max($0.unlogged, $1.unlogged), hasUnlistedTurns: $0.hasUnlistedTurns || $1.hasUnlistedTurns)
+                unlogged: max($0.unlogged, $1.unlogged), hadTurns: $0.hadTurns || $1.hadTurns)
         }
         return true
     }

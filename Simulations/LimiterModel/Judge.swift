@@ -17,8 +17,8 @@ package struct Judge {
         /// The part of `more` that short allowances may have, and when a slower rate has got it back.
         var lent: Double = 0
         var returnsAt: Double = .infinity
-        /// Whether a crash has come too soon after a call for the log to list the key's turns.
-        var hasUnlistedTurns: Bool = false
+        /// Whether calls have waited. A crash then keeps their turns, and the rests of earlier reservations.
+        var hadTurns: Bool = false
     }
 
     var model = Model()
@@ -81,7 +81,7 @@ package struct Judge {
             // A look shows a window until the next one would end.
             key.windows.flatMap { period, window in
                 window.taken?.keys.map { $0 + period.length } ?? [window.end, window.end + period.length]
-            } + [key.blockedUntil]
+            } + [key.blockedUntil] + key.bucket.turns.map { model.now + $0.dueIn }
         }
         for turn in model.reservations.values where turn.dueAt > turn.takenAt {
             ends.append(turn.dueAt)
@@ -105,19 +105,14 @@ package struct Judge {
     }
 
     /// Notes that a node has given up the turn of a request that was made at `asked`.
-    mutating func gaveUpTurn(of permit: Model.Permit, id: String?, asked: Double, dueIn: Double, at time: Double) {
-        let turns: [Int] = model.turns(of: permit.name)
-        guard let turn = model.leaveTurn(of: permit, id: id, asked: asked, dueIn: dueIn, at: time) else { return }
-        let isFromBeforeCrash: Bool = model.reservations[turn]!.takenAt < crashedAt
+    mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double, at time: Double) {
+        guard let turn = model.leaveTurn(of: permit, asked: asked, dueIn: dueIn, at: time) else { return }
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
         returning = returning.filter { $0.time > time - Judge.returnTime } + [(permit.name, Double(permit.cost), time)]
-        guard isFromBeforeCrash, turn != turns.last || doubt(of: permit.name).hasUnlistedTurns else { return }
-        doubts[permit.name]?.more += Double(permit.cost)
     }
 
     /// Notes that nodes will be killed as soon as this call has been answered.
     mutating func willCrash(after call: Model.Call) {
-        for name in names(of: call) { doubts[name]?.hasUnlistedTurns = true }
         // The log has a new rule before it has the new bounds of its keys.
         guard case .put = call else { return }
         for (name, tokens) in outdatedCovers { doubts[name]?.more += tokens }
@@ -143,7 +138,6 @@ package struct Judge {
             doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision
             // The reports on them were in the owner's memory.
             if afterCrash { doubts[name]!.lent = 0 }
-            if afterCrash { doubts[name]!.more += gaps(in: model[name].bucket) }
         }
         guard afterCrash else { return }
         // A busy key may also lose what it has spent in its busiest two seconds.
@@ -209,9 +203,6 @@ package struct Judge {
                 isLent && answer.status == .refused && !answer.blocked.contains(true)
                 && (0...Judge.shortLife).contains(answer.retryAfter)
             let isAlone: Bool = isAlone && answers.count == 1 && !isLent
-            model.laterRefusals =
-                answer.blocked.contains(true) ? ordered[(number + 1)...].count { $0.status == .refused } : nil
-            defer { model.laterRefusals = nil }
             guard let expected = follow(call, answer, isAlone: isAlone, takesOtherCount: number >= otherCountFrom)
             else {
                 if keepsRates, answer.status == .refused {
@@ -274,7 +265,11 @@ package struct Judge {
         let other = fitting.first { reading in
             takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
         }
-        guard let first = other ?? fitting.first,
+        // Only the time of its turn says whether a call has got a dead one.
+        let hasDeadTurns: Bool = names(of: call).contains { model[$0].bucket.turns.contains(where: \.isDead) }
+        func error(of reading: Model.Answer) -> Double { abs((reading.dueIn ?? 0) - (answer.dueIn ?? 0)) }
+        let nearest = hasDeadTurns ? fitting.min { error(of: $0.answer) < error(of: $1.answer) } : nil
+        guard let first = other ?? nearest ?? fitting.first,
             (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
             isOnTime(answer, to: call, by: readings),
             !isAlone || lent > 0 || answer.hasRemaining(within: readings.map(\.answer)),
@@ -311,18 +306,13 @@ package struct Judge {
         return (first - 2 * precision...last + 2 * precision).contains(due)
     }
 
-    /// The refill that a bucket has no room for before its turns come.
-    private func gaps(in bucket: Model.Bucket) -> Double {
-        bucket.hasTurns ? bucket.freeTurns(for: bucket.burst).last! * bucket.perSecond - bucket.used : 0
-    }
-
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
 
     /// The model itself, and then with the least and the most that each key may have used. The keys may
     /// have drained at the rates of `changed` too.
     func readings(of names: [Model.Name], through changed: Model) -> [Model] {
         var exact: Model = model
-        (exact.extraUsage, exact.leeways, exact.sparedKeys, exact.callTime) = ({ _, _ in 0 }, [:], [], 0)
+        (exact.extraUsage, exact.keysWithoutDeadTurns, exact.sparedKeys, exact.callTime) = ({ _, _ in 0 }, [], [], 0)
         return names.reduce([exact]) { readings, name in
             let doubt: Doubt = doubt(of: name)
             let precision: Double = precision
@@ -345,8 +335,7 @@ package struct Judge {
                         let cost: Double = choice.seconds * rate.perSecond
                         return choice.tokens + (choice.isSpared && cost > 0 ? max(cost, logged) : cost) - less
                     }
-                    // After a restart, turns may come early, so nobody may go ahead of them.
-                    new.leeways[name] = choice.isSpared && choice.seconds > 0 ? -.infinity : -4 * choice.seconds
+                    if choice.isSpared { new.keysWithoutDeadTurns.insert(name) }
                     new.callTime = max(reading.callTime, -choice.seconds)
                     if choice.isSpared { new.sparedKeys.insert(name) }
                     return new
@@ -380,7 +369,7 @@ package struct Judge {
             }
             if bucket.used > 0 { usedUntil[name] = min(time, model.now + bucket.used / bucket.perSecond) }
             // The refill that a full bucket has had no room for.
-            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used - gaps(in: bucket))
+            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
             let isBack: Bool = time >= doubt.returnsAt
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
@@ -389,7 +378,7 @@ package struct Judge {
                 unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),
                 returnsAt: isBack ? .infinity : doubt.returnsAt,
-                hasUnlistedTurns: doubt.hasUnlistedTurns && spilled == 0)
+                hadTurns: doubt.hadTurns && spilled == 0)
         }
         model.advance(to: time)
     }
@@ -407,12 +396,12 @@ package struct Judge {
         outdatedCovers = [:]
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
+            if !new.turns.isEmpty { doubts[name]!.hadTurns = true }
             // Two permits for one key reach its owner as two requests.
             let isBusy: Bool = old.used > 0 || model.names(of: call).count { $0 == name } > 1
             if new.used > old.used, isBusy { recent.append((name, new.used - old.used, model.now)) }
             let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
-            if old.hasTurns { doubts[name]!.hasUnlistedTurns = true }
             outdatedCovers[name] = Judge.loggedCost(of: Doubt(seconds: Judge.crashCost), to: old)
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond)
@@ -437,8 +426,8 @@ package struct Judge {
         guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
-        if reservation.takenAt < crashedAt {
-            doubt.more += max(0, gaps(in: model[name].bucket) - gaps(in: before[name].bucket))
+        if doubt.hadTurns, reservation.takenAt < crashedAt || id < 0 && doubt.seconds >= Judge.crashCost {
+            doubt.more += before[name].bucket.used - model[name].bucket.used
         }
         // What has drained of it depends on what was ahead of it.
         doubt.fewer += precision * fastest[id]! + doubt.more

@@ -47,7 +47,7 @@ extension SystemTests {
             }
         }
 
-        @Test("A waiting call is not billed if it disconnects, or if its node is the last to stop")
+        @Test("A waiting call without an id is not billed if it disconnects, or if its node is the last to stop")
         func turnsThatAreGivenUp() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 try cluster.apply(#"{"rules":[{"name":"r","rate":"1/10m","quota":"100/month"}]}"#)
@@ -69,14 +69,14 @@ extension SystemTests {
                 var callers = try [nil, "a", "a"].map(wait)
                 try #require(try isUsed(3))
                 callers.removeAll()
-                #expect(try isUsed(1))
+                #expect(try isUsed(2))
 
-                callers = try [nil, "a", "b"].map(wait)
-                try #require(try isUsed(4))
+                callers = try [nil, nil, "b"].map(wait)
+                try #require(try isUsed(5))
                 for node in cluster.nodes { #expect(cluster.terminate(node) == .exited(0)) }
                 for caller in callers { #expect(try caller.readToEnd().starts(with: "HTTP/1.1 503".utf8)) }
                 try cluster.startAll()
-                #expect(try isUsed(1))
+                #expect(try isUsed(3))
             }
         }
 

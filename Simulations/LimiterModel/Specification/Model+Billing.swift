@@ -8,9 +8,6 @@ extension Model {
         var settled: Settled?
         var since: Double
         var until: Double
-        /// If its turn was given up, its repeat is decided anew. But it counts in no period whose window has kept it.
-        var isGivenUp: Bool = false
-        var keptIn: Set<Period.Counter> = []
     }
 
     /// A call that has succeeded under this id succeeds again, and changes nothing. Any other one gets 422.
@@ -28,12 +25,8 @@ extension Model {
             names = (reservations[number].map { [$0.permit.name] } ?? []) + [Name(rule: "", key: "#\(number)")]
         case .put, .delete, .throttle, .count, .usage, .once: preconditionFailure("\(call) takes no id")
         }
-        let earlier: [Remembered] = names.compactMap { self[$0].ids[id] }
-        let keptIn: Set<Period.Counter> = earlier.first { $0.call == essence }?.keptIn ?? []
-        trial.countedIn = keptIn
+        let known: [Remembered] = names.compactMap { self[$0].ids[id] }
         let answer: Answer = trial.apply(call, at: now)
-        trial.countedIn = []
-        let known: [Remembered] = earlier.filter { !$0.isGivenUp }
         let isSame: Bool = known.allSatisfy { $0.call == essence }
         if !isValid(call) {
             // A call for tokens is replayed although its rule has since lost its plan, or room for its cost.
@@ -46,23 +39,18 @@ extension Model {
             if case .key(let rule, let key, let plan, _) = call {
                 replay = apply(.key(rule: rule, key: key, plan: plan, .look), at: now)
             }
-            for (number, turn) in reservations where turn.id == id && turn.takenAt == first.since {
-                if names == [turn.permit.name] { reservations[number]!.callers.append(now) }
-            }
             (replay.isReplayed, replay.settled) = (true, first.settled)
             return replay
         }
         // A commit of too many tokens has ended its reservation all the same.
         let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
-        for number in trial.reservations.keys where number < 0 && reservations[number] == nil {
-            trial.reservations[number]!.id = id
-        }
+        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn]!.hasID = true }
         self = trial
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
             self[name].ids[id] = Remembered(
                 call: essence, status: answer.status, settled: answer.settled, since: now,
-                until: now + max(least, life), keptIn: keptIn)
+                until: now + max(least, life))
         }
         return answer
     }

@@ -15,9 +15,9 @@ extension Model {
         var rate: Double = 0
         /// The wait for its rate, if that is within the delay.
         var turn: Double = 0
-        /// Whether these would refuse it even if all calls that wait gave up.
+        var deadTurn: Int?
+        /// Whether its quotas would refuse it even if all calls that wait gave up.
         var isOverQuota: Bool = false
-        var isOverRate: Bool = false
         /// Whether an earlier permit for its key has another rate. Then its call only looks, unless it passes.
         var changesRate: Bool = false
 
@@ -60,19 +60,17 @@ extension Model {
                 && (answer.status != .neverPasses && waits.rate < .infinity || waits.quota == .infinity)
         }
         for (i, waits) in all.enumerated() {
-            let (name, cost) = (waits.permit.name, waits.permit.cost)
+            let name: Name = waits.permit.name
             let reachesRate: Bool = waits.reachesRate && reachesRates
-            let blamesTurns: Bool = self[name].bucket.hasTurns || waits.quota > 0 && !waits.isOverQuota
-            let isOverRate: Bool = reachesRate ? waits.isOverRate : waits.rate > 0 && !blamesTurns
+            let isOverRate: Bool = waits.rate > 0 && (waits.quota == 0 || waits.isOverQuota)
             if reachesRate { self[name].bucket.follow(waits.limits) }
-            if reachesRate, waits.rate > 0 { self[name].bucket.refuse(cost) }
             var windows: [Period.Counter: Double] = [:]
             let credits: Int = self[name].credits
             let found: Window? = waits.limits.longestQuota.map { window(of: name, $0.period, tokens: $0.tokens) }
             // Until its turn has come, a request that may wait can be undone like a reservation.
-            let turn: (id: Int, life: Double)? =
-                waits.delay > 0 && !waits.rule.isShadow
-                ? (min(0, reservations.keys.min() ?? 0) - 1, waits.delay + 60) : nil
+            let mayWait: Bool = waits.delay > 0 && !waits.rule.isShadow && answer.status == .ok
+            if mayWait { lastTurn -= 1 }
+            let turn: (id: Int, life: Double)? = mayWait ? (lastTurn, waits.delay + 60) : nil
             let held: (id: Int, life: Double)? = reserving ?? turn
             let dueIn: Double = turn == nil ? waits.turn : toldTurn ?? waits.turn
             if answer.status == .ok, waits.longest == 0 {
@@ -89,15 +87,13 @@ extension Model {
                 reservations[id] = Reservation(
                     permit: waits.permit, takenAt: now, deadline: now + life, windows: windows,
                     credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, found: found,
-                    plan: waits.limits.plan,
-                    callers: [now], dueAt: now + dueIn, finalAt: finalAt)
+                    plan: waits.limits.plan, dueAt: now + dueIn, finalAt: finalAt)
             }
             // Only a caller that is over its own limit is blocked, and further requests do not extend the block.
             let isOver: Bool = waits.isOverQuota || isOverRate && !sparedKeys.contains(name)
             if answer.status == .refused, isOver, waits.block == 0, !waits.rule.isShadow, let time = waits.rule.blockFor
             {
                 (self[name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
-                if reachesRate { self[name].bucket.mayHaveRefused += Double(cost * (laterRefusals ?? 0)) }
             }
         }
         if answer.status == .ok {
@@ -130,7 +126,11 @@ extension Model {
     {
         let (name, cost) = (waits.permit.name, waits.permit.cost)
         self[name].bucket.follow(waits.limits)
-        if waits.limits.rate != nil { self[name].bucket.take(cost, reserving: id, dueIn: dueIn) }
+        if let dead = waits.deadTurn {
+            self[name].bucket.revive(dead, as: id)
+        } else if waits.limits.rate != nil {
+            self[name].bucket.take(cost, reserving: id, dueIn: dueIn)
+        }
         return count(cost, for: name, waits.limits)
     }
 
@@ -171,36 +171,26 @@ extension Model {
         }
         if let rate = limits.rate {
             let burst: Int = rule.burst(of: rate, isCritical: isCritical)
-            let extra: Double = extraUsage(permit.name, rate)
             let cost: Int = total { $0.rate != nil }
             var bucket: Bucket = self[permit.name].bucket
             bucket.follow(limits)
-            var times: [Double] = [wait(of: permit.name, for: cost, rate, burst: burst)]
-            if delay == 0 { times[0] += bucket.idleTime(untilDrained: times[0] * rate.perSecond, extra: extra) }
-            // Only a call that may wait goes ahead of those that do.
-            if times[0] > 0, delay > 0, waits.longest == 0 {
-                times = bucket.freeTurns(for: permit.cost, extra: extra, leeway: leeways[permit.name] ?? 0)
+            var time: Double = wait(of: permit.name, for: cost, rate, burst: burst)
+            if time > 0, waits.longest == 0, !keysWithoutDeadTurns.contains(permit.name),
+                let dead = bucket.deadTurn(for: cost, within: delay)
+            {
+                (waits.deadTurn, time) = (dead, bucket.turns[dead].dueIn)
             }
-            // A retry may be a second late, and must still meet the free turn that it was told of.
-            let retry: Double = times.count > 1 && delay > 1 ? times[0] - delay : times.last!
-            waits.rate = cost > burst ? .infinity : times[0] > delay ? retry : 0
-            waits.turn = min(times[0], delay)
-            // Refused calls may be the retries of callers that have left. So they are over the limit only if they
-            // would not fit in place of all turns.
-            let others: Double = laterRefusals.map { Double(cost * $0) + bucket.mayHaveRefused } ?? 0
-            let asked: Double = extra + others + Double(cost - burst)
-            waits.isOverRate = waits.rate > 0 && (bucket.usedByRefused ?? .infinity) + asked > delay * rate.perSecond
+            waits.rate = cost > burst ? .infinity : time > delay ? time : 0
+            waits.turn = min(time, delay)
         }
         return waits
     }
 
     /// A request that does not reach its rate leaves the key's usage to drain as before.
     private func waitAtRateInForce(of waits: Waits) -> Double {
-        let (name, bucket): (Name, Bucket) = (waits.permit.name, self[waits.permit.name].bucket)
-        guard let rate = waits.limits.rate, rate.perSecond != bucket.perSecond, bucket.perSecond > 0, waits.rate > 0
-        else { return waits.rate }
-        let lacking: Double = waits.rate * rate.perSecond
-        return lacking / bucket.perSecond + bucket.idleTime(untilDrained: lacking, extra: extraUsage(name, rate))
+        let inForce: Double = self[waits.permit.name].bucket.perSecond
+        guard let rate = waits.limits.rate, inForce > 0 else { return waits.rate }
+        return waits.rate * rate.perSecond / inForce
     }
 
     /// The soonest time to ask again for a quota's tokens that may come back.
@@ -225,10 +215,6 @@ extension Model {
         var opened: [Period.Counter: Double] = [:]
         for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
             var window: Window = window(of: name, period, tokens: tokens)
-            guard !countedIn.contains(period.counter) else {
-                self[name].windows[period.counter] = window
-                continue
-            }
             let credits: Int =
                 period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
             window.take(cost, paying: credits)
@@ -267,17 +253,13 @@ extension Model {
         reservations.filter { $0.key < 0 && $0.value.permit.name == name }.keys.sorted(by: >)
     }
 
-    /// The call that was made at `asked` no longer waits. Returns its turn if no repeat does. That must be cancelled.
-    mutating func leaveTurn(of permit: Permit, id: String?, asked: Double, dueIn: Double, at time: Double) -> Int? {
+    /// The call without an id that was made at `asked` no longer waits. Returns its turn, which must be cancelled.
+    mutating func leaveTurn(of permit: Permit, asked: Double, dueIn: Double, at time: Double) -> Int? {
         // Equal calls at once differ only in their turns.
         func distance(_ number: Int) -> Double { abs(reservations[number]!.dueAt - asked - dueIn) }
         for number in turns(of: permit.name).reversed().sorted(by: { distance($0) < distance($1) }) {
             let turn: Reservation = reservations[number]!
-            guard turn.id == id, id != nil || turn.permit == permit,
-                let at = turn.callers.firstIndex(where: { abs($0 - asked) < 1e-3 })
-            else { continue }
-            reservations[number]!.callers.remove(at: at)
-            guard turn.callers.count == 1 else { return nil }
+            guard !turn.hasID, turn.permit == permit, abs(turn.takenAt - asked) < 1e-3 else { continue }
             let key: Key = self[permit.name]
             let quota: Quota? = rules[permit.rule]?.limits(of: permit.key, plan: turn.plan, terms: key.terms)
                 .longestQuota
@@ -300,17 +282,9 @@ extension Model {
                 let freed: Int = min(turn.permit.cost - window.overdraft(quota.tokens), window.fromCredits)
                 if freed > 0 { (reservations[number]!.credits, reservations[number]!.paidIn) = (freed, counter) }
             }
-            var keptIn: Set<Period.Counter> = []
-            for (counter, finalAt) in turn.finalAt {
-                let exists: Bool = turn.windows[counter].flatMap { self[permit.name].windows[counter]?.has($0) } == true
-                if time >= finalAt || !exists { keptIn.insert(counter) }
-                guard time >= finalAt else { continue }
+            for (counter, finalAt) in turn.finalAt where time >= finalAt {
                 reservations[number]!.windows[counter] = nil
                 if counter == reservations[number]!.paidIn { reservations[number]!.credits = 0 }
-            }
-            if let id, self[permit.name].ids[id]?.since == turn.takenAt {
-                self[permit.name].ids[id]!.isGivenUp = true
-                self[permit.name].ids[id]!.keptIn.formUnion(keptIn)
             }
             return number
         }

@@ -61,9 +61,6 @@ extension Model {
             taken?[opened, default: 0] += tokens
         }
 
-        /// Whether it or the one before it was opened at this time.
-        func has(_ time: Double) -> Bool { time == opened || time == previousOpened }
-
         mutating func giveBack(_ tokens: Int, credits: Int, toWindowOpened time: Double) {
             taken?[time]? -= tokens
             if time == opened { (used, fromCredits) = (used - tokens, fromCredits - credits) }

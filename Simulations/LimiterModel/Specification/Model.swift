@@ -35,9 +35,8 @@ package struct Model {
         /// That period's window before it was counted, and the plan that has decided.
         var found: Window?
         var plan: String?
-        /// For a turn: its idempotency key, and when each of the calls that wait for it was made.
-        var id: String?
-        var callers: [Double]
+        /// Whether it is the turn of a call with an idempotency key, which is never undone.
+        var hasID: Bool = false
         var dueAt: Double
         /// When the bill of each window becomes final. Tokens that come back later stay on it.
         var finalAt: [Period.Counter: Double]
@@ -45,24 +44,21 @@ package struct Model {
 
     private(set) var rules: [String: Rule] = [:]
     var keys: [Name: Key] = [:]
+    /// The calls that may wait are here too, under numbers below 0.
     var reservations: [Int: Reservation] = [:]
+    var lastTurn: Int = 0
     private(set) var now: Double = 0
     /// A judge knows neither the exact time of a call nor what a crash has cost. So it tries out more or fewer used
-    /// tokens of a rate, more or less room between turns, and refusals that block nobody.
+    /// tokens of a rate, dead turns that a new owner cannot offer, and refusals that block nobody.
     var extraUsage: (Name, Rate) -> Double = { _, _ in 0 }
-    var leeways: [Name: Double] = [:]
+    var keysWithoutDeadTurns: Set<Name> = []
     /// How long the call may take. Turns that come meanwhile no longer wait.
     var callTime: Double = 0
     var sparedKeys: Set<Name> = []
     /// The turn that the present call's caller was told.
     var toldTurn: Double?
-    /// How many equal calls are refused together with the present one, after it; nil if it was told of no block. They
-    /// may have reached the rate before the block.
-    var laterRefusals: Int?
     /// Whether the present call asks no rate for tokens, because its node knows that one of them has too few.
     var onlyLooks: Bool = false
-    /// The periods that have counted the present call already.
-    var countedIn: Set<Period.Counter> = []
 
     package init() {}
 

@@ -4,12 +4,11 @@ import MillraceNodeRuntime
 import MillraceSimulator
 
 // A request that waits for its turn is judged at once. If its node stops or its caller disconnects before the turn
-// comes, it is undone.
+// comes, it is undone, unless it has an idempotency key.
 
 extension ModelRun {
     struct Turn {
         var permit: Model.Permit
-        var id: String?
         var asked: Double
         var node: Int
         /// Nil at the embedded client, whose turns outlive the nodes.
@@ -18,13 +17,8 @@ extension ModelRun {
     }
 
     func noteTurn(of call: Model.Call, asked: Double, at node: Int, _ decision: Decision) {
-        guard case .acquire(let permits, _) = call.plain, decision.isAllowed, decision.dueIn > 0 else { return }
-        let id: String? = if case .once(let id, _) = call { id } else { nil }
-        turns.append(
-            Turn(
-                permit: permits[0], id: id, asked: asked, node: node, process: process(of: node),
-                decision: decision)
-        )
+        guard case .acquire(let permits, _) = call, decision.isAllowed, decision.dueIn > 0 else { return }
+        turns.append(Turn(permit: permits[0], asked: asked, node: node, process: process(of: node), decision: decision))
     }
 
     private func process(of node: Int) -> SimulatedNode.Process? {
@@ -32,8 +26,7 @@ extension ModelRun {
     }
 
     private func gaveUp(_ turn: Turn) {
-        judge.gaveUpTurn(
-            of: turn.permit, id: turn.id, asked: turn.asked, dueIn: Double(turn.decision.dueIn) / 1e9, at: now)
+        judge.gaveUpTurn(of: turn.permit, asked: turn.asked, dueIn: Double(turn.decision.dueIn) / 1e9, at: now)
     }
 
     /// Stops nodes as SIGTERM does.

@@ -87,15 +87,13 @@ extension Mutant {
             "model.crash-forgets-turns",
             "After a crash, a reservation's rest frees the places of requests that still wait (statement 5).",
             .remove(
-                "tenures[range].inheritQueues(isReleased: handovers[range] != nil, log: state[range])",
+                "if handovers[range] == nil { tenures[range].inheritQueues(log: state[range]) }",
                 in: "Sources/Cluster/Owners/Owner/Owner.swift")),
         Mutant(
-            "model.free-turn-ignores-the-burst",
-            "A call goes ahead of turns that then exceed the rate (statement 9).",
+            "model.dead-turn-goes-to-a-larger-call",
+            "A call gets a dead turn that has fewer tokens than it costs (statement 9).",
             .expression(
-                "max(0, min(room, turn.due + bucket.terms.tolerance - turn.end))", becomes: "room",
-                within: "room = turn.end == start ? max(0, min(room, turn.due + bucket.terms.tolerance - turn.end))",
-                in: "Sources/Cluster/Owners/Tenure/Tenure+FreeTurns.swift")),
+                "time <= turn.place.length", becomes: "true", in: "Sources/Cluster/Owners/Tenure/Turns.swift")),
         Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",

@@ -226,7 +226,7 @@ public final class MillraceClient: Service {
     /// In a rule with `reserveForCritical` only critical requests can wait. A normal one gets its answer at once.
     ///
     /// Throws `CancellationError` if the task is cancelled, and ``MillraceClientError/Code/stopped`` if the client
-    /// shuts down. If its turn has not come by then, its tokens go back.
+    /// shuts down. If its turn has not come by then, it gives that up, and is not billed.
     public func acquire(
         _ rule: String, key: String, cost: Int = 1, priority: Priority = .normal, within time: Duration
     ) async throws -> Decision {

@@ -15,7 +15,7 @@ package struct LoggedQueue: Hashable, Sendable {
     package var key: BucketID
     /// The lowest end of the places of the turns that it does not list. They lie below the others.
     package var unlistedEnd: AxisTime
-    /// In the order of their places.
+    /// In the order of their places. Only owners of 0.3.0 list any.
     package var turns: [Turn]
 
     package static let maximumTurns: Int = 32
@@ -24,7 +24,7 @@ package struct LoggedQueue: Hashable, Sendable {
         (self.key, self.unlistedEnd, self.turns) = (key, unlistedEnd, turns)
     }
 
-    /// Whether it lists no turn. Its owner may then change it without a word, within its ``unlistedEnd``.
+    /// Whether it lists no turn. Its owner may then give turns without a word, within its ``unlistedEnd``.
     package var isOpen: Bool { turns.isEmpty }
 
     /// The same queue without its list. No turn's place may begin before it is due.

@@ -4,6 +4,7 @@ package import MillraceLimiterCore
 
 // A request that waits for its turn has its tokens already. They go back if its caller disconnects, or if this node
 // stops before the turn comes. An embedded client keeps its own turns, so that they outlive its node.
+// A call with an idempotency key is never undone: its repeat gets the rest of its wait.
 
 extension Holder {
     /// A request that waits.
@@ -12,7 +13,7 @@ extension Holder {
         var due: ClockTime
         /// Then a stop lets it come.
         var isShort: Bool
-        /// What the log hears if it is given up. Repeats may wait at other nodes, and the log outlives the owners.
+        /// What the log hears if it is given up. The log outlives the owners.
         var givenUp: GivenUpTurn?
         /// What an embedded client has counted itself. It may belong to an allowance.
         var counted: AccountResult?
@@ -49,13 +50,17 @@ extension Holder {
         _ admission: AdmissionID?, of waiting: Waiting, from bucket: BucketID, in call: OpenCalls.Call?, now: ClockTime
     ) {
         decided[decided.count - 1].admission = admission
-        if let admission { noteTurn(of: waiting, in: call, taken: (admission, bucket), now: now) }
+        guard let admission else { return }
+        if call?.id == nil {
+            noteTurn(admission, of: waiting, from: bucket, in: call, now: now)
+        } else if role.isClient {
+            _ = takeTurn(named: admission.value)
+        }
     }
 
     /// Notes the turn of the request that was just decided, if it has one.
-    mutating func noteTurn(
-        of waiting: Waiting, in call: OpenCalls.Call?, taken: (admission: AdmissionID, bucket: BucketID)?,
-        now: ClockTime
+    private mutating func noteTurn(
+        _ admission: AdmissionID, of waiting: Waiting, from bucket: BucketID, in call: OpenCalls.Call?, now: ClockTime
     ) {
         let wait: Int64 = decided[decided.count - 1].decision.dueIn
         // Without its span, a client's permit comes back as a turn does.
@@ -66,7 +71,7 @@ extension Holder {
         else { return }
         let counted: AccountResult? = call?.steps.permits[0].account
         if role.isClient {
-            guard let name = taken?.admission.value else { return }
+            let name: UInt64 = admission.value
             let due: ClockTime = now + min(wait, Rule.maximumDelay)
             (decided[decided.count - 1].decision.turnNumber, decided[decided.count - 1].decision.turn) = (name, due)
             let givenUp: GivenUpTurn? = takeTurn(named: name)
@@ -78,14 +83,11 @@ extension Holder {
         else { return }
         turns.lastNumber += 1
         decided[decided.count - 1].decision.turnNumber = turns.lastNumber
-        var givenUp = GivenUpTurn(call?.id?.key, of: key, due: call?.firstResult ?? 0)
-        // A repeat has taken nothing.
-        if let (admission, bucket) = taken {
-            var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
-            part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
-            let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
-            givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: counted?.undoing)
-        }
+        var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
+        part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
+        let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
+        var givenUp = GivenUpTurn(nil, of: key, due: 0)
+        givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: counted?.undoing)
         guard waiting.sink >= 0 else {
             turns.inTransit[turns.lastNumber] = givenUp
             return
@@ -145,7 +147,7 @@ extension Holder {
         let ended: [Turn] = turns.list.filter(hasEnded)
         turns.list.removeAll { last != nil || hasEnded($0) }
         turns.hasAbandoned = false
-        // The latest first, so that few others have to move.
+        // The latest first, so that each finds no later turn of this process.
         for turn in ended.reversed() {
             if var givenUp = turn.givenUp {
                 if !turn.isAbandoned { givenUp.stoppedAt = logTime }

@@ -8,20 +8,12 @@ import Testing
 /// What a tenure makes of the usage from earlier ones.
 struct InheritanceTests {
     /// Six returned tokens lie below a request for five that waits for a second.
-    private func benchWithGap(in format: Format = .newest) -> OwnerBench {
-        let bench = OwnerBench(seconds: 1, burst: 10, format: format)
-        bench.take(6) { $0.reservation = 1 }
+    private func benchWithGap() -> OwnerBench {
+        let bench = OwnerBench(seconds: 1, burst: 10)
+        bench.take(6)
         #expect(bench.take(5) { $0.maximumWait = 2_000_000_000 } == 1)
-        bench.refund(6)
+        bench.take(-6)
         return bench
-    }
-
-    /// Nodes of earlier releases could not read that.
-    @Test(arguments: [(Format.keys, 0), (.calls, 6_000_000_000)] as [(Format, Int64)])
-    func aVerdictTellsOfIdleTimeOnlyOnceTheLogHasSwitched(format: Format, fullIn: Int64) {
-        let look = WaitingGroup(firstTicket: 1, count: 1, time: 0, maximumWait: 0)
-        let told = benchWithGap(in: format).report { $0.waiting = [look] }.verdicts.verdicts.last!.refill?.fullIn ?? 0
-        #expect((fullIn / 100 * 99...fullIn / 100 * 101).contains(told))
     }
 
     @Test func aGapSurvivesHandoversAndIsUsedOnce() {
@@ -32,9 +24,9 @@ struct InheritanceTests {
         #expect(bench.take(1) == 0)
     }
 
-    /// The request is due after one second, or after a tenth of one. Its five tokens drain from then on.
+    /// The request is due after one second, or after a tenth of one. The reservation ends before or after that.
     @Test(arguments: [(0.0, 0), (0.9, 0), (0, 2), (0.9, 2)] as [(Double, Double)])
-    func timeThatComesBackBelowAWaitingRequestDoesNotExpire(asked: Double, refunded: Double) {
+    func aReservationComesBackOnlyOnceTheRequestBehindItIsDue(asked: Double, refunded: Double) {
         let bench = OwnerBench(seconds: 1, burst: 10)
         bench.take(6) { $0.reservation = 1 }
         bench.wait(seconds: asked)
@@ -42,7 +34,7 @@ struct InheritanceTests {
         bench.wait(seconds: refunded)
         bench.refund(6)
         bench.wait(seconds: max(1, asked + refunded) + 3 - asked - refunded)
-        #expect(bench.used == 2)
+        #expect(bench.used == (refunded > 0 ? 2 : 7))
     }
 
     @Test func tokensOfARequestThatWaitsDoNotComeBackBeforeItIsDue() {

@@ -35,7 +35,7 @@ struct ClientTurnTests {
     @Test(arguments: [nil, 5, 1_000_000], [[], [ScriptStep.restart([0, 1, 2])]])
     func aCancelledWaitComesBack(quota: Int?, meanwhile: [ScriptStep]) {
         put(burst: 1, quota: quota)
-        #expect(turns(of: call) + turns(of: call) + turns(of: .once(id: "a", call)) == [0, 1, 2])
+        #expect(turns(of: call) + turns(of: call) + turns(of: call) == [0, 1, 2])
         for step in meanwhile + [.hangUp(node: ScriptStep.client)] { run.perform(step) }
         #expect(run.look()?.quotas.map(\.used) == (quota == nil ? [] : [1]))
         #expect(turns(of: call, at: 0, times: 2) == [1, 2] && run.disagreement == nil)
@@ -55,14 +55,5 @@ struct ClientTurnTests {
         }
         run.cluster.run(for: 120_000_000)
         #expect(turns.count == 8 && run.answers(to: call, at: 1)[0].dueIn == 0)
-    }
-
-    @Test func aWaitingCallExcusesARefusal() {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 1), blockFor: 3_600)
-        rule.delay = 150
-        run.call(.put(rule))
-        let answers = (0..<4).map { _ in run.answers(to: call, at: ScriptStep.client)[0] }
-        #expect(answers.map(\.status) == [.ok, .ok, .refused, .refused])
-        #expect(answers.suffix(2).map(\.blocked) == [[false], [true]])
     }
 }

@@ -1,8 +1,10 @@
+import MillraceClusterState
 import MillraceLimiterCore
 import MillraceLimiterModel
 import Testing
 
 @testable import MillraceModelRuns
+@testable import MillraceNodeRuntime
 @testable import MillraceSimulator
 
 /// Tokens that come back to a key with a queue after its owner has crashed. One token takes 100 seconds.
@@ -53,36 +55,7 @@ struct CrashedQueueTests {
         #expect(turn(9, at: staying) == 0 && run.disagreement == nil)
     }
 
-    /// The log has had no time to list the turn.
-    @Test(arguments: [0, 1]) func aRestComesBackBelowAnOpenQueue(furtherCrashes: Int) throws {
-        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
-        run.perform(.crashAfter(call(1), node: staying, killed: [owner]))
-        for _ in 0..<furtherCrashes { run.perform(.crash([try run.owner()])) }
-        cancel()
-        #expect([turn(8, at: staying), turn(5, at: staying)] == [0, 5] && run.disagreement == nil)
-    }
-
-    /// The second turn needs the whole burst, so the log must hear of it although the queue is open.
-    @Test func aLargerTurnKeepsItsPlaceInAnOpenQueue() {
-        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
-        run.perform(.hurriedCall(call(1), node: staying))
-        run.perform(.crashAfter(call(10), node: staying, killed: [owner]))
-        cancel()
-        #expect(turn(10, at: staying) == 21 && run.disagreement == nil)
-    }
-
-    @Test func aRestComesBackBelowALongQueue() {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 50, burst: 10))
-        rule.delay = 3_600
-        run.call(.put(rule))
-        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
-        run.perform(.call(call(1), node: staying, times: 50))
-        run.perform(.crash([owner]))
-        cancel()
-        #expect(turn(1, at: staying) == 21 && run.disagreement == nil)
-    }
-
-    @Test func aRestThatAnOpenQueueKeepsBlocksNobody() {
+    @Test func aRestThatAQueueKeepsBlocksNobody() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), blockFor: 86_400)
         rule.delay = 900
         run.call(.put(rule))
@@ -93,43 +66,27 @@ struct CrashedQueueTests {
         #expect(answer.status == .refused && answer.blocked == [false])
     }
 
-    @Test func aSmallTurnMovesIntoThePlaceOfAReservation() {
-        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 5), life: 3_600))
-        #expect([turn(5, at: staying), turn(2, at: staying)] == [0, 2])
-        run.perform(.crash([owner]))
-        cancel()
-        #expect(turn(5, at: staying) == 2 && run.disagreement == nil)
-    }
-
-    @Test(arguments: [1, 2]) func theLastTurnsComeBack(crashes: Int) throws {
+    @Test(arguments: [1, 2]) func turnsStayUsed(crashes: Int) throws {
         #expect(
             [turn(10, at: staying), turn(10, at: staying), turn(5, at: leaving), turn(5, at: leaving)] == [
                 0, 10, 15, 20,
             ])
         for _ in 0..<crashes { run.perform(.crash([owner])) }
         run.perform(.hangUp(node: leaving))
-        #expect(turn(10, at: staying) == 20 && run.disagreement == nil)
+        #expect(turn(10, at: staying) == 30 && run.disagreement == nil)
     }
 
-    /// An owner that is cut off could still use the first seconds of its place.
-    @Test func aTurnThatIsDueSoonKeepsSomeTime() throws {
-        let exact = run.now + 600
-        turn(10, at: staying)
-        run.perform(.wait(seconds: 488))
-        #expect(try #require(run.take(5, at: leaving).dueIn) < 12)
-        run.perform(.crash([owner]))
-        run.perform(.hangUp(node: leaving))
-        let due = try #require(run.answers(to: call(6), at: staying)[0].dueIn)
-        #expect((2...15).contains(run.now + due - exact))
-    }
-
-    @Test func aLongQueueKeepsItsLastTurns() {
-        turn(10, at: staying)
-        run.perform(.call(call(1), node: staying, times: 34))
-        turn(1, at: leaving)
-        run.perform(.crash([owner]))
-        run.perform(.hangUp(node: leaving))
-        #expect(turn(1, at: staying) == 35 && run.disagreement == nil)
+    /// The bound under the larger burst covers the turn already, so the log must hear of the queue by itself.
+    @Test func theLogKnowsAQueueThatBeginsWithinAnEarlierBound() throws {
+        var rule = Model.Rule("r", rate: Model.Rate(100, per: 1, burst: 100_000))
+        rule.delay = 3_600
+        run.call(.put(rule))
+        run.take(100_000)
+        rule.rate = Model.Rate(100, per: 1, burst: 50_000)
+        run.call(.put(rule))
+        #expect(run.take(1).dueIn ?? 0 > 400)
+        let bucket = try #require(run.cluster.bucket(owner, rule: "r", key: "k"))
+        #expect(run.cluster.nodes[owner].process!.runtime.state[bucket.range].queues.all.count == 1)
     }
 
     /// Its node repeats the refund after its restart, to an owner that has only the log.

@@ -33,8 +33,9 @@ struct GivenUpTurnTests {
 
     @Test(.slow, arguments: [0, 1, 2])
     func laterRequestsGetTheTurnsThatWereGivenUp(stopping: Int) throws {
-        put(burst: 1)
+        put(burst: 2)
         let (other, third) = ((stopping + 1) % 3, (stopping + 2) % 3)
+        try turns(at: [other])
         #expect(try turns(at: [other, stopping, stopping, other, stopping, other, stopping]) == Array(0...6))
         // The key changes owners while they wait.
         run.perform(.restart([third]))
@@ -54,7 +55,7 @@ struct GivenUpTurnTests {
     }
 
     /// No node knows how far the axis has fallen back while all were down.
-    @Test func noGapIsUsedOnceTheAxisMayHaveFallenBack() throws {
+    @Test func noDeadTurnIsOfferedOnceTheAxisMayHaveFallenBack() throws {
         put(burst: 1)
         try turns(at: [1, 0, 1])
         // These keep their turns, as an embedded client does.
@@ -93,46 +94,6 @@ struct GivenUpTurnTests {
         run.call(.put(rule))
         let answer = try #require(run.perform(.call(call, node: owner)).first)
         #expect(answer.status == .refused && !answer.blocked.contains(true) && run.disagreement == nil)
-    }
-
-    /// The two nodes that do not own the key at first have the turns. `stopping` lists those that stop.
-    @Test(.slow, arguments: [([0], [1, 4]), ([1], [3, 4]), ([0, 1], [1, 2])])
-    func afterASlowHandoverAGapKeepsItsLastTurn(stopping: [Int], next: [Int]) throws {
-        put(burst: 1)
-        let range = try #require(run.cluster.bucket(0, rule: "r", key: "k")).range
-        let owner = try #require(run.cluster.owner(of: range))
-        let holders = [(owner + 1) % 3, (owner + 2) % 3]
-        try turns(at: [owner, holders[0], holders[0], holders[1]])
-        for node in run.cluster.nodes { node.stall = 70_000_000 }
-        for _ in 0..<2 { run.perform(.restart([owner])) }
-        for i in stopping { run.perform(.restart([holders[i]])) }
-        #expect(try turns(at: [owner, owner]) == next)
-    }
-
-    /// The range has been idle, so the log covers nothing when the call comes.
-    @Test func aCallThatFitsBelowATurnWaitsForTheLog() {
-        put(burst: 10)
-        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 5), life: 3_600))
-        for (cost, node) in [(10, 2), (5, 0)] { run.take(cost, at: node) }
-        run.perform(.hangUp(node: 2))
-        run.call(.commit(id: 1, actual: 0))
-        run.perform(.wait(seconds: 20))
-        #expect(run.take(2).dueIn == 0 && run.disagreement == nil)
-    }
-
-    /// The turns at 400 and 500 seconds stay. After a handover, they need room to come early.
-    @Test(
-        arguments: [
-            ([.hangUp(node: 0)], [1, 2, 3, 6]), ([.hangUp(node: 0), .wait(seconds: 390)], [0, 0, 2, 3]),
-            ([.restart([0])], [1, 2, 5, 6]),
-        ] as [([ScriptStep], [Int])])
-    func laterRequestsGoAheadAsFarAsTheBurstAllows(steps: [ScriptStep], next: [Int]) throws {
-        put(burst: 3)
-        for node in [1, 1, 1, 0, 0, 0, 1, 1] {
-            run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: node))
-        }
-        for step in steps { run.perform(step) }
-        #expect(try turns(at: [2, 2, 2, 2]) == next)
     }
 
     @Test func aTurnComesBackAtTheKeysNewRate() throws {
@@ -179,24 +140,22 @@ struct GivenUpTurnTests {
     }
 
     @Test(.slow, arguments: [[0], [1, 0], [0, 1, 1]])
-    func aCallWithAnIdIsUndoneOnceNoCallerWaits(nodes: [Int]) throws {
+    func aCallWithAnIdIsNeverUndone(nodes: [Int]) throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(10))
         rule.delay = 3_600
         run.call(.put(rule))
         func used() -> Int? { run.answers(to: .key(rule: "r", key: "k", .look), at: 2)[0].state?.quotas[0].used }
         try turns(at: [2])
         #expect(try turns(at: nodes, id: "a") == nodes.map { _ in 1 })
-        for node in Set(nodes).sorted() {
-            #expect(used() == 2)
-            run.perform(.restart([node]))
-        }
-        #expect(used() == 1)
-        // Its repeat is a new call now.
-        #expect(try turns(at: [2]) + turns(at: [2], id: "a") == [1, 2] && used() == 3)
+        for node in Set(nodes).sorted() { run.perform(.restart([node])) }
+        #expect(try turns(at: [2]) + turns(at: [2], id: "a") == [2, 1] && used() == 3)
     }
 
     /// One call passes, and the other one waits for ten minutes or more.
-    private func queue(_ quotas: [Model.Quota], hasID: Bool, per seconds: Int = 600, at node: Int = 0) -> Model.Call {
+    @discardableResult
+    private func queue(_ quotas: [Model.Quota], hasID: Bool = false, per seconds: Int = 600, at node: Int = 0)
+        -> Model.Call
+    {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: seconds), quotas: quotas)
         (rule.delay, rule.rememberIdsFor) = (3_600, 7_200)
         run.call(.put(rule))
@@ -208,21 +167,21 @@ struct GivenUpTurnTests {
 
     private func usage() -> [Int] { run.look()?.quotas.flatMap { [$0.previousUsed, $0.used] } ?? [] }
 
-    @Test(.slow, arguments: [false, true]) func onlyAFinalWindowKeepsATurnAndARepeatIsOnNoOther(hasID: Bool) throws {
-        let call = queue([Model.Quota(10, per: .calendar(.minute))] + monthly(10), hasID: hasID)
+    @Test(.slow) func onlyAFinalWindowKeepsATurn() throws {
+        let call = queue([Model.Quota(10, per: .calendar(.minute))] + monthly(10))
         run.perform(.wait(seconds: 95 - run.now.truncatingRemainder(dividingBy: 60)))
         for node in [0, 1] {
             run.perform(.restart([node]))
             #expect(usage() == [2, 0, 0, 1])
             #expect(!run.perform(.call(call, node: node + 1))[0].isReplayed)
-            #expect(usage() == [2, hasID ? 0 : 1, 0, 2])
+            #expect(usage() == [2, 1, 0, 2])
         }
         #expect(run.disagreement == nil)
     }
 
-    @Test(arguments: [false, true]) func aDaysBillTakesBackTheLongestWait(hasID: Bool) {
+    @Test func aDaysBillTakesBackTheLongestWait() {
         run.perform(.wait(seconds: 86_390 - run.now.truncatingRemainder(dividingBy: 86_400)))
-        _ = queue([Model.Quota(10, per: .calendar(.day))], hasID: hasID, per: 3_600)
+        queue([Model.Quota(10, per: .calendar(.day))], per: 3_600)
         run.perform(.wait(seconds: 3_580))
         run.perform(.restart([0]))
         #expect(usage() == [1, 0] && run.disagreement == nil)
@@ -230,10 +189,10 @@ struct GivenUpTurnTests {
 
     @Test(.slow, arguments: [false, true], [0, 1, 2]) func theLastNodeToStopGivesUpLater(hasID: Bool, last: Int) throws
     {
-        _ = queue(monthly(10), hasID: hasID, at: last)
+        queue(monthly(10), hasID: hasID, at: last)
         run.perform(.shutDown(last: last))
-        #expect(usage() == [0, 1] && run.disagreement == nil)
-        #expect(try turns(at: [1]) == [6])
+        #expect(usage() == [0, hasID ? 2 : 1] && run.disagreement == nil)
+        #expect(try turns(at: [1]) == [hasID ? 12 : 6])
     }
 
     @Test(.slow, arguments: [0, 1, 2]) func aTurnThatPassesWhileAllAreDownComesBack(last: Int) throws {
@@ -251,29 +210,19 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [0, 0]) == [0, 1])
     }
 
-    @Test(arguments: [false, true]) func aCallerThatDisconnectsLeavesItsTurn(hasID: Bool) throws {
-        _ = queue(monthly(10), hasID: hasID)
+    @Test(arguments: [false, true]) func onlyACallWithoutAnIdLeavesItsTurnWhenItDisconnects(hasID: Bool) throws {
+        queue(monthly(10), hasID: hasID)
         run.perform(.hangUp(node: 0))
-        #expect(usage() == [0, 1] && run.disagreement == nil)
-        #expect(try turns(at: [1]) == [6])
+        #expect(usage() == [0, hasID ? 2 : 1] && run.disagreement == nil)
+        #expect(try turns(at: [1]) == [hasID ? 12 : 6])
     }
 
-    @Test(arguments: [[ScriptStep.hangUp(node: 0), .restart([1])], [.restart([1]), .hangUp(node: 0)]])
-    func oneAttemptDisconnectsAndTheOtherMeetsAStop(steps: [ScriptStep]) {
-        run.perform(.call(queue(monthly(10), hasID: true), node: 1))
-        let used = steps.map {
-            run.perform($0)
-            return usage()[1]
-        }
-        #expect(used == [2, 1] && run.disagreement == nil)
-    }
-
-    @Test(arguments: [false, true]) func aShortWaitIsNotBilledIfItsCallerDisconnects(hasID: Bool) throws {
+    @Test func aShortWaitIsNotBilledIfItsCallerDisconnects() throws {
         var rule = Model.Rule("r", rate: Model.Rate(4, per: 1, burst: 1), quotas: monthly(10))
         rule.delay = 5
         run.call(.put(rule))
         let call = Model.Call.acquire([Model.Permit("r", "k")])
-        for asked in [call, hasID ? .once(id: "a", call) : call] { _ = run.answers(to: asked, at: 0) }
+        for _ in 0..<2 { _ = run.answers(to: call, at: 0) }
         let decision = try #require(run.turns.last).decision
         run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [decision.turnNumber]) }
         run.cluster.run(for: 100_000_000)
@@ -281,8 +230,8 @@ struct GivenUpTurnTests {
         #expect(decision.dueIn < Decision.shortWait && state?.quotas[0].used == 1)
     }
 
-    @Test(arguments: [false, true]) func creditsThatPaidForALaterCallComeBackWithATurn(hasID: Bool) {
-        _ = queue(monthly(2), hasID: hasID)
+    @Test func creditsThatPaidForALaterCallComeBackWithATurn() {
+        queue(monthly(2))
         run.call(.key(rule: "r", key: "k", .credit(5)))
         run.perform(.call(.acquire([Model.Permit("r", "k")]), node: 1))
         #expect(run.look()?.credits == 4)
@@ -327,7 +276,7 @@ struct GivenUpTurnTests {
     {
         run.call(.put(Model.Rule("r", quotas: monthly(1))))
         run.call(.key(rule: "r", key: "k", .credit(5)))
-        _ = queue(monthly(1), hasID: false)
+        queue(monthly(1))
         run.call(.key(rule: "r", key: "k", change))
         #expect(run.look()?.credits == 4)
         run.perform(.hangUp(node: 0))
@@ -352,13 +301,13 @@ struct GivenUpTurnTests {
 
     enum Blocking: CaseIterable { case lockOutBeforeTheStop, lockOutAfterIt, operatorAfterIt }
 
-    @Test(.slow, arguments: Blocking.allCases, [nil, "a"])
-    func aLockOutEndsWithTheTurnThatAStoppedNodeHadKept(blocking: Blocking, id: String?) throws {
+    @Test(.slow, arguments: Blocking.allCases)
+    func aLockOutEndsWithTheTurnThatAStoppedNodeHadKept(blocking: Blocking) throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 20, burst: 2), quotas: monthly(3))
         (rule.delay, rule.blockFor) = (3_600, 3_600)
         run.call(.put(rule))
         try turns(at: [0, 0])
-        try turns(at: [2], id: id)
+        try turns(at: [2])
         func take(_ cost: Int = 1) -> Model.Answer {
             run.answers(to: .acquire([Model.Permit("r", "k", cost: cost)]), at: 0)[0]
         }
@@ -408,14 +357,6 @@ struct GivenUpTurnTests {
         #expect(run.look()?.rateRemaining == 94 && run.disagreement == nil)
     }
 
-    @Test(arguments: [0, 50_000_000, 2_500_000_000]) func aRepeatGetsTheTurnThatItsCallerHasLeft(pause: Int64) throws {
-        _ = queue(monthly(10), hasID: true)
-        let turn = try #require(run.turns.last).decision.turnNumber
-        run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [turn]) }
-        run.cluster.run(for: pause)
-        #expect(try turns(at: [1], id: "a") + turns(at: [2]) == [6, 12])
-    }
-
     @Test func aRepeatWithPermitsWaitsForTheTurn() throws {
         put(burst: 1)
         try turns(at: [0])
@@ -423,8 +364,6 @@ struct GivenUpTurnTests {
         let bucket = try #require(run.cluster.bucket(1, rule: "r", key: "k"))
         let call = Call(taking: [.init(bucket: bucket, key: Array("k".utf8), cost: 1)]).idempotent(by: .init("a"))
         #expect(run.cluster.answers(to: [call], at: 1)[0].decision.dueIn / 10_000_000_000 == 9)
-        for node in [0, 1] { run.perform(.restart([node])) }
-        #expect(try turns(at: [2]) == [1])
     }
 
     @Test func aSlowCountDoesNotDelayATurn() throws {
@@ -464,13 +403,13 @@ struct GivenUpTurnTests {
         #expect(run.look()?.rateRemaining == 2 && run.disagreement == nil)
     }
 
-    @Test(arguments: [false, true]) func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused(hasID: Bool) {
+    @Test func aRestartOfAllNodesLeavesTheRateAndTheQuotaUnused() {
         var rule = Model.Rule("r", rate: Model.Rate(5, per: 600), quotas: monthly(100))
         rule.delay = 3_600
         run.call(.put(rule))
         run.take(3)
         let call = Model.Call.acquire([Model.Permit("r", "k", cost: 3)])
-        for node in [0, 1] { run.perform(.call(hasID ? .once(id: "a", call) : call, node: node)) }
+        for node in [0, 1] { run.perform(.call(call, node: node)) }
         run.perform(.restart([0, 1, 2]))
         #expect(run.look().map { [$0.rateRemaining, $0.quotas[0].used] } == [2, 3])
         #expect(run.disagreement == nil)

@@ -31,14 +31,4 @@ struct RivalTurnTests {
         for node in 0..<2 { run.perform(.hangUp(node: node)) }
         #expect(run.look()?.credits == 30)
     }
-
-    /// They reach the rate together, but would not have one by one.
-    @Test func callsThatTheQuotaRefusesAreNoFloodOnTheRate() {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 3), quotas: monthly(8), blockFor: hour)
-        rule.delay = 200
-        let run = ModelRun(rule)
-        run.take(3)
-        run.perform(.call(.acquire([Model.Permit("r", "k", cost: 3)]), times: 4))
-        #expect(run.take(2, at: 1).blocked == [false] && run.disagreement == nil)
-    }
 }

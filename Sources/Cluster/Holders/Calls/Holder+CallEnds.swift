@@ -69,10 +69,8 @@ extension Holder {
             else { break }
             decision.dueIn = min(view.time(until: Int64(clamping: earlier.firstResult), now: now), Rule.maximumDelay)
             decision.noteTurn(now: now)
-            call.firstResult = earlier.firstResult
         }
         answer(call, decision, call.waiting.request.joint == nil ? nil : joint)
-        noteTurn(of: call.waiting, in: call, taken: nil, now: now)
     }
 
     mutating func answer(_ call: OpenCalls.Call, _ decision: Decision, _ joint: JointAnswer?) {

@@ -250,7 +250,6 @@ extension Holder {
                 result.decision(about: waiting.request.cost, rate: nil, isBrief: waiting.request.isBrief, now: now))
         }
         guard let call = step.call else { return }
-        if waiting.hasID { call.firstResult = result.view.answer.firstResult }
         switch step.kind {
         case _ where result.view.answer.isRepeat: call.steps.found(step.permit, result.view)
         case .read: call.steps.read(step.permit, result)

@@ -11,8 +11,6 @@ struct OpenCalls {
         /// The number of steps without an answer.
         @exclusivity(unchecked) var awaited: Int = 0
         @exclusivity(unchecked) private(set) var id: CallID?
-        /// The ``AccountAnswer/firstResult`` under which the log has its idempotency key.
-        @exclusivity(unchecked) var firstResult: UInt64 = 0
         /// How the reservation has ended, if that is what the call asks for.
         var end: JointAnswer?
 
@@ -26,7 +24,7 @@ struct OpenCalls {
             var permits: [PermitProgress] = steps.takeList()
             permits.append(permit)
             (self.waiting, id) = (waiting, waiting.hasID ? CallID(of: waiting.request) : nil)
-            (awaited, firstResult) = (0, 0)
+            awaited = 0
             steps = CallSteps(permits, reserves: false, hasID: waiting.hasID)
         }
 

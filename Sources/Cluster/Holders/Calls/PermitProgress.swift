@@ -32,7 +32,7 @@ struct PermitProgress {
     /// Set while it has the tokens of its rate.
     var taken: Taken?
     var admission: AdmissionID?
-    /// Whether a crash, or calls that may no longer wait, may have caused its rate's refusal.
+    /// Whether a crash may have caused its rate's refusal.
     var isDoubtful: Bool = false
     /// The decision that was made without the cluster: an error, or that of `onIsolation`.
     var alone: Decision?
@@ -116,11 +116,8 @@ struct PermitProgress {
     }
 
     /// Whether it may wait, and a client cannot decide it well. Only a node can return its rate's tokens if it loses a
-    /// race for its quota, and knows whether turns excuse its refusal.
-    var needsNode: Bool {
-        guard request.maximumWait > 0, !request.bucket.isShadow else { return false }
-        return quotaLeft != nil || blockFor != nil && takes && needsRate
-    }
+    /// race for its quota.
+    var needsNode: Bool { request.maximumWait > 0 && !request.bucket.isShadow && quotaLeft != nil }
 
     /// Whether its refusal blocks its key.
     var deservesBlock: Bool {

@@ -259,7 +259,7 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     package enum Doubt: UInt8, Sendable, BitwiseCopyable {
         /// Up to six seconds of its refill, if there was a crash.
         case refill = 0
-        /// Any part, since its rate has changed or a turn has stayed used. Or the callers of turns may have left.
+        /// Any part, since its rate has changed or a turn has stayed used.
         case all = 8
         case nothing = 16
     }

@@ -2,7 +2,7 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// What an owner notes of its admissions: their number, their turns, and their records for the decision log.
+// What an owner notes of its admissions: their number, and their records for the decision log.
 
 extension Owner {
     /// Notes the first requests of a waiter, which are admitted. Their holder hears that they end at `end`.
@@ -13,7 +13,6 @@ extension Owner {
         let axis: AxisTime = tenures[range].axis(at: now)
         noteAdmitted(count, waiter.group, of: waiter.bucket, shown: end, in: range, now: now)
         nameAdmissions(Int(count), of: waiter, axis: axis)
-        tenures[range].noteTurns(count, of: waiter, upTo: end, in: bucket, axis: axis)
         tenures[range].notePermits(count, of: waiter, upTo: end, in: bucket, now: now)
         recentTakes.add(count * waiter.group.time, of: bucket.id, now: now)
         addClaim(of: waiter.group, to: bucket.id, state: state)

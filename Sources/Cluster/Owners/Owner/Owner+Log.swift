@@ -45,9 +45,7 @@ extension Owner {
             // The next tenure has the new format, and a release costs nothing.
             if tenures[range].isLegacy, state.format >= .keys, release(range, state: state, now: now) { continue }
             tenures[range].expireReturns(axis: axis)
-            let freed: [BucketID] = tenures[range].reviewActivities(log: state[range], axis: axis)
-            if isTracing { returnedTo += freed }
-            tenures[range].closeQueues(log: state[range], axis: axis)
+            tenures[range].reviewActivities(log: state[range], axis: axis)
             if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
         }
     }
@@ -124,9 +122,9 @@ extension Owner {
             if !tenures[range].isCovered {
                 covers[covers.count - 1].axisLag = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
             }
-            if !tenures[range].queues.pending.isEmpty {
+            if !tenures[range].pendingQueues.isEmpty {
                 let end: UInt64 = covers[covers.count - 1].firstBound + UInt64(taken)
-                covers[covers.count - 1].queues = tenures[range].queues.takePending(before: end)
+                covers[covers.count - 1].queues = tenures[range].pendingQueues.take(before: end)
             }
             bounds += tenures[range].pendingBounds.prefix(taken)
             ends.append(bounds.count)

@@ -18,7 +18,7 @@ extension Tenure {
         returned.forget(bucket.id)
         inheritedSpans[bucket.id] = nil
         reserved.forget(bucket.id)
-        turns.update(bucket.id) { $0.removeAll() }
+        _ = turns.take(of: bucket.id) { _ in true }
         permitSpans.forget(bucket.id)
         undecided.forget(bucket.id)
         inherited[bucket.id] = nil

@@ -135,9 +135,7 @@ extension Owner {
         // A key may be reset or get a faster limit at any time. Holders must not refuse it for long after that.
         let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
         // Nor must they refuse it for tokens that calls may return.
-        var tat: AxisTime = allowance == nil ? tenures[range].withoutHeld(shown, of: bucket.id, axis: axis) : shown
-        let (token, whole): (Int64, Int64) = (item.terms.emissionInterval, item.terms.tolerance)
-        tat = tat + tenures[range].idleTime(of: bucket, showing: tat, for: token, in: whole, axis: axis)
+        let tat: AxisTime = allowance == nil ? tenures[range].withoutHeld(shown, of: bucket.id, axis: axis) : shown
         return AnswerItem(
             range: range, id: item.id, tat: tat + turn.share.shownClosed, mayFall: mayFall, allowance: allowance)
     }
@@ -212,18 +210,16 @@ extension Owner {
             rest.group.count -= atOnce
         }
         while rest.group.count > 0 {
-            let gap: Tenure.Reuse = tenures[range].takeFreeTurn(
-                for: rest.group, of: &bucket, closed: closed, in: state.format, log: state[range], axis: axis)
-            if case .uncovered(let end) = gap {
+            let dead: Tenure.Reuse = tenures[range].takeDeadTurn(
+                for: rest, of: bucket, closed: closed, in: state.format, log: state[range], axis: axis)
+            if case .uncovered(let end) = dead {
                 wait(rest, in: range, &bucket, upTo: end, state: state, now: now)
                 return isAnyRefused
             }
-            guard case .admitted(let end) = gap else { break }
+            guard case .admitted(let end) = dead else { break }
             noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
-            tenures[range].closeGaps(of: &bucket, axis: axis)
             let shown: AxisTime = tenures[range].shownTat(of: bucket, axis: axis)
-            let refill: Verdict.Refill? = tenures[range].refill(of: bucket, in: state.format, axis: axis)
-            give(rest.takeFirst(endingAt: end, shown: shown, refill: refill, axis: axis), to: rest.conversation)
+            give(rest.takeFirst(endingAt: end, shown: shown, axis: axis), to: rest.conversation)
         }
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
@@ -244,6 +240,7 @@ extension Owner {
         let tat = group.needsOwnSpans && ruling.admitted > 0 ? bucket.tat : shown
         let standing = group.mayWaitForTurn ? bucket.tat : shown
         if ruling.admitted > 0 {
+            tenures[range].noteTurns(ruling.admitted, of: waiter, upTo: tat, in: bucket, axis: axis)
             noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, bucket, state: state, now: now)
         }
         if ruling.admitted > 0 || ruling.waiting == 0 {
@@ -254,15 +251,13 @@ extension Owner {
                 firstTicket: group.firstTicket, count: UInt32(decided), outcome: .decided,
                 admitted: UInt32(ruling.admitted), axis: axis, tat: tat)
             verdict.refusalTat = standing
-            verdict.refill = tenures[range].refill(of: bucket, in: state.format, axis: axis)
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
-                let mayBeRetries: Bool = tenures[range].noteRefusals(ruling.refused, of: group, by: bucket, axis: axis)
                 let mayBeCost: Bool = tenures[range].blameCrash(
                     for: ruling.refused, like: group, of: bucket, by: rules, log: state[range], axis: axis)
                 verdict.doubt = tenures[range].doubt(
-                    of: bucket.id, isExcused: mayBeRetries || mayBeCost, isEstimate: bucket.record.isEstimate,
+                    of: bucket.id, isExcused: mayBeCost, isEstimate: bucket.record.isEstimate,
                     in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
@@ -307,9 +302,8 @@ extension Owner {
             nameAdmissions(1, of: waiter, axis: axis)
             tenures[range].notePermits(1, of: waiter, upTo: end, in: bucket, now: now)
             addClaim(of: waiter.group, to: bucket.id, state: state)
-            let refill: Verdict.Refill? = tenures[range].refill(of: bucket, in: state.format, axis: axis)
             // The spans may not be adjacent, so each gets its own verdict.
-            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, refill: refill, axis: axis)
+            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, axis: axis)
             verdict.epoch = tenures[range].epoch
             give(verdict, to: waiter.conversation)
         }
@@ -332,8 +326,7 @@ extension Owner {
             upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: commitTime)
         if waiter.group.mayWaitForTurn, state.format >= .calls {
             let hasBound: Bool = tenures[range].proposedBounds > proposed
-            tenures[range].requestQueue(
-                for: waiter.group, upTo: end, of: &bucket, hasBound: hasBound, log: state[range], axis: axis)
+            tenures[range].requestQueue(upTo: end, of: &bucket, hasBound: hasBound, log: state[range], axis: axis)
         }
         guard isFirst, tenures[range].proposedBounds > proposed, parameters.slack(of: bucket.terms) == 0 else { return }
         tenures[range].waiting[tenures[range].waiting.count - 1].neededBounds = tenures[range].proposedBounds

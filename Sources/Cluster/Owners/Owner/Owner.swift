@@ -305,7 +305,7 @@ public struct Owner: ~Copyable {
         tenures[range].inherit(handovers[range], log: state[range])
         let lag: AxisLag? = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
         tenures[range].inherit(turns: handovers[range]?.turns ?? [], lag: lag)
-        tenures[range].inheritQueues(isReleased: handovers[range] != nil, log: state[range])
+        if handovers[range] == nil { tenures[range].inheritQueues(log: state[range]) }
         lastEpochs[range.index] = epoch
         served |= range.bit
         unsearched |= range.bit

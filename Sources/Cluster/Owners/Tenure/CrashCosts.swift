@@ -59,7 +59,7 @@ struct CrashCosts {
 
 extension Tenure {
     /// What a bucket's verdicts say of that. Holders of earlier formats can read only one value. `isExcused` says that
-    /// a crash, or callers who have left their turns, may have caused a refusal.
+    /// a crash may have caused a refusal.
     func doubt(of id: BucketID, isExcused: Bool, isEstimate: Bool, in format: Format, axis: AxisTime) -> Verdict.Doubt {
         guard format >= .calls else { return .refill }
         if isExcused || crashCosts.hasTokens(of: id, at: axis) { return .all }
@@ -69,7 +69,7 @@ extension Tenure {
     /// The same for a look at a key that has another rate, or no record.
     func doubt(ofLookAt id: BucketID, in format: Format, axis: AxisTime) -> Verdict.Doubt {
         let isEstimate: Bool = buckets.find(id).map { buckets[$0].isEstimate } ?? true
-        return doubt(of: id, isExcused: hasWaitingTurns(id, axis: axis), isEstimate: isEstimate, in: format, axis: axis)
+        return doubt(of: id, isExcused: false, isEstimate: isEstimate, in: format, axis: axis)
     }
 
     /// Notes refused requests of a rule that blocks. Returns whether they, and those before them, might have passed

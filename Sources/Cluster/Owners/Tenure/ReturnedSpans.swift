@@ -150,20 +150,6 @@ struct ReturnedSpans {
         return span.start
     }
 
-    /// Takes out a span that is free.
-    mutating func take(_ span: AxisSpan, of id: BucketID, at axis: AxisTime) {
-        var list = parts(of: id, at: axis)
-        _ = ReturnedSpans.cut(span.length, from: &list, at: list.firstIndex { $0.end >= span.end }!, upTo: span.end)
-        store(list.filter { $0.start < $0.end }, of: id, at: axis)
-    }
-
-    /// Takes out what is spent of the part that begins at `start`.
-    mutating func takeSpent(from start: AxisTime, of id: BucketID, at axis: AxisTime) {
-        var list = parts(of: id, at: axis)
-        for i in list.indices where list[i].start == start { list[i].start = list[i].free }
-        store(list.filter { $0.start < $0.end }, of: id, at: axis)
-    }
-
     /// Takes out up to `time` nanoseconds of the free time before `limit`, the earliest first, in any number of spans.
     mutating func takePieces(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> [AxisSpan] {
         var list = parts(of: id, at: axis)

@@ -66,14 +66,12 @@ extension Tenure {
         return others
     }
 
-    /// Frees the short allowances of an earlier rate that nobody has reported as spent in time. Returns whether there
-    /// were any.
-    mutating func expireEarlierLoans(of id: BucketID, axis: AxisTime) -> Bool {
+    /// Frees the short allowances of an earlier rate that nobody has reported as spent in time.
+    mutating func expireEarlierLoans(of id: BucketID, axis: AxisTime) {
         guard !earlierLoans.isEmpty, let short = earlierLoans[id]?.short, short.time > 0, axis >= short.until else {
-            return false
+            return
         }
         freeEarlierLoans(of: id, long: 0, short: short.time, axis: axis)
-        return true
     }
 
     /// The times are in the earlier rate.
@@ -86,7 +84,6 @@ extension Tenure {
             let start: AxisTime = loans.span.end - time
             fileSpent(of: &bucket, axis: axis)
             returned.add(ReturnedSpans.Part(start: start, free: start, end: loans.span.end), to: &bucket, at: axis)
-            closeGaps(of: &bucket, axis: axis)
             (buckets[buckets.find(id)!], loans.span.end) = (bucket.record, start)
         }
         earlierLoans[id] = loans

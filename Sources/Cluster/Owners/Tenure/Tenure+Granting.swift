@@ -68,7 +68,8 @@ extension Tenure {
             if time > free { bucket.tat = start + (time - free) }
             if group.reservation != 0 { spendDueTurns(of: &bucket, upTo: start, axis: axis) }
             // The turns below these tokens may be given up.
-            if !group.mayWaitForTurn, hasWaitingTurns(bucket.id, axis: axis) { bucket.record.mayFall = true }
+            let spendsAtOnce: Bool = !group.mayWaitForTurn || start + group.time <= bucket.terms.emptyTat(at: axis)
+            if spendsAtOnce, turns.areWaiting(at: bucket.id, axis: axis) { bucket.record.mayFall = true }
             // A new spent span begins here, but the record has room for only one.
             let keepsSpent = group.reservation != 0 || bucket.record.mayFall || bucket.record.hearsOfSpending
             if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {
@@ -98,11 +99,7 @@ extension Tenure {
         let wait: Int64 = (Amount(tat - axis) + group.time - bucket.terms.room(for: group.priority)).value
         let held: Int64 = heldTime(of: bucket.id, for: group, axis: axis)
         let soonest: Int64 = Loans.wait(wait, borrowed: closed + held + borrowedTime(of: bucket.id, axis: axis))
-        if let free = timeUntilFreeTurn(for: group, of: bucket, axis: axis), free > 0, free < soonest {
-            return tat - (wait - free)
-        }
-        let staysBehind: Bool = group.purpose == .take && !group.mayWaitForTurn
-        return tat - (wait - soonest) + (staysBehind ? idleTime(of: bucket, untilDrained: soonest, axis: axis) : 0)
+        return tat - (wait - soonest)
     }
 
     // MARK: Allowances

@@ -13,26 +13,12 @@ extension Tenure {
         // What later calls hold must not uphold a refusal either.
         if group.awaitsCalls { look.tat = withoutHeld(look.tat, of: bucket.id, axis: axis) }
         look.refusalTat = look.tat - borrowedTime(of: bucket.id, axis: axis)
-        look.refill = refill(of: bucket, in: format, axis: axis)
-        var isExcused: Bool = hasWaitingTurns(bucket.id, axis: axis)
-        if let time = group.refusedTime {
+        var isExcused: Bool = false
+        // A check follows a refusal, which was noted then.
+        if let time = group.refusedTime, !group.awaitsCalls {
             var request: WaitingGroup = group
             request.time = min(max(0, time), bucket.terms.tolerance)
-            let room: Int64 = bucket.terms.room(for: group.priority)
-            if !request.mayWaitForTurn {
-                look.refusalTat =
-                    look.refusalTat
-                    + idleTime(of: bucket, showing: look.refusalTat, for: request.time, in: room, axis: axis)
-            } else if group.awaitsCalls, let free = timeUntilFreeTurn(for: request, of: bucket, axis: axis) {
-                look.refusalTat = min(look.refusalTat, axis + (free + room - request.time))
-            }
-            // A check follows a refusal, which was noted then.
-            if group.awaitsCalls {
-                let refused: Int64 = max(request.time, turns.refused[bucket.id] ?? 0)
-                isExcused = isExcused && fitsInPlaceOfTurns(refused, for: group, in: bucket, axis: axis)
-            } else if blameCrash(for: Int64(group.count), like: request, of: bucket, by: rules, log: log, axis: axis) {
-                isExcused = true
-            }
+            isExcused = blameCrash(for: Int64(group.count), like: request, of: bucket, by: rules, log: log, axis: axis)
         }
         look.doubt = doubt(
             of: bucket.id, isExcused: isExcused, isEstimate: bucket.record.isEstimate, in: format, axis: axis)
@@ -46,8 +32,7 @@ extension Tenure {
         guard let asked = group.refusedTime, case let usage = look.tat - axis, usage > 0 else { return look }
         let whole: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
         func idle(untilDrained time: Int64) -> Int64 {
-            guard time > 0, case let real = min(whole, tag.convert(time, to: tags[bucket.record.tag])) else { return 0 }
-            return real + idleTime(of: bucket, untilDrained: real, axis: axis) - time
+            time > 0 ? min(whole, tag.convert(time, to: tags[bucket.record.tag])) - time : 0
         }
         let room: Int64 = bucket.terms.room(for: group.priority)
         look.refusalTat = look.tat + idle(untilDrained: usage - room + min(max(0, asked), room))

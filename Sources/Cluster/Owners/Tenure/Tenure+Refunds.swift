@@ -30,14 +30,19 @@ extension Tenure {
         let tag: LimitTag = tags[bucket.record.tag]
         func time(of tokens: Int64) -> Int64 { (Amount(max(0, tokens) / tag.unit) * tag.emissionInterval).value }
         let unused: Int64 = time(of: refund.unused)
-        if let freed = giveUpTurn(refund.reservation, of: &bucket, axis: axis) {
+        if let time = giveUpTurn(refund.reservation, of: &bucket, log: log, axis: axis) {
             noteKeptTurns(of: bucket)
-            leaveQueue(of: &bucket, log: log, axis: axis)
             update(bucket, axis: axis)
-            return (freed, bucket.terms)
+            return (time, bucket.terms)
         }
+        // The turns behind a reservation are final, and could not use its rest.
+        if refund.reservation != 0, turns.areWaiting(at: bucket.id, axis: axis) {
+            _ = reserved.end(refund, unused: 0, axis: axis)
+            return nil
+        }
+        if !turns.isEmpty { spendPassedTurns(of: &bucket, axis: axis) }
         let known: Int64? = reserved.end(refund, unused: unused, axis: axis)
-        // A turn that the log had not listed at a crash stays used.
+        // A turn from before a crash stays used.
         if known == nil, refund.takenAt == .never, bucket.record.isEstimate, axis - log.floor <= Rule.maximumDelay {
             crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
         }
@@ -49,8 +54,7 @@ extension Tenure {
         // An earlier tenure's allowance would move down, and may be spent after the axis has passed its new place.
         let own: Int64 = ownSpentTime(of: bucket, axis: axis)
         let safe: Int64 = min(due, max(own, due - max(0, inheritsAt - axis)))
-        var freed: Int64 = free(safe, of: &bucket, axis: axis)
-        freed += shortenUnlisted(by: safe - freed, of: &bucket, axis: axis)
+        let freed: Int64 = free(safe, of: &bucket, axis: axis)
         if freed < due { noteKeptTurns(of: bucket) }
         if freed > own, let end = inherited[bucket.id] { inherited[bucket.id] = end - (freed - own) }
         if known == nil { reserved.advance(of: refund.key, by: freed, takenAt: refund.takenAt) }
@@ -62,7 +66,7 @@ extension Tenure {
 
     /// Turns that a crash has left without a name may keep a refund's tokens. That must block nobody.
     private mutating func noteKeptTurns(of bucket: OwnedBucket) {
-        guard turns[bucket.id].contains(where: { !$0.hasName }) else { return }
+        guard turns[bucket.id].contains(where: { $0.id == Handover.Turn.unknown }) else { return }
         crashCosts.noteTokens(of: bucket.id, until: bucket.tat)
     }
 }

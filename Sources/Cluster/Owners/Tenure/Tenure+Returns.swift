@@ -19,7 +19,6 @@ extension Tenure {
             let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
             returned.add(part, to: &bucket, at: axis)
         }
-        closeGaps(of: &bucket, axis: axis)
         if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
         guard lent > 0 else { return }
         // What the axis passes of an allowance never comes back.
@@ -132,7 +131,6 @@ extension Tenure {
             returned.add(ReturnedSpans.Part(start: start, free: start, end: end), to: &bucket, at: axis)
         }
         freed += returned.free(time - freed, of: &bucket, at: axis)
-        closeGaps(of: &bucket, axis: axis)
         noteSpent(-freed, of: bucket.id, bucket.record, axis: axis)
         return freed
     }
@@ -168,13 +166,12 @@ extension Tenure {
         returned.forget(id)
     }
 
-    /// How many of the group's requests can skip their wait by using returned time, or must not be decided together
-    /// with those that may get a free turn.
+    /// How many of the group's requests can skip their wait by using returned time.
     func dueAtOnce(_ group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, axis: AxisTime) -> UInt32 {
-        guard !returned.isEmpty || !turns.isEmpty, group.mayWaitForTurn else { return 0 }
+        guard !returned.isEmpty, group.mayWaitForTurn else { return 0 }
         let end = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
         let free = returned.time(of: bucket.id, upTo: end, at: axis)
-        guard free > 0 || hasWaitingTurns(bucket.id, axis: axis) else { return 0 }
+        guard free > 0 else { return 0 }
         let top: AxisTime = self.end(of: bucket, withoutGapsAbove: end, axis: axis)
         return min(group.count, UInt32(clamping: (free + (end - top)) / group.time))
     }

@@ -46,13 +46,11 @@ struct Tenure: ~Copyable {
         }
 
         /// Takes out its first request, and returns the verdict that admits it to a place within the bucket.
-        mutating func takeFirst(endingAt end: AxisTime, shown: AxisTime, refill: Verdict.Refill?, axis: AxisTime)
-            -> Verdict
-        {
+        mutating func takeFirst(endingAt end: AxisTime, shown: AxisTime, axis: AxisTime) -> Verdict {
             defer { (group.firstTicket, group.count) = (group.firstTicket + 1, group.count - 1) }
             var verdict = Verdict(
                 firstTicket: group.firstTicket, count: 1, outcome: .decided, admitted: 1, axis: axis, tat: end)
-            (verdict.refusalTat, verdict.refill) = (shown, refill)
+            verdict.refusalTat = shown
             return verdict
         }
     }
@@ -88,7 +86,7 @@ struct Tenure: ~Copyable {
     var receipts = Receipts()
     var reserved = ReservedTokens()
     var turns = Turns()
-    var queues = OpenQueues()
+    var pendingQueues = PendingQueues()
     /// Until this axis time, a key's usage may include what a crash has cost.
     var crashedUntil: AxisTime = .never
     var crashCosts = CrashCosts()

@@ -12,7 +12,7 @@ public struct GivenUpTurn: Hashable, Sendable {
         package init(rate: Reserved, quotas: AccountReturn?) { (self.rate, self.quotas) = (rate, quotas) }
     }
 
-    /// Without one, the call has had no other caller.
+    /// Only nodes of 0.3.0 give up a call that has one. Without one, the call has had no other caller.
     package let key: IdempotencyKey?
     package let account: BucketID
     /// The call's ``AccountAnswer/firstResult``.

@@ -1,0 +1,111 @@
+import MillraceClusterState
+import MillraceHolders
+import MillraceLimiterCore
+
+/// The requests that wait for their turn in a tenure. A turn never moves.
+///
+/// If its caller leaves while a later turn waits, a turn is *dead*: its tokens stay used, and the next request that
+/// waits may get it.
+struct Turns {
+    /// By the key's identity, in ascending order.
+    private var lists: [BucketID: [Handover.Turn]] = [:]
+    private var count: Int = 0
+    /// Until then, a request may wait that has no note.
+    var incompleteUntil: AxisTime = .never
+
+    /// Further turns of a range stay used if they are given up.
+    private static let maximumCount: Int = Handover.maximumReservations
+
+    var isEmpty: Bool { count == 0 }
+    /// Short waits leave room for those that can be given up.
+    var hasRoomForShortWait: Bool { count < Turns.maximumCount / 2 }
+
+    subscript(key: BucketID) -> [Handover.Turn] { count == 0 ? [] : lists[key] ?? [] }
+
+    /// Whether a known turn of the key has yet to come.
+    func areWaiting(at key: BucketID, axis: AxisTime) -> Bool { self[key].last { $0.waits(at: axis) } != nil }
+
+    mutating func add(_ turn: Handover.Turn) {
+        guard count < Turns.maximumCount else {
+            incompleteUntil = max(incompleteUntil, turn.due)
+            return
+        }
+        let before: Int? = lists[turn.key]?.lastIndex { $0.start <= turn.start }
+        lists[turn.key, default: []].insert(turn, at: before.map { $0 + 1 } ?? 0)
+        count += 1
+    }
+
+    /// Notes that nobody waits for a turn. Returns the time of its tokens, and the places that are free now: none while
+    /// a later turn waits, and else its own and those of the dead turns before it. Nil if the turn is not known.
+    mutating func giveUp(_ id: UInt64, of key: BucketID, axis: AxisTime) -> (time: Int64, freed: [AxisSpan])? {
+        guard let at = self[key].lastIndex(where: { $0.id == id && $0.hasName && $0.end > axis }) else { return nil }
+        return update(key) { list in
+            let time: Int64 = list[at].place.length
+            guard !list[(at + 1)...].contains(where: { $0.waits(at: axis) }) else {
+                list[at].id = Handover.Turn.dead
+                return (list[at].due > axis ? time : 0, [])
+            }
+            var first: Int = at
+            while first > 0, list[first - 1].isDead, list[first - 1].waits(at: axis) { first -= 1 }
+            defer { list.removeSubrange(first...at) }
+            return (time, list[first...at].reversed().map(\.place))
+        }
+    }
+
+    /// The first dead turn that a request for `time` can have in a bucket of this `tolerance`.
+    ///
+    /// After a handover, the turns behind it may come early by its lag. The bucket must have room for that.
+    func firstDead(of key: BucketID, for time: Int64, tolerance: Int64, axis: AxisTime) -> Handover.Turn? {
+        self[key].first { (turn: Handover.Turn) -> Bool in
+            guard turn.isDead, turn.due > axis, turn.due + tolerance == turn.end else { return false }
+            return time <= turn.place.length && turn.lag <= tolerance - time
+        }
+    }
+
+    mutating func revive(_ dead: Handover.Turn, as id: UInt64) {
+        update(dead.key) { $0[$0.firstIndex(of: dead)!].id = id }
+    }
+
+    mutating func take(of key: BucketID, where isTaken: (Handover.Turn) -> Bool) -> [Handover.Turn] {
+        update(key) { list in
+            defer { list.removeAll(where: isTaken) }
+            return list.filter(isTaken)
+        }
+    }
+
+    /// Takes out the turns that have come. An inherited one stays until it has drained: the node that gave it up may
+    /// have been down when it was due.
+    mutating func takePassed(at axis: AxisTime) -> [Handover.Turn] {
+        lists.keys.sorted().flatMap { take(of: $0) { ($0.lag > 0 ? $0.end : $0.due) <= axis } }
+    }
+
+    /// The turns of some keys for a release, and until when others may wait. If any of these keys' is missing, nobody
+    /// can tell what waits behind them.
+    func handover(of keys: [BucketID], limit: Int, axis: AxisTime) -> ([Handover.Turn], AxisTime) {
+        var all: [Handover.Turn] = keys.flatMap { self[$0] }
+        let named: Set<BucketID> = Set(keys)
+        let others: [Handover.Turn] = all.dropFirst(limit) + lists.flatMap { named.contains($0.key) ? [] : $0.value }
+        for i in all.indices where all.count > limit || axis < incompleteUntil { all[i].lag = AxisLag.longest }
+        return (Array(all.prefix(limit)), others.reduce(incompleteUntil) { max($0, $1.due) })
+    }
+
+    private mutating func update<Result>(_ key: BucketID, _ body: (inout [Handover.Turn]) -> Result) -> Result {
+        var list: [Handover.Turn] = lists.removeValue(forKey: key) ?? []
+        count -= list.count
+        defer { (lists[key], count) = (list.isEmpty ? nil : list, count + list.count) }
+        return body(&list)
+    }
+}
+
+extension Handover.Turn {
+    /// The id of a key's usage from before a crash, if any part of that may be turns.
+    static let unknown: UInt64 = .max
+    fileprivate static let dead: UInt64 = .max - 1
+
+    /// Whether it can be given up.
+    var hasName: Bool { id != 0 && id < Self.dead }
+    fileprivate var isDead: Bool { id == Self.dead }
+    var place: AxisSpan { AxisSpan(start: start, end: end) }
+
+    fileprivate func waits(at axis: AxisTime) -> Bool { due > axis && id != Self.unknown }
+}
