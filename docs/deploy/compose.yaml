@@ -2,7 +2,7 @@
 version: "3.8"
 
 x-node: &node
-  image: millrace:0.3.0
+  image: millrace:0.4.0
   build:
     context: ../..
     dockerfile: docs/deploy/Dockerfile
