@@ -91,12 +91,17 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         }
     }
 
-    /// Whether some nodes wait for a new cluster, and no node without a log knows of an earlier one.
+    /// Whether some nodes wait for a new cluster, and nothing speaks of an earlier one. Nodes that have lost their
+    /// disks wait in the same words, but for a node that runs with its data.
     private static func isForming(_ status: ClusterStatus) -> Bool {
         let texts: [String] = [status.health] + status.members.compactMap(\.problem)
         func isSign(_ text: String) -> Bool { signsOfForming.contains { text.contains($0) } }
-        return status.term <= firstTerm && texts.contains(where: isSign)
-            && texts.allSatisfy { isSign($0) || !$0.contains(emptyFolder) }
+        guard texts.allSatisfy({ isSign($0) || !$0.contains(emptyFolder) }) else { return false }
+        if status.leader != nil { return status.term <= firstTerm && texts.contains(where: isSign) }
+        let list: Substring = status.health.split(separator: "nodes to start: ").dropFirst().first ?? ""
+        let awaited: [Int] = list.prefix { $0 != "." }.split { !$0.isNumber }.compactMap { Int($0) }
+        return isSign(status.health)
+            && !status.members.contains { $0.reachable && awaited.contains($0.id) && !isSign($0.problem ?? "") }
     }
 
     /// What to do if this node has its data, and too few others have theirs for a majority.
@@ -129,8 +134,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         let expected: [Int] = gone.filter { $0.state == .expected }.map(\.id)
         if !expected.isEmpty { problems.append("\(subject(expected, "was", "were")) added, but did not connect yet.") }
         func shortened(_ text: String) -> String {
-            let isNew: Bool = status.leader != nil || isForming(status)
-            return isNew && signsOfForming.prefix(2).contains { text.contains($0) } ? forming : text
+            isForming(status) && signsOfForming.prefix(2).contains { text.contains($0) } ? forming : text
         }
         // Most causes affect several nodes, and are named once.
         var causes: [(text: String, nodes: [Int])] =

@@ -54,19 +54,21 @@ import Testing
         let waits: String = "the data folder is empty. A new cluster waits for these nodes to start: 3. (log format 4)"
         var first: ClusterStatus = status(of: 3, dead: [3], leader: nil, health: waits)
         first.members[1].problem = waits
-        // The first node has begun the log, and the others' reports are older than that.
-        var begun: ClusterStatus = status(of: 3, leader: nil, health: "no leader is known: wait")
-        (begun.term, begun.members[1].problem, begun.members[2].problem) = (1, waits, waits)
-        var led: ClusterStatus = begun
+        // Node 1 has its data, and the others have lost theirs.
+        var survivor: ClusterStatus = status(of: 3, leader: nil, health: "no leader is known: wait")
+        (survivor.term, survivor.members[1].problem, survivor.members[2].problem) = (2, waits, waits)
+        // A new cluster has its leader, and the others' reports are older than that.
+        var led: ClusterStatus = survivor
         (led.leader, led.term, led.health) = (1, 2, "64 of 64 key ranges have no owner yet")
         #expect(ClusterCondition(of: led, voters: [[1, 2, 3]], abstaining: [2, 3]).title == "Forming")
-        for text in [first, begun, led].map(StatusCommand.text) {
+        for text in [first, led].map(StatusCommand.text) {
             #expect(
                 text.contains("cluster is forming") && !text.contains("format") && !text.contains("lost"), "\(text)")
         }
         #expect(condition(first).state == .down && condition(first).problems.last?.contains("keep the other") == true)
-        begun.members[1].problem = "the data folder is empty, and node 1 belongs to a cluster"
-        #expect(condition(begun).title == "Down" && condition(begun).problems[0].contains("holds the last copy"))
+        let emptied: ClusterCondition = condition(status(of: 3, leader: nil, health: waits))
+        #expect(emptied.title == "Down" && emptied.problems[0].contains(waits))
+        #expect(condition(survivor).title == "Down" && condition(survivor).problems[0].contains("holds the last copy"))
     }
 
     @Test("Only votes that count are a spare")
