@@ -45,7 +45,8 @@ extension Owner {
             // The next tenure has the new format, and a release costs nothing.
             if tenures[range].isLegacy, state.format >= .keys, release(range, state: state, now: now) { continue }
             tenures[range].expireReturns(axis: axis)
-            tenures[range].reviewActivities(log: state[range], axis: axis)
+            let freed: [BucketID] = tenures[range].reviewActivities(log: state[range], axis: axis)
+            if isTracing { returnedTo += freed }
             if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
         }
     }

@@ -68,15 +68,17 @@ extension Tenure {
     }
 
     /// Lowers the bounds that are too far ahead for their keys' traffic, and forgets the keys that have gone quiet.
-    mutating func reviewActivities(log: borrowing RangeState, axis: AxisTime) {
-        guard activities.count > 0, axis >= nextReview else { return }
+    /// Returns the keys that have got back expired allowances of an earlier rate.
+    mutating func reviewActivities(log: borrowing RangeState, axis: AxisTime) -> [BucketID] {
+        guard activities.count > 0, axis >= nextReview else { return [] }
+        var freed: [BucketID] = []
         nextReview = axis + Tenure.reviewInterval
         let awaited: Set<BucketID> = awaitedKeys()
         var watched: [(id: BucketID, activity: Activity)] = []
         activities.forEach { id, activity in if !awaited.contains(id) { watched.append((id, activity)) } }
         for (id, activity) in watched {
             let spending = activity.spending(at: axis)
-            expireEarlierLoans(of: id, axis: axis)
+            if expireEarlierLoans(of: id, axis: axis) { freed.append(id) }
             let isSettled: Bool = !awaitsReturns(of: id, activity, at: axis)
             if isSettled { endEarlierLoans(of: id) }
             let isOver = spending == 0 && isSettled
@@ -91,6 +93,7 @@ extension Tenure {
             }
             if isOver { unwatch(id) }
         }
+        return freed
     }
 
     /// Lowers a bound without waiting for the review, because a caller is about to hear that tokens are back. Requests

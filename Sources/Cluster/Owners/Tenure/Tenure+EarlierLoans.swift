@@ -66,12 +66,14 @@ extension Tenure {
         return others
     }
 
-    /// Frees the short allowances of an earlier rate that nobody has reported as spent in time.
-    mutating func expireEarlierLoans(of id: BucketID, axis: AxisTime) {
+    /// Frees the short allowances of an earlier rate that nobody has reported as spent in time. Returns whether there
+    /// were any.
+    mutating func expireEarlierLoans(of id: BucketID, axis: AxisTime) -> Bool {
         guard !earlierLoans.isEmpty, let short = earlierLoans[id]?.short, short.time > 0, axis >= short.until else {
-            return
+            return false
         }
         freeEarlierLoans(of: id, long: 0, short: short.time, axis: axis)
+        return true
     }
 
     /// The times are in the earlier rate.
