@@ -16,6 +16,7 @@ extension SimulatedCluster {
         } catch {
             return refusesToStart(i, error)
         }
+        if marks[.majorityJumped] > 0 { hasStartedSinceJump = true }
         let incarnation = nextIncarnation
         nextIncarnation += 1
         var configuration = NodeConfiguration(

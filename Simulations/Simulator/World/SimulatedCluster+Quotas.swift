@@ -142,7 +142,7 @@ extension SimulatedCluster {
     private func hear(_ decision: Decision, about request: QuotaLedger.Request, of ledger: QuotaLedger) {
         (request.decision, request.heard) = (decision, time)
         // Wall clocks may have jumped back while the request waited.
-        request.wall = (earliestWall - (time - request.asked), latestWall)
+        request.wall = (mayHaveMissedAnOutage ? 0 : earliestWall - (time - request.asked), latestWall)
         trace.fold(UInt64(decision.outcome.rawValue))
         guard trace.keeps else { return }
         let windows = request.standings.map { "\($0.used)/\($0.limit) until \($0.endsAt ?? 0)" }

@@ -1,3 +1,6 @@
+import MillraceAccounts
+import MillraceNodeRuntime
+
 /// The machines' wall clocks, and what the cluster's clock may show by them.
 extension SimulatedCluster {
     /// Moves a machine's wall clock by `ns`. Its other clock is not affected.
@@ -8,6 +11,12 @@ extension SimulatedCluster {
 
     /// What the slowest wall clock would show if no jump had taken it ahead again.
     var earliestWall: Int64 { time + nodes.reduce(Int64.max) { min($0, $1.wallOffsets.lowerBound) } }
+
+    /// Whether the cluster's clock may have missed an outage. While it ignores a leap of the wall clocks, it has only the
+    /// time that its leaders' processes have counted.
+    var mayHaveMissedAnOutage: Bool {
+        hasStartedSinceJump && nodes.contains { $0.process?.runtime.clockOffset ?? 0 < -ClusterClock.tolerance }
+    }
 
     /// What a majority of the wall clocks would have reached if none had jumped back. Once members have left, any
     /// machine may have been a majority.

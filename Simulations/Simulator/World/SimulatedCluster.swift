@@ -69,6 +69,8 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package var draws: Draws
     @exclusivity(unchecked) package var trace: Trace
     @exclusivity(unchecked) var decisionTimes = DecisionTimes()
+    /// Whether a process has started since the wall clocks of a majority jumped.
+    var hasStartedSinceJump: Bool = false
     var bookedTurns: [AdmissionID: BookedTurn] = [:]
     @exclusivity(unchecked) var plainCallers = PlainCallers()
     /// The requests so far, if the options keep them.
