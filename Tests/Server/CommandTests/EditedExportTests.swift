@@ -32,6 +32,12 @@ struct EditedExportTests {
         #expect(json == #"{"keys":{"007":{"plan":"1.5","used":{"month":56}}}}"#)
     }
 
+    @Test func onlyRowsThatCreditsHavePaidForGetAWarning() throws {
+        let text = "key,per,used,fromCredits,limit\na,month,5,0,9\nb,month,12,3,9\nc,month,5,0.0,9\nd,month,19,10,9"
+        let columns = try table(text).columns
+        #expect(columns.paidRows.first?.line == 3 && columns.paidRows.count == 2 && columns.others.isEmpty)
+    }
+
     @Test func onlyAnExportsApostropheIsRemoved() throws {
         let table: KeyTable = try table("key,plan\n'007,a\n'tis,a\n''1,a\na\\x41,a")
         #expect(table.rows.map { String(decoding: $0.key, as: UTF8.self) } == ["007", "'tis", "'1", #"a\x41"#])

@@ -70,8 +70,9 @@ extension Session {
         let plain: [UInt8]? = ScriptToken.all(in: Array(script)).map(ScriptToken.plainText)
         let fingerprint: String = plain?.withUnsafeBytes { " (fingerprint \(ScriptCache.digest(of: $0)))" } ?? ""
         return "ERR Millrace runs no Lua, and does not know the script \(digest)\(fingerprint): see --redis-script in "
-            + "docs/guides/libraries.md. Any other script may count with INCR and EXPIRE, or only return one call, "
-            + "such as: return redis.call('CL.THROTTLE', KEYS[1], ARGV[1], ARGV[2], ARGV[3], ARGV[4])"
+            + "docs/guides/libraries.md. Any other script may count with INCR and EXPIRE, without arithmetic, "
+            + "or only return one call, such as: "
+            + "return redis.call('CL.THROTTLE', KEYS[1], ARGV[1], ARGV[2], ARGV[3], ARGV[4])"
     }
 
     /// Executes a script's call as if the client had sent it.

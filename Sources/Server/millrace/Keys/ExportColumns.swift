@@ -14,6 +14,8 @@ struct ExportColumns {
     private let start: Int?
     private let end: Int?
     private let final: Int?
+    private let fromCredits: Int?
+    private let limit: Int?
     /// Most rows have the same few windows.
     private var known: [[String]: Window] = [:]
 
@@ -29,11 +31,17 @@ struct ExportColumns {
         else { return nil }
         (per, start) = (names.firstIndex(of: "per"), names.firstIndex(of: "start"))
         (end, final) = (names.firstIndex(of: "end"), names.firstIndex(of: "final"))
+        (fromCredits, limit) = (names.firstIndex(of: "fromcredits"), names.firstIndex(of: "limit"))
     }
 
-    var places: [Int] { [per, start, end, final].compactMap(\.self) }
+    var places: [Int] { [per, start, end, final, fromCredits, limit].compactMap(\.self) }
 
     var hasEnds: Bool { end != nil }
+
+    /// Whether credits have paid for some of a row's usage.
+    func isPaidFromCredits(_ cells: [[UInt8]]) -> Bool {
+        fromCredits.map { cells[$0].contains((UInt8(ascii: "1")...UInt8(ascii: "9")).contains) } ?? false
+    }
 
     /// The window of a row. Throws unless it is still open, as far as the row tells.
     mutating func window(of cells: [[UInt8]], line: Int, now: Date) throws(CSVReader.Fault) -> Window {

@@ -16,6 +16,8 @@ struct KeyColumns {
     private var export: ExportColumns?
     /// The keys that look like those of an export, in a table that does not.
     private(set) var escapedKeys = RowWarning()
+    /// The rows of an export whose usage credits have paid for in part.
+    private(set) var paidRows = RowWarning()
     /// Finding a zone reads a file.
     private var zones: [String: [KeyRequest.Action]] = [:]
 
@@ -78,6 +80,12 @@ struct KeyColumns {
             {
                 if period == nil { actions = [.used(tokens, per: window.period)] }
                 if window.end != nil { row.windows = [window] }
+                if export!.isPaidFromCredits(cells) {
+                    paidRows.add(
+                        line: line,
+                        "'fromCredits' cannot be loaded, so the bill will not show that credits have paid for some of "
+                            + "this usage: keep this file, and subtract them on the invoice")
+                }
             }
             row.actions += actions
         }

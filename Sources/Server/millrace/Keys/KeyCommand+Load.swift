@@ -86,6 +86,7 @@ extension KeyCommand {
                     "this export has lost its column 'end': its usage counts in the current windows, however old it is")
             }
             table.columns.escapedKeys.print(file: text.name)
+            table.columns.paidRows.print(file: text.name)
             table.repeatedRows.print(file: text.name)
             if let row = table.rowOfSums {
                 warn("\(text.name):\(row.line): this looks like a row of sums, but counts as a key")
