@@ -92,9 +92,9 @@ struct RateLimitMiddlewareTests {
         if let problem { #expect(try await text(of: answer).hasSuffix(problem)) }
     }
 
-    /// Four tokens of 100 seconds are missing, and some or all of them belong to a turn that is far away.
+    /// Four tokens of 100 seconds are missing, and they drain at the slower rate of another plan.
     @Test(arguments: [false, true], [0, 200] as [Int64])
-    func theNextTokenWaitsOnlyForItsOwnTurn(listsLimits: Bool, idleFirst: Int64) {
+    func theNextTokenWaitsOnlyForItsOwnDelay(listsLimits: Bool, idleFirst: Int64) {
         let second: Int64 = 1_000_000_000
         var core = Decision(outcome: .allowed, limit: 5, remaining: 1, resetAfter: 600 * second)
         var rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 600 * second, window: 500 * second)

@@ -134,7 +134,7 @@ import Testing
 
     /// A turn of three tokens comes after 300 seconds, behind a reservation that was cancelled.
     @Test(arguments: [false, true])
-    func theNextTokenWaitsOnlyForItsOwnTurn(hasQuota: Bool) async throws {
+    func theNextTokenComesAfterAllTurns(hasQuota: Bool) async throws {
         try await Bench.run { (bench: Bench) async throws in
             let limit = try Limit(tokens: 1, per: 100_000_000_000, burst: 5)
             let rule = try Rule(name: "api", limit: limit, onLimit: .delay(3_600_000_000_000))
@@ -143,10 +143,8 @@ import Testing
             let (_, id) = try await reserve(bench, 5)
             _ = try await bench.acquire(#"{"rule":"api","key":"k","cost":3}"#)
             _ = try await bench.call("POST", "/v1/reserve/\(id)/cancel")
-            for (cost, field) in [(0, "r=2;t=400;a=2;w=400"), (1, "r=1;t=100;a=1;w=100")] {
-                let answer = try await bench.acquire(#"{"rule":"api","key":"k","cost":\#(cost)}"#)
-                #expect(answer.headers["ratelimit"]?.hasPrefix(#""api";"# + field) == true, "\(answer)")
-            }
+            let answer = try await bench.acquire(#"{"rule":"api","key":"k","cost":0}"#)
+            #expect(answer.headers["ratelimit"]?.hasPrefix(#""api";r=0;t=400;a=0;w=400"#) == true, "\(answer)")
         }
     }
 

@@ -7,8 +7,8 @@ import Testing
 @testable import MillraceModelRuns
 @testable import MillraceSimulator
 
-/// A key has used its burst of five. Calls for one, two and one tokens wait for 100, 300 and 400 seconds, and the second
-/// one disconnects.
+/// A key has used its burst of five. Calls for one, two and one tokens wait for 100, 300 and 400 seconds, and the
+/// second one disconnects.
 struct DeadTurnTests {
     private let run = ModelRun(seed: 1, start: february20, rho: DriftBound.standard.partsPerBillion)
 

@@ -1,6 +1,7 @@
 /// How much longer a bucket takes to fill than its rate says, in nanoseconds.
 ///
-/// For a call that was refused before its rate, the usage may drain at the rate of another plan. If that is faster, the times are below 0.
+/// For a call that was refused before its rate, the usage may drain at the rate of another plan. If that is faster,
+/// the times are below 0.
 package struct IdleTime: Hashable, Sendable, BitwiseCopyable {
     package var total: Int64
     /// The part of that before the bucket has one more token.
