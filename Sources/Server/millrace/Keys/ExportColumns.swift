@@ -40,7 +40,7 @@ struct ExportColumns {
 
     /// Whether credits have paid for some of a row's usage.
     func isPaidFromCredits(_ cells: [[UInt8]]) -> Bool {
-        fromCredits.map { cells[$0].contains((UInt8(ascii: "1")...UInt8(ascii: "9")).contains) } ?? false
+        fromCredits.map { cells[$0].contains(where: (UInt8(ascii: "1")...UInt8(ascii: "9")).contains) } ?? false
     }
 
     /// The window of a row. Throws unless it is still open, as far as the row tells.
