@@ -12,8 +12,8 @@ extension SimulatedCluster {
     /// What the slowest wall clock would show if no jump had taken it ahead again.
     var earliestWall: Int64 { time + nodes.reduce(Int64.max) { min($0, $1.wallOffsets.lowerBound) } }
 
-    /// Whether the cluster's clock may have missed an outage. While it ignores a leap of the wall clocks, it has only the
-    /// time that its leaders' processes have counted.
+    /// Whether the cluster's clock may have missed an outage. While it ignores a leap of the wall clocks, it has only
+    /// the time that its leaders' processes have counted.
     var mayHaveMissedAnOutage: Bool {
         hasStartedSinceJump && nodes.contains { $0.process?.runtime.clockOffset ?? 0 < -ClusterClock.tolerance }
     }

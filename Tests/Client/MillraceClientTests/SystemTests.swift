@@ -191,7 +191,7 @@ struct SystemTests {
                 await #expect(throws: CancellationError.self) { try await waiting.value }
                 if id != nil {
                     // A charge goes through the log behind anything that the cancellation may have sent.
-                    try await client.charge("slow", key: "k", cost: 1)
+                    _ = try await client.charge("slow", key: "k", cost: 1)
                     #expect(try await comesTo(3))
                     return
                 }
