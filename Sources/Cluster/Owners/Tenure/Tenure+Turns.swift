@@ -51,7 +51,7 @@ extension Tenure {
         guard let (time, freed) = turns.giveUp(id, of: bucket.id, axis: axis) else { return nil }
         for place in freed {
             disinherit(place, of: bucket.id)
-            takeBack(SettledSpan(start: place.start, end: place.end, used: 0), to: &bucket, axis: axis)
+            settle(place, used: 0, of: &bucket, axis: axis)
             noteSpent(-place.length, of: bucket.id, bucket.record, axis: axis)
         }
         guard !freed.isEmpty, log.queues[bucket.id] != nil else { return time }
@@ -70,18 +70,17 @@ extension Tenure {
     mutating func spendPassedTurns(axis: AxisTime) {
         for turn in turns.takePassed(at: axis) where turn.end > axis {
             guard var bucket = storedBucket(turn.key), mayGetTimeBack(bucket, axis: axis) else { continue }
-            takeBack(
-                SettledSpan(start: turn.start, end: turn.end, used: turn.place.length), to: &bucket, axis: axis)
+            settle(turn.place, used: turn.place.length, of: &bucket, axis: axis)
             buckets[buckets.find(turn.key)!] = bucket.record
         }
     }
 
     /// The same for one key, whose reservation ends now. That includes its inherited turns.
     mutating func spendPassedTurns(of bucket: inout OwnedBucket, axis: AxisTime) {
-        for turn in reserveTurns(of: bucket.id, axis: axis, where: { $0.due <= axis && $0.id != Handover.Turn.unknown })
-        {
+        func hasCome(_ turn: Handover.Turn) -> Bool { turn.due <= axis && turn.id != Handover.Turn.unknown }
+        for turn in reserveTurns(of: bucket.id, axis: axis, where: hasCome) {
             disinherit(turn.place, of: bucket.id)
-            takeBack(SettledSpan(start: turn.start, end: turn.end, used: turn.place.length), to: &bucket, axis: axis)
+            settle(turn.place, used: turn.place.length, of: &bucket, axis: axis)
         }
     }
 
@@ -103,7 +102,11 @@ extension Tenure {
         }
     }
 
-    /// This place will belong to others, so it must not come to count as spent.
+    private mutating func settle(_ place: AxisSpan, used: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
+        takeBack(SettledSpan(start: place.start, end: place.end, used: used), to: &bucket, axis: axis)
+    }
+
+    /// Takes a place out of the inherited spans, or it would be settled a second time with them.
     private mutating func disinherit(_ place: AxisSpan, of id: BucketID) {
         inheritedSpans[id] = inheritedSpans[id]?.flatMap { span in
             [
@@ -115,9 +118,9 @@ extension Tenure {
 
     /// Takes out turns that now count as spent, and returns them. From then on, they come back as reservations do.
     @discardableResult
-    mutating func reserveTurns(of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool) -> [Handover
-        .Turn]
-    {
+    mutating func reserveTurns(
+        of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool
+    ) -> [Handover.Turn] {
         let spent: [Handover.Turn] = turns.take(of: id, where: isSpent)
         for turn in spent where turn.end > axis && turn.hasName {
             let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
