@@ -33,6 +33,7 @@ extension SimulatedCluster {
             trace.note("rules", at: time, node: i, [("count", .int(Int64(count))), ("index", .int(Int64(index)))])
             traceLimits(setBy: index, at: i)
             noteSlots(setBy: index, at: i)
+        case .ruleMoved(let rule, _): trace.note("rule-moved", at: time, node: i, [("rule", .text(rule))])
         case .membersChanged(let members):
             let nodes = members.map { "\($0.node)" }.joined(separator: " ")
             trace.note("members", at: time, node: i, [("nodes", .text(nodes))])

@@ -76,7 +76,7 @@ extension MillraceClient {
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
         /// A time after which its bucket has one token more.
         package var timeUntilMore: Duration {
-            core.idle.timeUntilMore(limit: core.limit, remaining: core.remaining, usage: core.usage)
+            .untilOneMore(limit: core.limit, remaining: core.remaining, usage: core.usage)
         }
         /// How long the request waited for its turn. Zero if it did not have to.
         public var waited: Duration { .nanoseconds(core.dueIn) }

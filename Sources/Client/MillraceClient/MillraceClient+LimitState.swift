@@ -42,7 +42,7 @@ extension MillraceClient {
         /// A time after which the window has ended, or the bucket has one token more.
         package var timeUntilMore: Duration {
             kind == .quota
-                ? resetAfter : core.idle.timeUntilMore(limit: core.limit, remaining: core.remaining, usage: core.usage)
+                ? resetAfter : .untilOneMore(limit: core.limit, remaining: core.remaining, usage: core.usage)
         }
         /// The usual length of a window, or the time in which an empty bucket fills. A month counts as 30 days.
         public var window: Duration { .nanoseconds(core.window) }
@@ -51,10 +51,10 @@ extension MillraceClient {
     }
 }
 
-extension IdleTime {
+extension Duration {
     /// The missing tokens come back evenly and the first is already on its way. So this is never too short, and at most
     /// the time of one token too long.
-    func timeUntilMore(limit: Int64, remaining: Int64, usage: Int64) -> Duration {
-        .nanoseconds(usage) / max(1, (Amount(limit) - remaining).value) + .nanoseconds(beforeNextToken)
+    static func untilOneMore(limit: Int64, remaining: Int64, usage: Int64) -> Duration {
+        .nanoseconds(usage) / max(1, (Amount(limit) - remaining).value)
     }
 }

@@ -65,7 +65,7 @@ package struct Handover: Hashable, Sendable {
         package init(key: BucketID, tat: AxisTime) { (self.key, self.tat) = (key, tat) }
     }
 
-    /// Those of one key come oldest first.
+    /// Only owners of release 0.3.0 write these, ``crashCosts`` and ``unharmed``. Later ones ignore them.
     package var reservations: [Reservation]
     /// All pieces of some keys, each key's in ascending order.
     package var pieces: [Piece] = []

@@ -41,14 +41,10 @@ public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
         emissionInterval == other.emissionInterval && unit == other.unit
     }
 
+    var tokenTime: TokenTime { TokenTime(interval: emissionInterval, unit: unit) }
+
     /// The virtual time that the tokens in `time` take under another limit. It is rounded up, and at most 36 years.
     public func convert(_ time: Int64, to other: LimitTag) -> Int64 {
-        guard time > 0 else { return 0 }
-        let product = (UInt128(time) * UInt128(unit)).multipliedFullWidth(by: UInt128(other.emissionInterval))
-        let divisor = UInt128(emissionInterval) * UInt128(other.unit)
-        guard product.high < divisor else { return Limit.maximumTolerance }
-        let (quotient, remainder) = divisor.dividingFullWidth(product)
-        guard quotient < UInt128(Limit.maximumTolerance) else { return Limit.maximumTolerance }
-        return Int64(quotient) + (remainder > 0 ? 1 : 0)
+        tokenTime.convert(time, to: other.tokenTime)
     }
 }

@@ -9,6 +9,8 @@ public enum Effect: Equatable, Sendable {
     /// The cluster exists from now on.
     case formed
     case rulesChanged
+    /// Calls have moved these rules to the log, by their hashes.
+    case moved([UInt64])
     /// The members or their addresses have changed.
     case membersChanged
     /// A new format is in use from now on.
@@ -55,6 +57,7 @@ public struct ReplicatedState: ~Copyable {
     public init() {
         let capacity = ClusterParameters().boundsPerRange
         ranges = RangeMap { _ in RangeState(capacity: capacity) }
+        accounts.knowsRates = false
     }
 
     /// The last changes of the rules, newest first.
@@ -136,11 +139,13 @@ public struct ReplicatedState: ~Copyable {
             ranges = RangeMap { _ in RangeState(capacity: capacity) }
             return [.formed]
         case .rules(let changes, let request, let origin):
-            let known: Set<String> = restorableRules
+            let (known, housed): (Set<String>, Set<String>) = (restorableRules, format >= .rates ? knownRules : [])
             let effects = apply(changes, request, by: origin, at: index)
             guard effects.contains(.rulesChanged) else { return effects }
             accounts.forgetPlans(ofRules: known.subtracting(restorableRules))
             followRules()
+            moveRules(known: housed)
+            accounts.noteChange(ofRules: rules.filter { $0.version == index }.map(\.rule.name))
             guard slots.count > 0 else { return effects }
             slots.remainder = slotRemainder
             let events = slots.rulesChanged(at: index) { [rules] in rules.slots($0) }
@@ -151,7 +156,10 @@ public struct ReplicatedState: ~Copyable {
             return apply(format3: changes, request, at: index)
         case .accounts(let batch):
             guard format >= .keys else { return [] }
-            return accounts.apply(batch, at: index, drift: parameters.drift).map { [.accounts($0)] } ?? []
+            let outcomes: [AccountOutcome]? = accounts.apply(batch, at: index, drift: parameters.drift)
+            takeOverKeys()
+            let moved: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
+            return outcomes.map { moved + [.accounts($0)] } ?? moved
         case .assign(let assignments):
             let format = format
             return assignments.filter { ranges[$0.range].assign($0, index: index, format: format) }
@@ -224,8 +232,13 @@ public struct ReplicatedState: ~Copyable {
             lastLegacyEntry = applied
             for range in RangeID.all { ranges[range].beginMeasuring() }
         }
+        let beginsRates: Bool = self.format < .rates && format >= .rates
         self.format = format
-        accounts.knowsCalls = format >= .calls
+        (accounts.knowsCalls, accounts.knowsRates) = (format >= .calls, format >= .rates)
+        if beginsRates {
+            moveRules(known: knownRules)
+            if !domains.isEmpty { accounts.homes.move(RuleHomes.ownLimits, for: .ownLimit, at: applied) }
+        }
         let axis = latestAxis
         for i in rules.indices { rules[i].noteRefilling(after: axis) }
         deletedRules.noteRefilling(after: axis)

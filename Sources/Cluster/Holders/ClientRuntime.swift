@@ -190,30 +190,12 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
         guard passesCalls || waits, var call = holder.named(request) else {
-            guard passesCalls, request.joint?.kind == .acquire || request.maximumWait > 0 && !request.asksOnlyItsRate
-            else {
-                return holder.submit(request, sink: sink, now: now)
-            }
-            return holder.begin(request, sink: sink, mayPass: true, now: now)
+            return holder.submit(request, sink: sink, now: now)
         }
         call.idempotencyKey = request.idempotencyKey
-        pass(call, for: (request, sink), now: now)
-    }
-
-    private mutating func pass(_ call: NamedCall, for caller: PassedCalls.Submitted, now: ClockTime) {
-        passed.add(call, for: caller, behind: holder.prepareToPass(caller.request, store: store, now: now), now: now)
+        holder.makeWay(for: request, store: store, now: now)
+        passed.add(call, for: (request, sink), now: now)
         lastPassedAt = now
-    }
-
-    /// Passes on the calls that the holder has left to the node.
-    private mutating func passLeftCalls(now: ClockTime) {
-        for caller in holder.calls.toPass.takeAll() {
-            if passesCalls, let directory, let call = NamedCall(caller.request, in: directory) {
-                pass(call, for: caller, now: now)
-            } else {
-                holder.submit(caller.request, sink: caller.sink, now: now)
-            }
-        }
     }
 
     /// Gives up the turns with these ``Decision/turnNumber``s, since their callers no longer wait.
@@ -275,7 +257,6 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         // A call may get its rate from an allowance, and go on at once.
         repeat {
             holder.serveAccounts(store: store, now: now)
-            passLeftCalls(now: now)
             reports += holder.reportsDue(store: store, now: now)
         } while holder.hasAccountWork
         if node != nil, let (first, operations) = holder.takeAccountOperations() {
@@ -293,7 +274,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
             if !passesCalls { outputs.keyAnswers += keyRequests.giveUpBeyondFormat11() }
             outputs.messages += keyRequests.takeUnsent()
-            if passesCalls { outputs.messages += passed.takeUnsent { holder.hasSettlement(of: $0) } }
+            if passesCalls { outputs.messages += passed.takeUnsent() }
         }
         var result = ClientOutputs()
         swap(&result, &outputs)
@@ -334,7 +315,6 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     public var waitingCount: Int { holder.waitingCount + passed.count }
     public var counters: Holder.Counters { holder.counters }
-    package mutating func takeCallEvents() -> [CallEvent] { holder.takeCallEvents() }
 }
 
 /// The settings of a client, besides what its node tells it. All times are in nanoseconds.

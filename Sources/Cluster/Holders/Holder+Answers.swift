@@ -137,16 +137,6 @@ extension Holder {
                     (waiting.endsLoan, waiting.wasHeldBack) = (true, false)
                     route(waiting, now: now)
                 case .decided:
-                    if verdict.epoch != 0 {
-                        // Putting gathered tokens back requires a bracket for their epoch. The verdict's reading
-                        // provides one.
-                        bracket(
-                            AxisReading(range: waiting.request.bucket.range, epoch: verdict.epoch, axis: verdict.axis),
-                            sent: waiting.sent, store: store, now: now)
-                    }
-                    waiting.step?.axis = verdict.axis
-                    waiting.step?.heard = now
-                    waiting.step?.doubt = verdict.doubt
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
                     // Others now wait longer than the table knows, unless this verdict has come with an answer.
@@ -159,7 +149,6 @@ extension Holder {
                         let rate = LimitStanding(rate: waiting.request.bucket, decision)
                         decision.account = AccountDetails(limits: [rate], blockedUntil: .max)
                     }
-                    if verdict.mark == .doubtful, role.isClient { doubtUntil[waiting.request.bucket.range.index] = now }
                     if !decision.isAllowed {
                         let isOfClient: Bool = waiting.sink == Holder.clientSink
                         keys.update(waiting.request.bucket.id) {
@@ -178,10 +167,8 @@ extension Holder {
                             conversation: conversations[i].id, ticket: verdict.firstTicket + k,
                             axis: role.isClient ? nil : verdict.axis)
                     waiting.step?.admission = admission
-                    decide(
-                        waiting, decision, span: decision.isAllowed ? span(waiting.request, verdict, number: k) : nil)
+                    decide(waiting, decision)
                     if waiting.step == nil {
-                        decided[decided.count - 1].doubt = verdict.doubt
                         noteAdmission(admission, of: waiting, from: waiting.request.bucket.id, in: nil, now: now)
                     }
                     retire(waiting)
@@ -196,10 +183,7 @@ extension Holder {
                     waiting.notBefore = now + Holder.notOwnerPause
                     unrouted.append(waiting)
                     nextLook = min(nextLook, waiting.notBefore)
-                case .rival where waiting.step?.kind == .take && waiting.step!.call?.steps.yieldsToRivals == true:
-                    waiting.step!.call!.steps.metRival(isOverdue: waiting.deadline - now < requestTimeout / 2)
-                    calls.answered(waiting.step!)
-                case .unknown, .rival:
+                case .unknown:
                     decideAlone(waiting, now: now)
                 }
             }
@@ -210,48 +194,29 @@ extension Holder {
         return waits
     }
 
-    /// The span that the `number`-th admitted request of a verdict has gathered. Nil if it did not ask for it, or if
-    /// there is no bracket for the span's epoch: then the tokens cannot be put back.
-    private func span(_ request: PendingRequest, _ verdict: Verdict, number: UInt64) -> HeldSpan? {
-        let bracket = brackets[request.bucket.range.index]
-        guard request.gathers, verdict.epoch != 0, verdict.epoch == bracket.epoch, request.cost > 0,
-            let time = request.time
-        else { return nil }
-        let end = verdict.tat(of: number, time: time)
-        return HeldSpan(
-            start: end - time, end: end, base: bracket.base, tag: bracket.tag, generation: generation)
-    }
-
     mutating func decision(_ request: PendingRequest, _ verdict: Verdict, number: UInt64, now: ClockTime) -> Decision {
         let bucket = request.bucket
         let time = request.time ?? 0
         guard number < UInt64(verdict.admitted) else {
             var decision = bucket.decision(allowed: false, cost: request.cost, tat: verdict.tat, at: verdict.axis)
             decision.retryAfter = verdict.wait(of: request)
-            verdict.addIdleTime(to: &decision, about: request)
             if verdict.hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
         }
-        // A single span or turn may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
+        // A single turn may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
         let tat: AxisTime = verdict.tat(of: number, time: time)
-        let shown: AxisTime =
-            verdict.count > 1 || request.cost == 0
-            ? tat : verdict.epoch != 0 ? verdict.refusalTat : max(tat, verdict.refusalTat)
+        let shown: AxisTime = verdict.count > 1 || request.cost == 0 ? tat : max(tat, verdict.refusalTat)
         var decision = bucket.decision(allowed: true, cost: request.cost, tat: shown, at: verdict.axis)
         // A read-only request never waits, even if the bucket starts in debt under a new owner.
-        if request.cost > 0, !request.gathers {
+        if request.cost > 0 {
             decision.dueIn = max(0, (Amount(tat - verdict.axis) - bucket.room).value)
             if request.purpose == .take { decision.noteTurn(now: now) }
         }
         if request.purpose == .charge, verdict.admitted == verdict.count, verdict.refusalTat < verdict.tat {
             decision.dueIn = Loans.wait(decision.dueIn, borrowed: verdict.tat - verdict.refusalTat)
         }
-        if request.cost == 0 {
-            let least: Int64 = request.refusedTime > 0 ? -Limit.maximumTolerance : 0
-            decision.borrowed = min(max(least, verdict.tat - verdict.refusalTat), decision.usage)
-        }
-        verdict.addIdleTime(to: &decision, about: request)
+        if request.cost == 0 { decision.borrowed = min(max(0, verdict.tat - verdict.refusalTat), decision.usage) }
         let admitted = request.purpose == .giveBack ? 0 : request.cost
         keys.update(bucket.id) { $0.traffic.count(decision, cost: admitted, now: now) }
         return decision
@@ -259,12 +224,6 @@ extension Holder {
 }
 
 extension Verdict {
-    fileprivate func addIdleTime(to decision: inout Decision, about request: borrowing PendingRequest) {
-        guard let refill, refill.fullIn > (request.refusedTime > 0 ? 0 : decision.resetAfter) else { return }
-        decision.idle = IdleTime(total: refill.fullIn - decision.resetAfter, beforeNextToken: refill.idleBeforeToken)
-        decision.resetAfter += decision.idle.total
-    }
-
     /// How long a request that it refuses must wait.
     func wait(of request: PendingRequest) -> Int64 {
         max(0, (Amount(refusalTat - axis) + (request.time ?? 0) - request.bucket.room).value)

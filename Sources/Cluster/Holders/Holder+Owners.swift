@@ -8,8 +8,7 @@ extension Holder {
     public mutating func setClusterSize(_ nodes: Int) { shares.nodes = Int64(max(1, nodes)) }
 
     /// Sets the process that answers for a range. Call ``follow(_:now:)`` afterwards.
-    package mutating func setOwner(_ owner: NodeProcessID?, epoch: UInt64, floor: AxisTime, of range: RangeID) {
-        floors[range.index] = floor
+    package mutating func setOwner(_ owner: NodeProcessID?, epoch: UInt64, of range: RangeID) {
         owners[range.index] = owner
         epochs[range.index] = epoch
     }

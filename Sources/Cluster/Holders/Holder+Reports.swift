@@ -91,11 +91,7 @@ extension Holder {
             conversations[i].waiting += 1
             deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
-            var group = WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls)
-            if waiting.request.refusedTime > 0, knowsCalls || passesCalls {
-                group.refusedTime = waiting.request.refusedTime
-            }
-            items[place].add(group)
+            items[place].add(WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls))
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = epochs[waiting.request.bucket.range.index]
             items[place].refunds.append(refund)
@@ -210,7 +206,7 @@ extension Holder {
 }
 
 extension WaitingGroup {
-    /// A group of one. `knowsCalls` says whether its owner may hear of the call that the request is a step of.
+    /// A group of one. `knowsCalls` says whether its owner takes turns back.
     fileprivate init(_ waiting: Holder.Waiting, ticket: UInt64, knowsCalls: Bool) {
         let longest: Int64 =
             waiting.request.purpose == .charge ? waiting.request.bucket.terms.maximumDebt : Rule.maximumDelay
@@ -218,24 +214,14 @@ extension WaitingGroup {
             firstTicket: ticket, count: 1, purpose: waiting.request.purpose, time: waiting.request.time ?? 0,
             maximumWait: waiting.request.bucket.mayWait ? min(max(0, waiting.request.maximumWait), longest) : 0,
             priority: waiting.request.bucket.priority)
-        (gathers, closed, reservation) = (waiting.request.gathers, waiting.request.closed, waiting.reservation)
-        guard knowsCalls else { return }
-        guard waiting.step != nil else {
-            mayRefund = gathers ? waiting.isPermitOfClient : waiting.request.keepsShortTurns
-            return
-        }
-        mayRefund = gathers || waiting.request.maximumWait > 0
-        (claim, awaitsCalls) = (waiting.claim, waiting.step!.call?.steps.awaitsCalls(waiting.step!.permit) == true)
-        if waiting.step!.kind == .take { quotaLeft = waiting.step!.call?.steps.quotaLeft }
+        (closed, mayRefund) = (waiting.request.closed, knowsCalls && waiting.request.keepsShortTurns)
     }
 }
 
 extension ReportItem {
     /// Adds a request to the last group if it matches. Otherwise starts a new group.
     fileprivate mutating func add(_ request: WaitingGroup) {
-        guard var last = waiting.last, request.reservation == 0, request.claim == nil, request.quotaLeft == nil else {
-            return waiting.append(request)
-        }
+        guard var last = waiting.last else { return waiting.append(request) }
         (last.firstTicket, last.count) = (last.firstTicket + UInt64(last.count), 1)
         if last == request { waiting[waiting.count - 1].count += 1 } else { waiting.append(request) }
     }

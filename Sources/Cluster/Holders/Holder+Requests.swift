@@ -40,7 +40,7 @@ extension Holder {
         return time
     }
 
-    /// Puts a request into the queue for its owner.
+    /// Puts a request into the queue for its owner, or for the log if its rule has moved there.
     mutating func route(_ waiting: Waiting, now: ClockTime) {
         if namesKeys, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.keyBytes) {
             waiting.request.move(to: bucket)
@@ -48,6 +48,10 @@ extension Holder {
                 return decide(waiting, Decision(outcome: .limited, limit: bucket.burst))
             }
             return route(waiting, now: now)
+        }
+        if let directory, directory.hasMoved(waiting.request.bucket) {
+            waiting.request.bucket = directory.inLog(waiting.request.bucket, key: waiting.request.keyBytes)
+            return submitToAccount(waiting, now: now)
         }
         guard let owner = owner(for: waiting) else {
             unrouted.append(waiting)
@@ -127,24 +131,17 @@ extension Holder {
         decisions.add(counted, for: request.bucket)
     }
 
-    mutating func decide(_ waiting: Waiting, _ decision: Decision, span: HeldSpan? = nil) {
-        let arrived: ClockTime = waiting.deadline + -requestTimeout
-        if let step = waiting.step {
-            trace(decision, span: span, of: waiting)
-            return take(decision, span: span, of: waiting.request.bucket, for: step)
-        }
-        decide(waiting.request, sink: waiting.sink, arrived: arrived, decision, span: span)
+    mutating func decide(_ waiting: Waiting, _ decision: Decision) {
+        if let step = waiting.step { return take(decision, for: step, of: waiting.request.bucket) }
+        decide(waiting.request, sink: waiting.sink, arrived: waiting.deadline + -requestTimeout, decision)
     }
 
-    mutating func decide(
-        _ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision, span: HeldSpan? = nil
-    ) {
-        // A client reports to watchers what it has not passed to its node.
-        let tells: Bool = (sink >= 0 || sink == Holder.callSink) && !request.gathers
+    mutating func decide(_ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision) {
         var decision: Decision = decision
-        note(&decision, about: request, tells: tells, arrived: arrived)
+        // A client reports to watchers what it has not passed to its node.
+        note(&decision, about: request, tells: sink >= 0 || sink == Holder.callSink, arrived: arrived)
         request.question.interpret(&decision)
-        decided.append(Decided(sink: sink, number: request.number, decision: decision, span: span, arrived: arrived))
+        decided.append(Decided(sink: sink, number: request.number, decision: decision, arrived: arrived))
         decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
     }
 
@@ -169,13 +166,12 @@ extension Holder {
 
 extension PendingRequest {
     /// Whether one token bucket decides it alone.
-    var asksOnlyItsRate: Bool { !bucket.isAccount && !mayBeBlocked && joint == nil && idempotencyKey == nil }
+    var asksOnlyItsRate: Bool { !bucket.asksAccount && !mayBeBlocked && joint == nil && idempotencyKey == nil }
 
-    /// Makes it a request under a later version of its rule, since owners decide only by the version in force. A span
-    /// of that version is of no use to the caller, so it gets none.
+    /// Makes it a request under a later version of its rule, since owners decide only by the version in force.
     fileprivate mutating func move(to successor: RequestedBucket) {
-        let (isShadow, isWatched) = (bucket.isShadow, bucket.isWatched && !gathers)
-        (bucket, gathers, closed) = (successor, false, 0)
+        let (isShadow, isWatched) = (bucket.isShadow, bucket.isWatched)
+        (bucket, closed) = (successor, 0)
         (bucket.isShadow, bucket.isWatched) = (isShadow, isWatched)
     }
 }

@@ -1,6 +1,6 @@
 package import MillraceLimiterCore
 
-// Spans of refused calls and of allowances, on their way back to the owner. From there, any node can use them.
+// Spans of allowances, on their way back to the owner. From there, any node can use them.
 
 extension Holder {
     /// Records the reservations that have ended since the last tick. Pending settlements make a report due.
@@ -17,7 +17,7 @@ extension Holder {
         if conversations[i].settled.count < limit { conversations[i].settled.append(reservation) }
     }
 
-    /// Keeps requests that read, gather or give back from overtaking their buckets' settlements. So after a read, the
+    /// Keeps requests that read or give back from overtaking their buckets' settlements. So after a read, the
     /// caller knows that the owner has received all earlier returns.
     ///
     /// Returns the requests that must wait for the next report, because their settlements need a reading of the axis.
@@ -28,8 +28,6 @@ extension Holder {
             let waiting = conversations[i].queue[k]
             let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
             for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
-            // Only the owner reserves, so it needs even a short allowance back.
-            if waiting.reservation != 0 { loans.end(waiting.request.bucket, key: waiting.request.key) }
             if waiting.needsLoanBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
             if reading(of: range, in: i) == nil { unread.insert(id) }
         }
@@ -94,10 +92,10 @@ extension Holder {
 
 extension Holder.Waiting {
     /// Whether the owner should hear of its bucket's ended reservations first.
-    fileprivate var followsSettlements: Bool { !wasHeldBack && (request.cost == 0 || request.gathers || needsLoanBack) }
+    fileprivate var followsSettlements: Bool { !wasHeldBack && (request.cost == 0 || needsLoanBack) }
     /// Whether the owner should have all that this holder has borrowed of its bucket.
     fileprivate var needsLoanBack: Bool {
-        request.purpose == .giveBack || request.purpose == .charge || reservation != 0 || endsLoan
+        request.purpose == .giveBack || request.purpose == .charge || endsLoan
             || request.cost > 1 && request.maximumWait > Loans.returningTime
     }
 }

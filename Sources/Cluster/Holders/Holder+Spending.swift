@@ -11,10 +11,8 @@ extension Holder {
         var kept: Int = 0
         for k in 0..<count {
             let id: BucketID = conversations[i].queue[k].request.bucket.id
-            let admission: (span: HeldSpan?, decision: Decision)? = store.withTable(for: id) { table in
-                // Only the owner can say when reserved tokens have drained.
-                table.contains(id) && conversations[i].queue[k].reservation == 0
-                    ? table.admit(conversations[i].queue[k].request, scaled: scaled) : nil
+            let admission: Decision? = store.withTable(for: id) { table in
+                table.contains(id) ? table.admit(conversations[i].queue[k].request, scaled: scaled) : nil
             }
             guard let admission else {
                 conversations[i].queue.swapAt(kept, k)
@@ -22,10 +20,8 @@ extension Holder {
                 continue
             }
             let waiting: Waiting = conversations[i].queue[k]
-            let bracket: Bracket = brackets[waiting.request.bucket.range.index]
-            waiting.step?.axis = AxisTime(ns: bracket.base + scaled) - bracket.width
             store.spent(waiting.request.cost, of: waiting.request.bucket, at: now)
-            decide(waiting, admission.decision, span: admission.span)
+            decide(waiting, admission)
             retire(waiting)
         }
         if kept < count { conversations[i].queue.removeSubrange(kept..<count) }
@@ -34,19 +30,13 @@ extension Holder {
 
 extension AllowanceTable {
     /// Nil if too few tokens are here, or if only the owner can serve the request.
-    fileprivate mutating func admit(_ request: PendingRequest, scaled: Int64) -> (span: HeldSpan?, decision: Decision)?
-    {
+    fileprivate mutating func admit(_ request: PendingRequest, scaled: Int64) -> Decision? {
         guard request.purpose == .take, request.cost > 0, request.closed == 0, let time = request.time else {
             return nil
         }
         let (bucket, cost): (RequestedBucket, Int64) = (request.bucket, request.cost)
-        guard !request.gathers else {
-            guard let (span, decision) = hold(cost, taking: time, of: bucket, scaled: scaled) else { return nil }
-            noteUse(of: cost, bucket.id)
-            return (span, decision)
-        }
         switch decide(bucket.id, time: time, tokens: cost, tolerance: bucket.room, scaled: scaled) {
-        case .allowed(let tat, let axis): return (nil, bucket.decision(allowed: true, cost: cost, tat: tat, at: axis))
+        case .allowed(let tat, let axis): return bucket.decision(allowed: true, cost: cost, tat: tat, at: axis)
         case .limited: forgetRefusal(of: bucket.id)
         case .unknown: break
         }

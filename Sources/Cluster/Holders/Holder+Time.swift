@@ -9,7 +9,7 @@ extension Holder {
         if now >= nextLook { reviewUnrouted(now: now) }
         expire(now: now)
         reviewAccounts(store: store, now: now)
-        reviewCalls(store: store, now: now)
+        reviewCalls(now: now)
     }
 
     /// Retries the requests that have no known owner. There may be tens of thousands, so this does not happen at each

@@ -24,7 +24,8 @@ extension Holder {
     /// The turns of this process's own callers. Some of them may have come.
     struct Turns {
         fileprivate var list: [Turn] = []
-        fileprivate var lastNumber: UInt64 = 0
+        /// The numbers of a client's passed calls are lower.
+        fileprivate var lastNumber: UInt64 = 1 << 62
         fileprivate var sweepsAtCount: Int = 0
         /// Later ones are given up.
         fileprivate var last: ClockTime?
@@ -47,7 +48,7 @@ extension Holder {
 
     /// Notes the admission that was just decided, which has taken tokens from `bucket`.
     mutating func noteAdmission(
-        _ admission: AdmissionID?, of waiting: Waiting, from bucket: BucketID, in call: OpenCalls.Call?, now: ClockTime
+        _ admission: AdmissionID?, of waiting: Waiting, from bucket: BucketID, in call: OpenCall?, now: ClockTime
     ) {
         decided[decided.count - 1].admission = admission
         guard let admission else { return }
@@ -58,42 +59,52 @@ extension Holder {
         }
     }
 
-    /// Notes the turn of the request that was just decided, if it has one.
+    /// Notes an owner's turn for the request that was just decided, if it has one.
     private mutating func noteTurn(
-        _ admission: AdmissionID, of waiting: Waiting, from bucket: BucketID, in call: OpenCalls.Call?, now: ClockTime
+        _ admission: AdmissionID, of waiting: Waiting, from bucket: BucketID, in call: OpenCall?, now: ClockTime
     ) {
-        let wait: Int64 = decided[decided.count - 1].decision.dueIn
-        // Without its span, a client's permit comes back as a turn does.
-        let lacksSpan: Bool = waiting.isPermitOfClient && call == nil && decided[decided.count - 1].span == nil
-        guard wait > 0 || lacksSpan, case let turn = decided[decided.count - 1].decision.turn,
-            turn > now || call != nil || waiting.request.keepsShortTurns || lacksSpan,
-            call?.waiting.request.purpose ?? .take == .take
-        else { return }
-        let counted: AccountResult? = call?.steps.permits[0].account
+        let request: PendingRequest = call?.permits[0].request ?? waiting.request
+        guard hasTurn(request, now: now) else { return }
+        let counted: AccountResult? = call?.permits[0].account
         if role.isClient {
-            let name: UInt64 = admission.value
-            let due: ClockTime = now + min(wait, Rule.maximumDelay)
-            (decided[decided.count - 1].decision.turnNumber, decided[decided.count - 1].decision.turn) = (name, due)
-            let givenUp: GivenUpTurn? = takeTurn(named: name)
-            let noted = Turn(number: name, due: due, isShort: false, givenUp: givenUp, counted: counted)
-            return turns.add(noted, now: now)
+            let givenUp: GivenUpTurn? = takeTurn(named: admission.value)
+            return keepTurn(named: admission.value, givenUp, counted: counted, now: now)
         }
-        guard knowsCalls, case let request = call?.steps.permits[0].request ?? waiting.request,
-            let key = identity(of: request.bucket, key: request.keyBytes)?.id
-        else { return }
+        guard knowsCalls, let key = identity(of: request.bucket, key: request.keyBytes)?.id else { return }
+        let turn = GivenUpTurn(admission.value, for: request, of: key, from: bucket, quotas: counted?.undoing)
+        keep(turn, for: waiting, now: now)
+    }
+
+    /// The same for a turn that the log has given.
+    mutating func noteTurn(inLog result: AccountResult, of waiting: Waiting, now: ClockTime) {
+        guard result.view.answer.rate != nil, hasTurn(waiting.request, now: now) else { return }
+        let (id, account): (UInt64, BucketID) = (UInt64(result.view.answer.time), result.view.account.id)
+        let turn = GivenUpTurn(id, for: waiting.request, of: account, from: account, quotas: result.undoing)
+        keep(turn, for: waiting, now: now)
+    }
+
+    /// Whether the request that was just decided waits for so long that its caller may leave.
+    private func hasTurn(_ request: PendingRequest, now: ClockTime) -> Bool {
+        let decision: Decision = decided[decided.count - 1].decision
+        return decision.dueIn > 0 && request.purpose == .take && (decision.turn > now || request.keepsShortTurns)
+    }
+
+    private mutating func keep(_ turn: GivenUpTurn, for waiting: Waiting, now: ClockTime) {
         turns.lastNumber += 1
+        guard waiting.sink < 0 else { return keepTurn(named: turns.lastNumber, turn, counted: nil, now: now) }
         decided[decided.count - 1].decision.turnNumber = turns.lastNumber
-        var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
-        part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
-        let rate = Reserved(id: admission.value, life: 0, caller: 0, cost: request.cost, parts: [part])
-        var givenUp = GivenUpTurn(nil, of: key, due: 0)
-        givenUp.tokens = GivenUpTurn.Tokens(rate: rate, quotas: counted?.undoing)
-        guard waiting.sink >= 0 else {
-            turns.inTransit[turns.lastNumber] = givenUp
-            return
-        }
-        let due: ClockTime = turn > now ? turn : now + wait
-        turns.add(Turn(number: turns.lastNumber, due: due, isShort: turn <= now, givenUp: givenUp), now: now)
+        turns.inTransit[turns.lastNumber] = turn
+    }
+
+    private mutating func keepTurn(named name: UInt64, _ givenUp: GivenUpTurn?, counted: AccountResult?, now: ClockTime)
+    {
+        let last: Int = decided.count - 1
+        let due: ClockTime = now + min(decided[last].decision.dueIn, Rule.maximumDelay)
+        // A node that stops lets a short turn come.
+        let isShort: Bool = !role.isClient && decided[last].decision.turn <= now
+        decided[last].decision.turnNumber = name
+        if !isShort { decided[last].decision.turn = due }
+        turns.add(Turn(number: name, due: due, isShort: isShort, givenUp: givenUp, counted: counted), now: now)
     }
 
     // MARK: Embedded clients
@@ -166,12 +177,21 @@ extension Holder {
     }
 }
 
-extension Holder.Waiting {
-    /// Whether a client has asked for it, and may return its tokens.
-    var isPermitOfClient: Bool { request.gathers && sink == Holder.clientSink }
+extension GivenUpTurn {
+    /// What undoes the turn with this id. `bucket` has given it: an owner's, or the key's account in the log.
+    fileprivate init(
+        _ id: UInt64, for request: PendingRequest, of key: BucketID, from bucket: BucketID, quotas: AccountReturn?
+    ) {
+        var part = Reserved.Part(account: key, rule: request.bucket.ruleHash, cost: request.cost)
+        part.rate = Reserved.Rate(bucket: bucket, range: request.bucket.range, takenAt: .never, drainTime: 0)
+        self.init(nil, of: key, due: 0)
+        tokens = Tokens(rate: Reserved(id: id, life: 0, caller: 0, cost: request.cost, parts: [part]), quotas: quotas)
+    }
 }
 
 extension PendingRequest {
-    /// Whether even a short turn comes back if its caller leaves. A faster rate could have too many of them.
-    var keepsShortTurns: Bool { maximumWait > 0 && purpose == .take && time ?? 0 >= 1_000_000 }
+    /// Whether even a short turn comes back if its caller leaves. A faster plain rate could have too many of them.
+    var keepsShortTurns: Bool {
+        maximumWait > 0 && purpose == .take && (bucket.isAccount || time ?? 0 >= 1_000_000)
+    }
 }

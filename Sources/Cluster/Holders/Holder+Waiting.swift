@@ -19,14 +19,13 @@ extension Holder {
         /// Whether it is asked again, after this holder has returned its bucket's loan.
         @exclusivity(unchecked) var endsLoan: Bool = false
         /// Set if it is only a step of a call.
-        @exclusivity(unchecked) var step: OpenCalls.Step?
+        @exclusivity(unchecked) var step: OpenCall.Step?
 
         fileprivate init(_ request: PendingRequest) { self.request = request }
 
         /// Readies it to be sent again when the outcome of the first attempt is unknown. Taking tokens twice is safe.
         /// Giving them back twice is not, so that kind of request becomes read-only.
         func repeated() -> Waiting {
-            step?.refund?.drainTime = 0
             if request.purpose == .giveBack { (request.purpose, request.cost) = (.take, 0) }
             return self
         }
@@ -43,7 +42,7 @@ extension Holder {
     }
 
     /// The record of a request that is part of another one, and has its deadline.
-    mutating func waiting(_ request: PendingRequest, as step: OpenCalls.Step, of whole: Waiting) -> Waiting {
+    mutating func waiting(_ request: PendingRequest, as step: OpenCall.Step, of whole: Waiting) -> Waiting {
         let waiting: Waiting = waiting(request, sink: whole.sink, now: whole.deadline + -requestTimeout)
         waiting.step = step
         return waiting

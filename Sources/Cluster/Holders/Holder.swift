@@ -60,8 +60,6 @@ public struct Holder: ~Copyable {
         public var sink: Int
         public var number: UInt64
         public var decision: Decision
-        /// The span that an admitted request gathered, if it asked for that.
-        public var span: HeldSpan?
         /// The rest of the answer to a ``JointCall``.
         public var joint: JointAnswer?
         /// When the request was submitted.
@@ -70,10 +68,6 @@ public struct Holder: ~Copyable {
         package var ruleVersion: UInt64 = 0
         /// The admission that a verdict has brought; nil if this process has decided just now.
         package var admission: AdmissionID?
-        /// The same for each permit of a joint call.
-        package var admissions: [AdmissionID?] = []
-        /// What the owner has said of a refusal's causes.
-        package var doubt: Verdict.Doubt = .refill
     }
 
     let role: Role
@@ -86,8 +80,8 @@ public struct Holder: ~Copyable {
     var accounts = OpenAccounts()
     var calls = OpenCalls()
     var spareRequests = SpareObjects<Waiting>()
-    /// Nil unless somebody takes them.
-    var callEvents: [CallEvent]?
+    /// Names it to the log, which shares a busy key among its holders. It is never 0.
+    let borrower: UInt64
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
     var probesNode: Bool = false
     var conversations: [Conversation] = []
@@ -112,14 +106,10 @@ public struct Holder: ~Copyable {
     var ownerlessSince: [ClockTime?]
     /// The newest epoch of each range in this node's own log; a client has none.
     var epochs = [UInt64](repeating: 0, count: RangeID.count)
-    /// The floor of each range in this node's own log, which says when an owner has last crashed.
-    var floors: [AxisTime] = Array(repeating: .never, count: RangeID.count)
-    /// For each range, a client's requests until this time may have been refused because of a crash.
-    var doubtUntil: [ClockTime] = Array(repeating: ClockTime(ns: .min), count: RangeID.count)
     var brackets = Array(repeating: Bracket(), count: RangeID.count)
     /// Whether owners keep one record for each key, and so need to know its ``KeyIdentity``.
     package var namesKeys = false
-    /// Whether the log counts a call at once and keeps reservations, and owners know plans and refunds.
+    /// Whether the log counts a call at once and keeps reservations, and owners know plans and take turns back.
     package var knowsCalls: Bool = false
     /// Whether it is a client's, and connected to a node that takes calls.
     var passesCalls: Bool = false
@@ -195,6 +185,7 @@ public struct Holder: ~Copyable {
         }
         self.role = role
         generator = SplitMix64(seed: seed)
+        borrower = seed | 1
         keys = HotKeys(capacity: role.hotKeys)
         loans = Loans(capacity: 2 * role.hotKeys)
         shares = role.shares

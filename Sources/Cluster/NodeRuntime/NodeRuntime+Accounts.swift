@@ -70,7 +70,8 @@ extension NodeRuntime {
 
     /// Whether a key of a rule without accounts must ask its account all the same.
     func mayBeBlocked(_ bucket: RequestedBucket, key: KeyBytes) -> Bool {
-        guard state.accounts.hasBlocks, bucket.ruleHash != 0, let id = holder.identity(of: bucket, key: key)?.id else {
+        guard state.accounts.hasBlocks, bucket.ruleHash != 0, !bucket.isInLog,
+            let id = holder.identity(of: bucket, key: key)?.id else {
             return false
         }
         return state.accounts.mayBeBlocked(id)
@@ -131,8 +132,13 @@ extension NodeRuntime {
         }
     }
 
-    mutating func submit(_ operation: AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
+    mutating func submit(_ asked: consuming AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
         guard state.format >= .keys else { return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now) }
+        var operation: AccountOperation = asked
+        if case .request(var request) = operation, request.terms != nil {
+            addInheritance(to: &request, now: now)
+            operation = .request(request)
+        }
         if let outcome = accountBatcher.submit(
             operation, for: caller, table: state.accounts, context: accountContext, now: now)
         {
@@ -155,9 +161,6 @@ extension NodeRuntime {
             let operation = state.accounts.makingRoomForIDs(budget: accountBudget)
         {
             submit(operation, for: .nobody, now: now)
-        }
-        for (id, rate) in owner.conversions.takeAll() where state.accounts.reservations.hasAny(of: id) {
-            submit(.drains(id, interval: rate.emissionInterval, unit: rate.unit), for: .nobody, now: now)
         }
         // Plain commands come after the allowances that return for them, and before the holder borrows again.
         preparePlainLists(now: now)
@@ -207,14 +210,8 @@ extension NodeRuntime {
             case .end, .giveUp:
                 guard case .ended(let ended?) = outcomes[i] else { break }
                 holder.expectRest(of: ended, store: store, now: now)
-                // The repeat of a call that was given up may come to any node, and must find its turn free.
-                var mayBeRepeated: Bool = false
-                if case .giveUp(let turn) = batch.operations[i] {
-                    mayBeRepeated = turn.key != nil
-                    owner.endClaim(turn.key, to: turn.account, state: state)
-                }
                 if i < callers.count, case .holder = callers[i] { break }
-                guard mayBeRepeated || batch.proposer.node == configuration.node else { break }
+                guard batch.proposer.node == configuration.node else { break }
                 holder.repeatRefunds(of: ended, now: now)
             case .plain(let commands): applied(commands, now: now)
             default: break

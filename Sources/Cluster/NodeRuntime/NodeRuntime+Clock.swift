@@ -52,6 +52,10 @@ extension NodeRuntime {
             let reading = wallClocks.stamp(voters: raft.voters, drift: state.parameters.drift, now: now)
         else { return false }
         batch.clock = reading
+        if state.format >= .rates {
+            batch.clock.refill = refillWatch.reading(
+                in: raft.term, after: state.accounts.clock.refill, drift: state.parameters.drift, now: now)
+        }
         return true
     }
 
@@ -66,6 +70,7 @@ extension NodeRuntime {
     /// Notes an applied batch, which may not have counted.
     mutating func noteBatch(_ batch: AccountBatch, term: Term, now: ClockTime) {
         lastBatch = (now, term)
+        refillWatch.saw(state.accounts.clock.refill, drift: state.parameters.drift, now: now)
         guard batch.proposer == owner.processID, let deadline = batch.deadline, deadline < state.accounts.clock.steady
         else {
             return
@@ -74,15 +79,16 @@ extension NodeRuntime {
     }
 
     /// Lets a leader move the clock each second while reservations age by it, or while the wall clocks cannot tell the
-    /// next leader how much time has passed. For ids, every ten seconds will do.
+    /// next leader how much time has passed. For ids and for buckets, every ten seconds will do.
     mutating func keepClockRunning(now: ClockTime) {
+        if state.awaitsBatch { accountBatcher.needsBatch = true }
         var clock: ClusterClock = state.accounts.clock
         guard state.format >= .calls, now - lastBatch.at >= 1_000_000_000, ticks % 8 == 0,
             let reading = wallClocks.reading(voters: raft.voters, drift: state.parameters.drift, now: now)
         else { return }
         clock.advance(by: reading)
         if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0
-            || state.accounts.idCount > 0 && now - lastBatch.at >= 10_000_000_000
+            || state.accounts.idCount + state.accounts.bucketCount > 0 && now - lastBatch.at >= 10_000_000_000
         {
             accountBatcher.needsBatch = true
         }

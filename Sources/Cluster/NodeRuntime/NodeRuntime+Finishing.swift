@@ -92,7 +92,7 @@ extension NodeRuntime {
                 {
                     outputs.clientMessages.append(message)
                 }
-                lender.decided(decided, holder: holder, now: now)
+                lender.decided(decided, now: now)
             case Holder.callSink: answerClientCall(decided, now: now)
             case Holder.operatorSink:
                 continueKeyRequest(after: decided, now: now)
@@ -153,11 +153,13 @@ extension NodeRuntime {
             case .rulesChanged:
                 outputs.events.append(.rulesChanged(count: state.rules.count, index: entry.index))
                 renewDirectory()
+            case .moved(let rules): moved(rules)
             case .membersChanged:
                 outputs.events.append(.membersChanged(state.members.all))
                 updatePeers()
             case .upgraded(let format):
                 enableFeatures(of: format)
+                if format >= .rates { renewDirectory() }
                 outputs.events.append(.upgraded(format))
             case .done(let request, let refusal) where request.incarnation == configuration.incarnation:
                 proposeAnnounced(by: request.number)
@@ -198,11 +200,12 @@ extension NodeRuntime {
         holder.enableFeatures(of: format)
     }
 
-    private mutating func renewDirectory() {
+    mutating func renewDirectory() {
         guard let genesis = state.genesis else { return }
         let new = RuleDirectory(
-            rules: state.rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
-            drift: genesis.parameters.drift, index: DomainIndex(state.domains))
+            rules: state.housedRules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
+            drift: genesis.parameters.drift, index: DomainIndex(state.domains),
+            logCountsRates: state.format >= .rates)
         slotBatcher.drift = genesis.parameters.drift
         slotBatcher.giveBackSpares()
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
@@ -216,7 +219,7 @@ extension NodeRuntime {
     mutating func sendRules(to clients: [ClientID]?) {
         guard let genesis = state.genesis else { return }
         let processID = NodeProcessID(node: configuration.node, incarnation: configuration.incarnation)
-        let parts = ClientRules.parts(of: state.rules, genesis: genesis, version: state.applied, node: processID)
+        let parts = ClientRules.parts(of: state.housedRules, genesis: genesis, version: state.applied, node: processID)
         if let clients {
             for client in clients { outputs.clientMessages += parts.map { (client, .rules($0)) } }
         } else {

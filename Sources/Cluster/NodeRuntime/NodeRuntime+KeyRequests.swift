@@ -105,10 +105,11 @@ extension NodeRuntime {
             "the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")
     }
 
-    /// One of the token buckets of the request's key; nil if it can have none. They all share the owner's record. That
+    /// One of the token buckets of the request's key; nil if no owner has any. They all share the owner's record. That
     /// of its own plan comes first, since a crash costs each rate another time.
     private func anyRate(for request: KeyRequest) -> RequestedBucket? {
-        guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return nil }
+        guard let directory, let place = directory.rules.place(ofRule: request.rule), !directory.rules[place].isInLog
+        else { return nil }
         let policy: AccountPolicy = directory.policies[place]
         // A reset must not happen by half, so what the log would refuse does not reach the owner.
         if let plan = request.plan, policy.index(of: PlanID(name: plan)) == nil { return nil }
@@ -199,7 +200,8 @@ extension NodeRuntime {
 
     /// Lets the keys whose plans have changed drain at their new rates. Those may be from an earlier or later rule.
     private mutating func followPlans(of request: KeyRequest, now: ClockTime) {
-        guard let directory, let place = directory.rules.place(ofRule: request.rule) else { return }
+        guard let directory, let place = directory.rules.place(ofRule: request.rule), !directory.rules[place].isInLog
+        else { return }
         let name: [UInt8] = Array(request.rule.utf8)
         for item in request.items {
             guard case .plan(let stored) = item.action,

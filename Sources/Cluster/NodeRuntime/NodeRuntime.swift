@@ -31,6 +31,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var clientCalls = ClientCalls()
     var wallClocks: WallClocks
     var leapWatch = LeapWatch()
+    var refillWatch: RefillWatch
     /// When the last batch of operations on accounts was applied, and the term of its entry.
     var lastBatch: (at: ClockTime, term: Term) = (ClockTime(ns: 0), 0)
     var ownWallClock: (wall: Int64, readAt: ClockTime)?
@@ -133,6 +134,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         accountBatcher = AccountBatcher(
             process: NodeProcessID(node: configuration.node, incarnation: configuration.incarnation))
         wallClocks = WallClocks(now: now)
+        refillWatch = RefillWatch(seed: configuration.seed ^ configuration.incarnation)
         assigner = Assigner(
             node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
             minimumMisses: configuration.minimumMissesOfSoleOwner)
@@ -246,7 +248,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         holder.expectDecisions(requests.count)
         for i in requests.indices {
             let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
-            let isOwn: Bool = !requests[i].bucket.isAccount && owner.isServing(range)
+            let isOwn: Bool = !requests[i].bucket.asksAccount && owner.isServing(range)
             ownKeys.append(isOwn ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)
             holder.prefetch(id)
             state.accounts.prefetch(requests[i].bucket, .chunk)
@@ -404,6 +406,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         slotBatcher.distrustClock(now: now)
         accountBatcher.distrustClock()
         wallClocks.distrustClock(since: ownWallClock?.readAt, now: now)
+        refillWatch.distrustClock(since: ownWallClock?.readAt, drift: state.parameters.drift, now: now)
         ownWallClock = nil
     }
 

@@ -1,4 +1,4 @@
-package import MillraceAccounts
+public import MillraceAccounts
 public import MillraceClusterState
 public import MillraceHolders
 public import MillraceLimiterCore
@@ -23,6 +23,8 @@ public enum NodeEvent: Equatable, Sendable {
     case leaderChanged(NodeID?, term: Term)
     case formed(cluster: UInt64)
     case rulesChanged(count: Int, index: LogIndex)
+    /// A call has moved this rule to the log.
+    case ruleMoved(String, MoveCause)
     case membersChanged([ClusterMember])
     /// The log is written in a newer format from now on.
     case upgraded(Format)

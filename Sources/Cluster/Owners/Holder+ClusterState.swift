@@ -19,12 +19,12 @@ extension Holder {
             case .formed: setDrift(state.parameters.drift)
             case .assigned(let range), .released(let range): moved |= 1 << UInt64(range.rawValue)
             case .membersChanged: setClusterSize(state.members.all.count)
-            case .covered, .stamped, .done, .rulesChanged, .slots, .accounts, .upgraded: continue
+            case .covered, .stamped, .done, .rulesChanged, .moved, .slots, .accounts, .upgraded: continue
             }
         }
         guard moved != 0 else { return }
         for range in RangeMask(moved) {
-            setOwner(state.owner(of: range), epoch: state.epoch(of: range), floor: state.floor(of: range), of: range)
+            setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range)
         }
         follow(moved, now: now)
     }
@@ -34,7 +34,7 @@ extension Holder {
         setDrift(state.parameters.drift)
         if !state.members.all.isEmpty { setClusterSize(state.members.all.count) }
         for range in RangeID.all {
-            setOwner(state.owner(of: range), epoch: state.epoch(of: range), floor: state.floor(of: range), of: range)
+            setOwner(state.owner(of: range), epoch: state.epoch(of: range), of: range)
         }
         follow(.max, now: now)
     }

@@ -24,28 +24,23 @@ struct LentSpans {
     /// Records a span, and forgets those that the axis has passed.
     mutating func add(_ span: AxisSpan, of id: BucketID, at axis: AxisTime) {
         if !hasRoom {
-            spans = spans.mapValues { $0.filter { $0.expiry > axis } }.filter { !$0.value.isEmpty }
+            spans = spans.mapValues { $0.filter { $0.end > axis } }.filter { !$0.value.isEmpty }
             count = spans.reduce(0) { $0 + $1.value.count }
             guard hasRoom else { return }
         }
-        var known = (spans[id] ?? []).filter { $0.expiry > axis }
+        var known = (spans[id] ?? []).filter { $0.end > axis }
         var merged: AxisSpan = span
         // A holder merges adjacent spans in whatever order they came, and returns them as one.
-        if span.receipt == nil {
-            if let at = known.firstIndex(where: { $0.end == span.start }) { merged.start = known.remove(at: at).start }
-            if let at = known.firstIndex(where: { $0.start == span.end }) { merged.end = known.remove(at: at).end }
-        }
+        if let at = known.firstIndex(where: { $0.end == span.start }) { merged.start = known.remove(at: at).start }
+        if let at = known.firstIndex(where: { $0.start == span.end }) { merged.end = known.remove(at: at).end }
         known.append(merged)
         count += known.count - (spans[id]?.count ?? 0)
         spans[id] = known
     }
 
-    /// Removes a returned span. Returns false if any part of it was not lent. A receipt must be returned whole.
+    /// Removes a returned span. Returns false if any part of it was not lent.
     mutating func takeBack(_ span: AxisSpan, of id: BucketID) -> Bool {
-        func contains(_ lent: AxisSpan) -> Bool {
-            span.receipt != nil ? lent == span : lent.start <= span.start && span.end <= lent.end
-        }
-        guard spans[id]?.contains(where: contains) == true else { return false }
+        guard spans[id]?.contains(where: { $0.start <= span.start && span.end <= $0.end }) == true else { return false }
         remove(span, of: id)
         return true
     }
@@ -56,7 +51,7 @@ struct LentSpans {
         guard !spans.isEmpty, let known: [AxisSpan] = spans[id] else { return 0 }
         var (rest, removed): ([AxisSpan], Int64) = ([], 0)
         for lent in known {
-            let isTouched: Bool = span.receipt != nil ? lent == span : span.start < lent.end && lent.start < span.end
+            let isTouched: Bool = span.start < lent.end && lent.start < span.end
             if isTouched { removed += min(lent.end, span.end) - max(lent.start, span.start) } else { rest.append(lent) }
             if isTouched, lent.start < span.start { rest.append(AxisSpan(start: lent.start, end: span.start)) }
             if isTouched, span.end < lent.end { rest.append(AxisSpan(start: span.end, end: lent.end)) }
@@ -67,9 +62,4 @@ struct LentSpans {
     }
 
     mutating func forget(_ id: BucketID) { count -= spans.removeValue(forKey: id)?.count ?? 0 }
-}
-
-extension AxisSpan {
-    fileprivate var receipt: Receipt? { Receipt(start: start, end: end) }
-    fileprivate var expiry: AxisTime { receipt?.expiry ?? end }
 }

@@ -158,8 +158,8 @@ package struct AccountBatcher: Sendable {
         let estimate: ClusterClock? = clock(of: table, now: now)
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
         guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
-            pendingByAccount[request.account] == nil, !table.isPlain(request),
-            let answer = answer(by: ruling, knowsTime: estimate != nil)
+            pendingByAccount[request.account] == nil, !table.isPlain(request), !table.hasChangedRules,
+            let answer = answer(to: request, by: ruling, knowsTime: estimate != nil)
         else { return nil }
         count(answer.refusal, of: request)
         return answer
@@ -183,13 +183,15 @@ package struct AccountBatcher: Sendable {
     package func clock(of table: borrowing AccountTable, now: ClockTime) -> ClusterClock? {
         guard let anchor, now - anchor.appliedAt < Self.anchorLife else { return nil }
         let passed: Int64 = now - anchor.appliedAt
-        return ClusterClock(
-            time: max(table.clock.time, anchor.clock.time + passed),
-            steady: max(table.clock.steady, anchor.clock.steady + passed), offset: table.clock.offset)
+        var clock: ClusterClock = table.clock
+        clock.time = max(clock.time, anchor.clock.time + passed)
+        clock.steady = max(clock.steady, anchor.clock.steady + passed)
+        clock.refill.time = max(clock.refill.time, anchor.clock.refill.time + passed)
+        return clock
     }
 
     /// The answer of a ruling that stores nothing, if the log would give the same one.
-    private func answer(by ruling: AccountTable.Ruling, knowsTime: Bool) -> AccountAnswer? {
+    private func answer(to request: AccountRequest, by ruling: AccountTable.Ruling, knowsTime: Bool) -> AccountAnswer? {
         var answer: AccountAnswer = ruling.answer
         guard answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
         guard ruling.dependsOnTime else { return answer }
@@ -197,6 +199,11 @@ package struct AccountBatcher: Sendable {
         if answer.refusal == .noRoom { return answer }
         // The time may be later by as much as the last batch took.
         answer.life -= delay
+        if let rate = answer.rate, let terms = request.terms, rate.isShort, !ruling.neverPasses,
+            !rate.staysShort(of: request.cost, by: terms.priority, for: delay + terms.maximumWait)
+        {
+            return nil
+        }
         return answer.life > 0 ? answer : nil
     }
 
@@ -363,7 +370,7 @@ extension AccountOperation {
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
-        default: 128 + keyBytes
+        default: 224 + keyBytes
         }
     }
 }

@@ -21,11 +21,13 @@ package struct AccountImage: Sendable {
     fileprivate var closing: WindowClosing
     fileprivate var loans: OpenLoans
     fileprivate var waitingCalls: OpenLoans
+    /// Nil before log format 13.
+    fileprivate var rates: (table: RateTable, homes: RuleHomes)?
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
         68 * counters.count + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40
-            * ids.count
+            * ids.count + 52 * (rates?.table.count ?? 0)
     }
 
     package func encode(into writer: inout ByteWriter) {
@@ -89,6 +91,10 @@ package struct AccountImage: Sendable {
         writer.write(closing.heldUntil)
         loans.encode(into: &writer)
         waitingCalls.encode(into: &writer)
+        guard let rates else { return }
+        clock.refill.encode(into: &writer)
+        rates.homes.encode(into: &writer)
+        rates.table.encode(into: &writer, at: clock.refill.time)
     }
 }
 
@@ -115,7 +121,8 @@ extension AccountTable {
         AccountImage(
             clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
             reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
-            books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls)
+            books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls,
+            rates: knowsRates ? (rates, homes) : nil)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -172,6 +179,10 @@ extension AccountTable {
         closing = WindowClosing(haltedAt: try reader.readTime(), heldUntil: try reader.read())
         try loans.read(from: &reader)
         try waitingCalls.read(from: &reader)
+        guard knowsRates else { return }
+        clock.refill = try RefillClock(from: &reader)
+        try homes.read(from: &reader)
+        try rates.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {

@@ -15,6 +15,13 @@ private struct RequestParts: OptionSet {
     /// It comes with any but the first.
     static let isNew = RequestParts(rawValue: 32)
     static let wait = RequestParts(rawValue: 64)
+
+    static func areValid(_ byte: UInt8) -> Bool { byte <= 1 || (34..<64).contains(byte) || (96..<128).contains(byte) }
+}
+
+extension AccountAnswer {
+    /// This byte comes before the parts that client protocol 4 lacks. No answer begins with it otherwise.
+    fileprivate static let extended: UInt8 = 0x0F
 }
 
 extension ByteWriter {
@@ -29,6 +36,7 @@ extension ByteWriter {
         guard let deadline = batch.deadline else { return }
         write(deadline)
         write(varying: batch.clock.leap)
+        if let refill = batch.clock.refill { write(refill) }
     }
 
     mutating func write(_ processID: NodeProcessID) {
@@ -39,6 +47,10 @@ extension ByteWriter {
     package mutating func write(_ operation: AccountOperation) {
         switch operation {
         case .request(let request):
+            if let terms = request.terms {
+                write(UInt8(15))
+                terms.encode(into: &self)
+            }
             var parts: RequestParts = request.mayOpen ? [] : .noRoom
             if request.call != 0 { parts.insert([.isNew, .call]) }
             if request.needsLog { parts.insert([.isNew, .needsLog]) }
@@ -115,6 +127,14 @@ extension ByteWriter {
             write(UInt8(plan == .none ? 0 : 1))
             write(rule)
             if plan != .none { write(plan.rawValue) }
+        case .rateOfPlan(let rule, let plan):
+            write(UInt8(7))
+            write(rule)
+            write(plan.rawValue)
+        case .ownRate(let rule, let terms):
+            write(UInt8(8))
+            write(rule)
+            write(terms)
         case .window(let window): write(window)
         case .windowInRule(let rule, let window):
             write(UInt8(6))
@@ -138,6 +158,13 @@ extension ByteWriter {
     }
 
     package mutating func write(_ answer: AccountAnswer) {
+        if answer.rate != nil || answer.earlier > 0 || answer.isAfterCall {
+            write(AccountAnswer.extended)
+            write(answer.rate != nil)
+            if let rate = answer.rate { write(rate) }
+            write(varying: answer.earlier)
+            write(answer.isAfterCall)
+        }
         let countsLoans: Bool = answer.borrowed > 0 && answer.borrowed < .max
         let parts: UInt8 =
             (answer.particulars == nil ? 0 : 0x80) | (countsLoans ? 0x40 : 0) | (answer.counters.isEmpty ? 0 : 0x20)
@@ -171,8 +198,8 @@ extension ByteReader {
     /// No window or block ends later. The time itself gains a nanosecond with each operation.
     static let latestEnd: Int64 = Period.latestTime + Period.lengths.upperBound + 1 << 40
 
-    /// Reads a batch, which ends its log entry.
-    package mutating func readAccountBatch() throws(DecodingFailure) -> AccountBatch {
+    /// Reads a batch. Only one that `endsEntry` can have a reading of the clock of rates.
+    package mutating func readAccountBatch(endsEntry: Bool = true) throws(DecodingFailure) -> AccountBatch {
         var batch = AccountBatch(
             proposer: try readNodeProcessID(), number: try read(), after: try read(), operations: [])
         batch.clock = ClockReading(wall: try readTime(), passed: try readTime())
@@ -180,6 +207,7 @@ extension ByteReader {
         if remaining > 0 || !batch.operations.allSatisfy(\.isOfFormat11) {
             batch.deadline = try readTime()
             batch.clock.leap = try readVarying()
+            if endsEntry, remaining > 0 { batch.clock.refill = try readRefillReading() }
         }
         return batch
     }
@@ -202,20 +230,12 @@ extension ByteReader {
 
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
-        case let kind where kind <= 1 || (34..<64).contains(kind) || (96..<128).contains(kind):
-            let (account, limits) = (try readBucketID(), try readAccountLimits())
-            guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
-            let mayDrain: Bool = try readBool()
-            var request = AccountRequest(
-                account: account, limits: limits, purpose: purpose, cost: try readVarying(upTo: Quota.maximumTokens),
-                count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
-            (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
-            let parts = RequestParts(rawValue: kind)
-            request.needsLog = parts.contains(.needsLog)
-            if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
-            if parts.contains(.key) { request.key = try readKey() }
-            if parts.contains(.id) { request.id = try CallID(from: &self) }
-            if parts.contains(.wait) { request.wait = try readVarying(upTo: Rule.maximumDelay - 1) + 1 }
+        case let kind where RequestParts.areValid(kind): return .request(try readRequest(kind: kind))
+        case 15:
+            let (terms, kind): (CallTerms, UInt8) = (try CallTerms(from: &self), try read())
+            guard RequestParts.areValid(kind) else { throw DecodingFailure("the terms of a call without its request") }
+            var request: AccountRequest = try readRequest(kind: kind)
+            request.terms = terms
             return .request(request)
         case let kind where kind == 2 || kind == 13: return .putBack(try readReturn(kind: kind))
         case 3: return .lockOut(try readBucketID(), rule: try read())
@@ -234,6 +254,23 @@ extension ByteReader {
         case 14: return .giveUp(try readGivenUpTurn())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")
         }
+    }
+
+    private mutating func readRequest(kind: UInt8) throws(DecodingFailure) -> AccountRequest {
+        let (account, limits) = (try readBucketID(), try readAccountLimits())
+        guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
+        let mayDrain: Bool = try readBool()
+        var request = AccountRequest(
+            account: account, limits: limits, purpose: purpose, cost: try readVarying(upTo: Quota.maximumTokens),
+            count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
+        (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
+        let parts = RequestParts(rawValue: kind)
+        request.needsLog = parts.contains(.needsLog)
+        if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
+        if parts.contains(.key) { request.key = try readKey() }
+        if parts.contains(.id) { request.id = try CallID(from: &self) }
+        if parts.contains(.wait) { request.wait = try readVarying(upTo: Rule.maximumDelay - 1) + 1 }
+        return request
     }
 
     mutating func readReturn(kind: UInt8) throws(DecodingFailure) -> AccountReturn {
@@ -265,6 +302,8 @@ extension ByteReader {
                 throw DecodingFailure("a window that cannot replace a rule's limits")
             }
             return .windowInRule(rule, window)
+        case 7: return .rateOfPlan(try read(), plan: PlanID(rawValue: try read()))
+        case 8: return .ownRate(try read(), try readTerms())
         case let kind: return .window(try readWindow(kind: kind))
         }
     }
@@ -293,11 +332,16 @@ extension ByteReader {
     }
 
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
-        let first: UInt8 = try read()
+        var (answer, first): (AccountAnswer, UInt8) = (AccountAnswer(), try read())
+        if first == AccountAnswer.extended {
+            if try readBool() { answer.rate = try readRateStanding() }
+            (answer.earlier, answer.isAfterCall) = (try readVarying(upTo: Quota.maximumTokens), try readBool())
+            first = try read()
+        }
         guard let refusal = AccountAnswer.Refusal(rawValue: first & 0x0F) else {
             throw DecodingFailure("an unknown refusal")
         }
-        var answer = AccountAnswer(refusal)
+        answer.refusal = refusal
         answer.plan = PlanID(rawValue: try read())
         answer.isPlanStored = try readBool()
         answer.borrowed = try first & 0x40 != 0 ? readVarying(upTo: .max - 2) + 1 : readBool() ? .max : 0

@@ -23,8 +23,10 @@ public struct AccountRequest: Hashable, Sendable {
     /// The name of a rule's account.
     package var key: KeyBytes?
     package var id: CallID?
-    /// How long the call must still wait for its turn, in nanoseconds. Its repeats wait for that too.
+    /// In log format 12, how long the call must still wait for its owner's turn, in nanoseconds. So do its repeats.
     package var wait: Int64 = 0
+    /// Nil unless the log decides the whole request.
+    package var terms: CallTerms?
 
     /// The maximum number of requests in a group.
     package static let maximumCount: UInt32 = 65_536
@@ -75,7 +77,11 @@ public struct AccountReturn: Hashable, Sendable {
     ) {
         let end: Amount = before.map { Amount($0) + tokens } ?? Amount(answer.counted)
         var limits: AccountLimits = limits
-        if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
+        if case .rule(let rule, _) = limits {
+            // Under a plan without quotas, no counter has the tokens.
+            let isOnlyRate: Bool = answer.windows.isEmpty && answer.rate != nil
+            limits = isOnlyRate ? .rateOfPlan(rule, plan: answer.plan) : .rule(rule, plan: answer.plan)
+        }
         self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
         counters = answer.counters
         for (window, known) in zip(answer.windows, answer.particulars ?? []) {
@@ -135,6 +141,7 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request):
             call == 0 && !request.needsLog && request.key == nil && request.id == nil && request.wait == 0
+                && request.terms == nil
         case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
@@ -188,13 +195,19 @@ public enum AccountOperation: Hashable, Sendable {
         case .lockOut(_, let rule, _): return rule
         case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: return nil
         }
-        return if case .rule(let rule, _) = limits { rule } else { nil }
+        return switch limits {
+        case .rule(let rule, _), .rateOfPlan(let rule, _): rule
+        case .window, .windowInRule, .ownRate: nil
+        }
     }
 
     /// Whether an embedded client may send it.
     package var isOfClient: Bool {
         if case .giveUp(let turn) = self { return turn.isOfClient }
-        if case .request(let request) = self, request.purpose != .take, request.purpose != .charge { return false }
+        if case .request(var request) = self {
+            guard request.purpose == .take || request.purpose == .charge else { return false }
+            if request.terms.take() != nil { return AccountOperation.request(request).isOfClient }
+        }
         return rule != nil && inFormat11.isOfFormat11 && keyBytes <= Rule.maximumKeyBytes
     }
 }

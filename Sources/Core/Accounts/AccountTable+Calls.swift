@@ -1,144 +1,174 @@
+import MillraceBasics
 import MillraceLimiterCore
 
-// The operations of one call count together or not at all: the quotas of all its permits, and its reservation.
+// A call for several permits, or with a reservation. The log decides it in one step (design, "In the log").
 
 extension AccountTable {
-    mutating func apply(together operations: ArraySlice<AccountOperation>, drift: DriftBound) -> [AccountOutcome] {
-        var answers: [AccountAnswer] = []
-        var replaced: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
-        var renamed: [(account: BucketID, name: AccountName?)] = []
-        var paid: [(account: BucketID, credits: Int64)] = []
-        for operation in operations {
-            var answer = AccountAnswer(.withheld)
-            if case .request(let request) = operation {
-                let ruling: Ruling = ruling(on: request, at: clock, drift: drift)
-                answer = ruling.answer
-                // A call may name a key twice.
-                if answer.admitted > 0 {
-                    for id in ruling.windows.map(\.terms.id) {
-                        replaced.append((id, counters[id], books.bills[id], books.slides[id]))
-                    }
-                    // A name that the request brings is for usage that the key had before.
-                    if !ruling.bringsName { renamed.append((request.account, books.names[request.account])) }
-                    if request.cost > 0 { paid.append((request.account, ruling.paid)) }
-                    store(ruling, about: request)
-                }
-            } else if case .reserve(let reserved, _) = operation, answers.allSatisfy({ $0.admitted > 0 }) {
-                (answer.refusal, answer.admitted) = keep(reserved, paid: paid) ? (.quota, 1) : (.overloaded, 0)
-            }
-            answers.append(answer)
-        }
-        guard answers.contains(where: { $0.admitted == 0 }) else {
-            for case .request(let request) in operations { remember(request) }
-            return answers.map { .answer($0) }
-        }
-        for (id, counter, bill, slide) in replaced.reversed() {
-            store(counter, as: id)
-            books.bills.set(id, to: bill)
-            books.store(slide, as: id)
-        }
-        for (account, name) in renamed.reversed() { books.names.set(account, to: name) }
-        for (account, credits) in paid { books.addCredits(credits, to: account) }
-        if answers.contains(where: \.isRepeat) {
-            return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }
-        }
-        let hopeless: [BucketID] = operations.compactMap { neverAdmitting($0, drift: drift) }
-        return zip(operations.indices, answers).map { place, tried in
-            guard tried.admitted == 0, tried.refusal != .notYet else { return .answer(AccountAnswer(.withheld)) }
-            guard case .request(let request) = operations[place] else { return .answer(tried) }
-            // Only a permit that is over its limit by itself blocks its key, or counts although it is refused.
-            var answer: AccountAnswer = tried
-            (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
-            guard ruling(on: request, at: clock, drift: drift).answer.admitted == 0 else { return .answer(answer) }
-            // A call that can never pass changes nothing for its other keys.
-            guard hopeless.isEmpty || hopeless.contains(request.account) else { return .answer(answer) }
-            var whole: AccountRequest = request
-            whole.cost = totalCost(of: request, at: place, among: operations)
-            let refusal: Ruling = ruling(on: whole, at: clock, drift: drift)
-            store(refusal, about: whole)
-            answer = refusal.answer
-            answer.counted = min(answer.counted, request.cost)
-            return .answer(answer)
-        }
-    }
-
-    /// The permits of one key add up. Later ones with other quotas need not fit into this one's.
-    private func totalCost(of request: AccountRequest, at place: Int, among all: ArraySlice<AccountOperation>) -> Int64
+    /// Decides a call. Its operations are a request for each permit, and then perhaps a reservation.
+    mutating func decide(call operations: ArraySlice<AccountOperation>, at index: LogIndex, drift: DriftBound)
+        -> [AccountOutcome]
     {
-        func quotas(of request: AccountRequest) -> [Int64?] {
-            allCounters(of: request.account, by: request.limits).sorted { $0.id < $1.id }.map(\.tokens)
+        var (permits, reserved): ([AccountRequest], Reserved?) = ([], nil)
+        for operation in operations {
+            if case .request(let request) = operation { permits.append(request) }
+            if case .reserve(let reservation, _) = operation { reserved = reservation }
         }
-        return all.indices.reduce(0) { sum, i in
-            guard case .request(let other) = all[i], other.account == request.account,
-                i <= place || quotas(of: other) == quotas(of: request)
-            else { return sum }
-            return min(sum + other.cost, Quota.maximumTokens)
+        let before: [SavedKey] = permits.map { save(keyOf: $0) }
+        // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
+        var tried: [Ruling] = []
+        for permit in permits {
+            let ruling: Ruling = ruling(on: permit, at: clock, drift: drift)
+            if ruling.movesRule { move(for: permit, reserves: reserved != nil, at: index) }
+            store(ruling, about: permit, reservation: reserved?.id)
+            tried.append(ruling)
         }
-    }
+        var answers: [AccountAnswer] = tried.map(\.answer)
+        // What is said of the reservation.
+        var word = AccountAnswer(.withheld)
 
-    /// The account of a request that costs more than its quotas can ever admit; nil for any other operation.
-    private func neverAdmitting(_ operation: AccountOperation, drift: DriftBound) -> BucketID? {
-        guard case .request(let request) = operation, case let ruling = ruling(on: request, at: clock, drift: drift),
-            ruling.answer.admitted == 0, ruling.answer.refusal == .quota
-        else { return nil }
-        return ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: ruling.paid) }
-            ? nil : request.account
-    }
-
-    /// Stores a reservation whose tokens were counted. Returns false if too many are open.
-    private mutating func keep(_ new: Reserved, paid: [(account: BucketID, credits: Int64)]) -> Bool {
-        var (reserved, paid) = (new, paid)
-        for (i, part) in new.parts.enumerated() {
-            if part.time == 0, let at = paid.firstIndex(where: { $0.account == part.account }) {
-                reserved.parts[i].credits = paid.remove(at: at).credits
+        let needs: [(JointCall.Need, Bool)] = zip(permits, answers).map { ($0.terms?.need ?? .required, $1.admitted > 0) }
+        if let obstacle = answers.first(where: \.isRepeat) ?? answers.first(where: { !$0.isDecision }) {
+            restore(before)
+            answers = permits.map { answer(to: $0, stoppedBy: obstacle, drift: drift) }
+        } else if !JointCall.refusing(needs).isEmpty {
+            restore(before)
+            answers = refuse(permits, tried: answers, drift: drift)
+        } else if let reserved, !keep(reserved, of: permits, tried) {
+            restore(before)
+            (answers, word) = (permits.map { _ in AccountAnswer(.withheld) }, AccountAnswer(.overloaded))
+        } else {
+            (word.refusal, word.admitted) = (.quota, 1)
+            for permit in permits { remember(permit) }
+            for i in permits.indices where permits[(i + 1)...].contains(where: { $0.account == permits[i].account }) {
+                answers[i].show(look(at: permits[i], drift: drift))
             }
-            if part.time == 0 { reserved.parts[i].time = clock.time }
-            guard var limits = part.limits else { continue }
-            if case .rule(let rule, let plan) = limits, let policy = policies[rule] {
-                limits = .rule(rule, plan: tier(of: part.account, in: policy, requested: plan).tier.id)
-            }
-            var all: ShortList<CounterTerms> = allCounters(of: part.account, by: limits)
-            guard all.first?.tokens != nil else { continue }
-            all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
-            (reserved.parts[i].limits, reserved.parts[i].counters) = (limits, all.map(\.id))
         }
-        let deadline: Int64 = min(clock.steady + reserved.life, Period.latestTime)
-        return reservations.add(reserved.entry(until: deadline), as: reserved.id)
+        var next: IndexingIterator<[AccountAnswer]> = answers.makeIterator()
+        return operations.map { if case .request = $0 { .answer(next.next()!) } else { .answer(word) } }
     }
 
-    /// Ends a reservation, and puts its rest back into the windows that have counted it. Nil if it is not open.
-    mutating func end(reservation id: UInt64, actual: Int64) -> EndedReservation? {
-        guard let entry = reservations.take(id) else { return nil }
-        var ended = EndedReservation(reserved: entry.value, actual: actual)
-        var returned: Int64 = 0
-        for part in entry.value.parts where actual < part.cost {
-            let (tokens, isLate) = putBack(part.cost - actual, of: part)
-            if isLate { ended.result.isAfterFinalBill = true }
-            returned = max(returned, tokens)
+    /// The answers to a refused call. A permit that is over its limit may still block its key, or count as refused.
+    private mutating func refuse(_ permits: [AccountRequest], tried: [AccountAnswer], drift: DriftBound)
+        -> [AccountAnswer]
+    {
+        var rulings: [(request: AccountRequest, ruling: Ruling)] = []
+        for (i, permit) in permits.enumerated() {
+            var (request, ahead): (AccountRequest, Int64) = (permit, 0)
+            request.want = 0
+            for k in 0..<i where permits[k].account == permit.account && permits[k].terms?.need == .required {
+                if !tried[k].windows.isEmpty { request.cost = min(request.cost + permits[k].cost, Quota.maximumTokens) }
+                if tried[k].rate != nil { ahead = min(ahead + permits[k].cost, Quota.maximumTokens) }
+            }
+            var ruling = Ruling()
+            rule(on: request, rateCost: (permit.cost, ahead), at: clock, drift: drift, into: &ruling)
+            ruling.answer.earlier = request.cost - permit.cost
+            rulings.append((request, ruling))
         }
-        if ended.result.isAfterFinalBill { ended.result.tokens = actual + returned }
-        return ended
+        let isHopeless: Bool = rulings.contains { $0.ruling.neverPasses && $0.request.terms?.need == .required }
+        var answers: [AccountAnswer] = rulings.map(\.ruling.answer)
+        for (i, (request, var ruling)) in rulings.enumerated().map({ ($0, ($1.request, $1.ruling)) }) {
+            // A call that can never pass blocks nobody, and counts only where it is hopeless.
+            if isHopeless, ruling.block != nil { (ruling.block, answers[i].blockedUntil) = (nil, 0) }
+            // A key counts a refusal once, with all that its permits have asked for.
+            let isLast: Bool = !rulings[(i + 1)...].contains {
+                $0.request.account == request.account && $0.ruling.answer.admitted == 0 && $0.ruling.answer.counted > 0
+            }
+            if ruling.answer.admitted > 0 || !isLast || isHopeless && !ruling.neverPasses {
+                (ruling.windows, ruling.paid, answers[i].counted) = ([], 0, 0)
+            }
+            ruling.rate = nil
+            store(ruling, about: request)
+            if permits[i].cost > 0, tried[i].refusal != .blocked { putRateInForce(for: permits[i], drift: drift) }
+        }
+        for i in permits.indices {
+            // Under two plans, credits may pay for less than the sums say.
+            if answers[i].admitted > 0 { answers[i] = tried[i].admitted > 0 ? look(at: permits[i], drift: drift) : tried[i] }
+            answers[i].blockedUntil = blockedUntil(permits[i].account, at: clock) ?? 0
+            answers[i].counted = min(answers[i].counted, permits[i].cost)
+        }
+        return answers
     }
 
-    /// It is late if a quota of the plan that has admitted it keeps the tokens for its bill. Then only those count as
-    /// returned that the plan's other quotas or the key's credits get back.
-    private mutating func putBack(_ rest: Int64, of part: Reserved.Part) -> (returned: Int64, isLate: Bool) {
-        var (credits, isLate, isBack): (Int64, Bool, Bool) = (min(rest, part.credits), false, false)
-        let present: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
-        for (i, id) in part.counters.enumerated() {
-            guard let id else { continue }
-            let terms: CounterTerms? = present.first { $0.id == id }
-            var isKept: Bool = terms?.period?.isSliding == false
-            if case .freed(let had) = putBack(
-                rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0))
-            {
-                // Other tokens that came back to the window may have freed these credits already.
-                if i == 0 { credits = had }
-                isKept = false
-            }
-            if terms?.tokens != nil { (isLate, isBack) = (isLate || isKept, isBack || !isKept) }
+    /// Where a permit's key stands. Nothing changes.
+    private func look(at permit: AccountRequest, id: CallID? = nil, drift: DriftBound) -> AccountAnswer {
+        var look: AccountRequest = permit
+        (look.cost, look.want, look.id) = (0, 0, id)
+        return ruling(on: look, at: clock, drift: drift).answer
+    }
+
+    /// The answer to each permit of a call that the log knows already, or cannot decide.
+    private func answer(to permit: AccountRequest, stoppedBy obstacle: AccountAnswer, drift: DriftBound) -> AccountAnswer
+    {
+        guard obstacle.isRepeat else { return AccountAnswer(obstacle.refusal) }
+        var answer: AccountAnswer = look(at: permit, id: permit.id, drift: drift)
+        if !answer.isRepeat { (answer.refusal, answer.firstResult) = (obstacle.refusal, obstacle.firstResult) }
+        return answer
+    }
+
+    private mutating func putRateInForce(for permit: AccountRequest, drift: DriftBound) {
+        var look: AccountRequest = permit
+        (look.cost, look.want, look.id) = (0, 0, nil)
+        guard let rate = ruling(on: look, at: clock, drift: drift).rate, !rate.isNew,
+            rate.standing.terms.time(of: permit.cost, for: permit.terms?.priority ?? .normal) != nil
+        else { return }
+        rates.store(rate.bucket, as: permit.account)
+    }
+
+    /// Keeps the parts of a reservation whose permits have passed. Returns false if too many are open.
+    private mutating func keep(_ asked: Reserved, of permits: [AccountRequest], _ rulings: [Ruling]) -> Bool {
+        var reserved: Reserved = asked
+        for (i, ruling) in zip(reserved.parts.indices, rulings) where ruling.answer.admitted == 0 {
+            (reserved.parts[i].cost, reserved.parts[i].limits, reserved.parts[i].watchedKey) = (0, nil, [])
         }
-        books.addCredits(credits, to: part.account)
-        return (isLate && !isBack ? credits : rest, isLate)
+        return keep(reserved, paid: zip(permits, rulings).map { ($0.account, $1.paid) })
+    }
+
+    // MARK: Undoing a trial
+
+    /// All that a permit can change of its key.
+    private struct SavedKey {
+        let account: BucketID
+        let counters: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)]
+        let name: AccountName?
+        let terms: StoredTerms?
+        let block: Block?
+        let bucket: LoggedBucket?
+        let loans: OpenLoans.Account?
+    }
+
+    private func save(keyOf permit: AccountRequest) -> SavedKey {
+        let account: BucketID = permit.account
+        return SavedKey(
+            account: account,
+            counters: allCounters(of: account, by: permit.limits).map {
+                ($0.id, counters[$0.id], books.bills[$0.id], books.slides[$0.id])
+            }, name: books.names[account], terms: books.terms[account], block: blocks[account],
+            bucket: rates.bucket(of: account, at: clock.refill.time), loans: loans[account])
+    }
+
+    private mutating func restore(_ keys: [SavedKey]) {
+        for key in keys {
+            for (id, counter, bill, slide) in key.counters {
+                store(counter, as: id)
+                books.bills.set(id, to: bill)
+                books.store(slide, as: id)
+            }
+            books.names.set(key.account, to: key.name)
+            books.store(key.terms, as: key.account)
+            store(key.block, as: key.account)
+            rates.store(key.bucket, as: key.account)
+            loans[key.account] = key.loans
+        }
+    }
+}
+
+extension AccountAnswer {
+    /// Whether the log has judged the request, and did not just say why it cannot.
+    fileprivate var isDecision: Bool { refusal == .quota || refusal == .blocked || refusal == .noRoom }
+
+    /// Takes the figures of a later look at its key.
+    fileprivate mutating func show(_ look: AccountAnswer) {
+        guard admitted > 0 else { return }
+        (windows, particulars, rate, isAfterCall) = (look.windows, look.particulars, look.rate, true)
     }
 }

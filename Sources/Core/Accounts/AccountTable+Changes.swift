@@ -48,10 +48,14 @@ extension AccountTable {
             case .show: continue
             case .reset:
                 // A rule without rates resets none, so that of an earlier version still needs its rest.
-                if policy.hasRates { reservations.update(of: account) { $0.forgetRate(of: account) } }
+                if policy.hasRates {
+                    reservations.update(of: account) { $0.forgetRate(of: account) }
+                    resetRate(of: account, rule: rule)
+                }
                 forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
             case .plan(let name):
                 store(name.map { StoredPlan(plan: PlanID(name: $0), rule: knowsCalls ? rule : 0) }, as: account)
+                followPlan(name.map(PlanID.init(name:)) ?? policy.plan(ofAddress: item.key), of: account)
             case .block(let time):
                 store(
                     time.map { Block(until: clock.time + $0, limit: LimitNumber(.rule(rule, plan: .none))) },

@@ -16,6 +16,12 @@ extension AccountTable {
         /// Whether it repeats a call that has had to wait, and so might still be given up.
         var joinsTurn: Bool = false
         var block: Block?
+        /// Nil unless it judges the key's rate.
+        var rate: RateRuling?
+        /// Whether the request needs the log, and its rule is still at the owners.
+        var movesRule: Bool = false
+        /// Whether the request costs more than one of its limits can ever admit.
+        var neverPasses: Bool = false
         /// The steady time until which earlier allowances may come back; 0 if none can.
         var returnsUntil: Int64 = 0
         /// Whether the key needs a place that it does not have yet.
@@ -25,9 +31,15 @@ extension AccountTable {
         /// Whether nothing is stored.
         package var isReadOnly: Bool {
             !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName && !joinsTurn
+                && rate?.isChanged != true && !movesRule
         }
+
+        /// Whether the limits were asked, and nothing kept the log from that.
+        var isDecided: Bool { answer.refusal == .quota || answer.refusal == .blocked }
         /// Whether it could be another one a moment later.
-        package var dependsOnTime: Bool { !answer.windows.isEmpty || answer.blockedUntil > 0 || answer.isRepeat }
+        package var dependsOnTime: Bool {
+            !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat
+        }
     }
 
     /// An allowance ends this long before its window. The wall clocks that two leaders have heard may differ by that
@@ -44,7 +56,15 @@ extension AccountTable {
         return ruling
     }
 
-    func rule(on request: AccountRequest, at clock: ClusterClock, drift: DriftBound, into ruling: inout Ruling) {
+    /// Judges all limits of a request: its block, its quotas and its rate.
+    ///
+    /// In a refused call, the request's cost includes earlier permits of its key. Their plans may differ, so `rateCost`
+    /// then says what the rate must have room for.
+    func rule(
+        on request: AccountRequest, rateCost: (own: Int64, earlier: Int64)? = nil, at clock: ClusterClock,
+        drift: DriftBound, into ruling: inout Ruling
+    ) {
+        (ruling.rate, ruling.movesRule, ruling.neverPasses) = (nil, false, false)
         var windows: [Window] = ruling.windows.takeAll()
         windows.removeAll(keepingCapacity: true)
         (ruling.paid, ruling.bringsName, ruling.joinsTurn, ruling.block, ruling.isNew) = (0, false, false, nil, false)
@@ -60,7 +80,10 @@ extension AccountTable {
             windows.append(window(allCounters(of: request.account, by: request.limits)[0], at: clock))
             answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
             mayLend = mayLend && (policies[rule]?.lendsQuotas != false || !knowsCalls)
-        case .rule(let rule, let plan):
+        case .ownRate(let rule, _):
+            answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
+            mayLend = mayLend && policies[rule]?.lendsQuotas != false
+        case .rule(let rule, let plan), .rateOfPlan(let rule, let plan):
             guard let policy = policies[rule] else {
                 ruling.answer = AccountAnswer(.noRule)
                 return
@@ -71,7 +94,7 @@ extension AccountTable {
             policy.forEachCounter(
                 of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
             ) {
-                if $0.tokens != nil || !windows.isEmpty { windows.append(window($0, at: clock)) }
+                if case .rule = request.limits, $0.tokens != nil || !windows.isEmpty { windows.append(window($0, at: clock)) }
             }
             if request.cost > 0 || request.want > 0, !windows.isEmpty { answer.counters = policy.counters }
             (blockFor, mayLend) = (policy.blockFor, mayLend && (policy.lendsQuotas || !knowsCalls))
@@ -116,26 +139,57 @@ extension AccountTable {
             if let at = answer.counters.firstIndex(where: { $0 == payer }), at > 0 { answer.counters.swapAt(0, at) }
         }
         answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
+        var rate: RateRuling?
+        if let terms = request.terms {
+            switch knowsRates ? openRate(for: request, terms, plan: answer.plan, at: clock) : nil {
+            case .none?: break
+            case .open(let opened)?: (rate, answer.rate) = (opened, opened.standing)
+            case .atOwners?:
+                let rule: UInt64 = request.limits.rule ?? RuleHomes.ownLimits
+                let stays: Bool = homes[rule] == nil && policies[rule]?.staysWithOwners != false
+                ruling.answer = AccountAnswer(!stays ? .notYet : policies[rule] == nil ? .noRule : .staysWithOwners)
+                ruling.movesRule = !stays && homes[rule] == nil
+                return
+            case nil:
+                ruling.answer = AccountAnswer(.notUpgraded)
+                return
+            }
+        }
         if let call = request.id {
             let earlier: RememberedCalls.Entry? = ids.entry(identity(of: call.key, in: request.account), at: clock)
             if let known = recall(call, after: earlier) {
                 (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
                 answer.windows = ShortList(windows.lazy.compactMap(\.figures))
                 ruling.answer = answer
-                ruling.joinsTurn = known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0
+                ruling.joinsTurn =
+                    known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0 && request.terms == nil
                 return
             }
             if earlier != nil { spare(&windows, thatHave: call, in: &answer) }
         }
         count(request, room: room, first: first, options: options, in: &answer)
+        let quotasMayPass: Bool =
+            answer.admitted == request.count || windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: 0) }
+        if let terms = request.terms, rate != nil {
+            rate!.judge(request, terms, cost: rateCost?.own ?? request.cost, earlier: rateCost?.earlier ?? 0)
+            // What only the rate refuses counts in no quota.
+            if rate!.fitting < answer.admitted || rate!.neverPasses && quotasMayPass {
+                (answer.admitted, answer.counted) = (rate!.fitting, Int64(rate!.fitting) * request.cost)
+            }
+        }
+        ruling.neverPasses = !quotasMayPass || rate?.neverPasses == true
         let isRefused: Bool = answer.admitted < request.count
-        if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty, !options.contains(.extends),
+        if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty || rate != nil, !options.contains(.extends),
             answer.life >= AccountTable.minimumLife
         {
             answer.lent = min(request.want, max(0, room - max(0, answer.counted)) / AccountTable.lendingDivisor)
+            if let rate {
+                let most: Int64 = rates.hasRoomForPledges ? rate.lendable(to: request.terms!, after: answer.admitted) : 0
+                answer.lent = min(answer.lent, most, Quota.maximumTokens)
+            }
         }
         let opens: Bool = AccountTable.opens(request, with: answer, options: options)
-        let isNew: Bool = opens && lacksCounter
+        let isNew: Bool = opens && (windows.isEmpty ? rate?.isNew == true : lacksCounter)
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
         let keepsOrder: Bool = options.contains(.isBounded) && request.purpose != .reset
         if opens || keepsOrder, waitsForLoans {
@@ -165,11 +219,17 @@ extension AccountTable {
             }
         }
         record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
+        rate?.carryOut(ruling.answer, to: request, request.terms!, keepsPlaces: rates.hasRoomForPledges, drift: drift)
+        (ruling.rate, ruling.answer.rate) = (rate, rate?.standing)
         // A refusal for tokens that may come back blocks nobody, nor does a cost that can never pass.
-        if let blockFor, isRefused, ruling.answer.refusal == .quota, returnsUntil == 0,
-            ruling.answer.lacksMoreThanMayReturn(request.cost, room: room),
-            !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) }),
-            request.mayOpen || windows.contains(where: { $0.stored != nil })
+        guard let blockFor, isRefused, ruling.answer.refusal == .quota, rate?.neverPasses != true else { return }
+        let isOverQuota: Bool =
+            returnsUntil == 0 && ruling.answer.lacksMoreThanMayReturn(request.cost, room: room)
+            && (request.mayOpen || windows.contains { $0.stored != nil })
+            && (request.terms == nil || request.purpose == .take)
+        let isOverRate: Bool = request.purpose == .take && rate?.fitting == answer.admitted && rate?.standing.lent == 0
+        if isOverQuota || isOverRate,
+            !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) })
         {
             ruling.block = Block(
                 until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)

@@ -82,7 +82,7 @@ extension AccountTable {
     ///
     /// Returns the counters whose window has kept them, because it is final or gone. A sliding quota has no windows.
     @discardableResult
-    mutating func putBack(_ returned: AccountReturn) -> [BucketID] {
+    mutating func putBack(_ returned: AccountReturn, returnsWhatItPaid: Bool = false) -> [BucketID] {
         loans.end(lentAt: returned.time, of: returned.account)
         waitingCalls.end(lentAt: returned.time, of: returned.account)
         let named: [BucketID] = returned.counters.map { CounterTerms.id(ofCounter: $0, in: returned.account) }
@@ -94,7 +94,8 @@ extension AccountTable {
         for id in named.isEmpty ? present.map(\.id) : named {
             defer { returned.paid = 0 }
             let terms: CounterTerms? = present.first { $0.id == id }
-            let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits: .of(returned))
+            let credits: Credits = returnsWhatItPaid ? .paidByTurn(returned.paid) : .of(returned)
+            let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits: credits)
             if case .freed(let credits) = fate {
                 books.addCredits(credits, to: returned.account)
                 continue
@@ -120,6 +121,8 @@ extension AccountTable {
     enum Credits {
         /// A reservation knows its own.
         case upTo(Int64)
+        /// So does a turn, but its window closes to it sooner.
+        case paidByTurn(Int64)
         /// Those that would not have been spent without these tokens.
         case of(AccountReturn)
     }
@@ -149,6 +152,13 @@ extension AccountTable {
                 return .final
             }
             freed = min(freed, most)
+        case (.paidByTurn(let paid), let billed):
+            if let terms, case let end = isLatest ? counter.end : billed?.end ?? terms.end(ofWindowAt: time),
+                closing.isClosed(end, of: terms.period, at: clock)
+            {
+                return .final
+            }
+            freed = min(freed, paid)
         case (.of(let returned), var billed?):
             if let terms, closing.isClosed(isLatest ? counter.end : billed.end, of: terms.period, at: clock) {
                 return .final

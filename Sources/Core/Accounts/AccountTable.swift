@@ -16,6 +16,8 @@ package struct AccountTable: ~Copyable {
     var counters: ShardedTable<Counter> = ShardedTable()
     var blocks: ShardedTable<Block> = ShardedTable()
     var plans: ShardedTable<StoredPlan> = ShardedTable()
+    var rates = RateTable()
+    package var homes = RuleHomes()
     var plain = PlainTable()
     var books = KeyBooks()
     var ids = RememberedCalls()
@@ -30,11 +32,15 @@ package struct AccountTable: ~Copyable {
         // Earlier snapshots have no loans, so replicas may know different ones.
         didSet { if knowsCalls != oldValue { loans = OpenLoans() } }
     }
+    /// False before log format 13, when all rates were at the owners.
+    package var knowsRates: Bool = true
     var history = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
     /// The rules in force, by their hashes.
     private(set) var policies = WorkTable<UInt64, AccountPolicy>()
+    /// The keys that have a rate of their own, by their accounts.
+    private(set) var overrides = WorkTable<BucketID, Limit>()
     private(set) var hash = KeyedHash(secret: (0, 0))
     /// The number of counters and blocks of each limit.
     private var keysByLimit = WorkTable<LimitNumber, Int>()
@@ -45,6 +51,8 @@ package struct AccountTable: ~Copyable {
     var loans = OpenLoans()
     /// The calls that wait for their turn, by the cluster's time.
     var waitingCalls = OpenLoans()
+    /// No part of the state: the rules that calls have moved to the log, until the caller takes them.
+    package var movedRules: [UInt64] = []
     /// No part of the state: it is kept for its memory.
     private var spareRuling: Ruling?
 
@@ -56,9 +64,14 @@ package struct AccountTable: ~Copyable {
     /// Takes the rules in force.
     package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
         self.hash = hash
-        policies = WorkTable()
+        (policies, overrides) = (WorkTable(), WorkTable())
         for rule in rules.map(\.rule) where policies[self.hash(ofRule: rule.name)] == nil {
             policies.insert(AccountPolicy(rule), as: self.hash(ofRule: rule.name))
+            for override in rule.overrides {
+                let key: [UInt8] = Array(override.key.utf8)
+                let id: BucketID = account(of: key.span.bytes, rule: self.hash(ofRule: rule.name))
+                if overrides[id] == nil { overrides.insert(override.limit, as: id) }
+            }
         }
     }
 
@@ -76,7 +89,7 @@ package struct AccountTable: ~Copyable {
     /// The plan that is stored for a key. Its rule may no longer have it.
     package func storedPlan(of account: BucketID) -> PlanID? { plans[account]?.plan }
 
-    func hash(ofRule name: String) -> UInt64 {
+    package func hash(ofRule name: String) -> UInt64 {
         let bytes: [UInt8] = Array(name.utf8)
         return hash.seed(ofRule: bytes.span.bytes)
     }
@@ -91,11 +104,14 @@ package struct AccountTable: ~Copyable {
     /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count.
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound) -> [AccountOutcome]? {
         let before: ClusterClock = clock
-        if knowsCalls { clock.advance(by: batch.clock) } else { clock.follow(batch.clock) }
+        if knowsCalls { clock.advance(by: batch.clock, withRates: knowsRates) } else { clock.follow(batch.clock) }
         if knowsCalls { closing.follow(from: before, to: clock) }
         _ = reservations.takeExpired(at: clock.steady)
         // About 250,000 values a second, and more than new keys can add.
-        sweep(4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12)))
+        let steps: Int = 4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12))
+        sweep(steps)
+        rates.sweep(steps, from: before.refill.time, to: clock.refill.time)
+        if hasChangedRules { followChangedRules() }
         loans.sweep(from: before.steady, to: clock.steady)
         waitingCalls.sweep(from: before.time, to: clock.time)
         // A snapshot of format 11 would lack what a batch of format 12 does.
@@ -110,21 +126,31 @@ package struct AccountTable: ~Copyable {
         while outcomes.count < operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
-            if outcomes.count % 16 == 0, counters.count > 4_096 {
+            if outcomes.count % 16 == 0, counters.count + rates.count > 4_096 {
                 prefetch(operations.extracting(droppingFirst: outcomes.count))
             }
             let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
             if call == 0 {
                 outcomes.append(apply(operations[outcomes.count], at: index, drift: drift, &ruling))
+                continue
+            }
+            let whole: ArraySlice<AccountOperation> = batch.operations[outcomes.count...].prefix { $0.call == call }
+            if whole.contains(where: { if case .request(let request) = $0 { request.terms != nil } else { false } }) {
+                outcomes += decide(call: whole, at: index, drift: drift)
             } else {
-                outcomes += apply(
-                    together: batch.operations[outcomes.count...].prefix { $0.call == call }, drift: drift)
+                outcomes += apply(together: whole, drift: drift)
             }
         }
         return outcomes
     }
 
-    mutating func store(_ ruling: Ruling, about request: AccountRequest) {
+    /// Makes the changes of a ruling. Its tokens may belong to a `reservation`.
+    mutating func store(_ ruling: Ruling, about request: AccountRequest, reservation: UInt64? = nil) {
+        if let rate = ruling.rate, rate.isChanged {
+            var bucket: LoggedBucket = rate.bucket
+            if let reservation, ruling.answer.admitted > 0, rates.hasRoomForPledges { bucket.keepPlace(as: reservation) }
+            rates.store(bucket, as: request.account)
+        }
         var customer: Customer? = request.limits.rule.map {
             Customer(account: request.account, rule: $0, key: request.key)
         }
@@ -139,7 +165,7 @@ package struct AccountTable: ~Copyable {
             }
         }
         books.addCredits(-ruling.paid, to: request.account)
-        if ruling.answer.lent > 0 {
+        if ruling.answer.lent > 0, !ruling.windows.isEmpty {
             let until: Int64 = ruling.windows.reduce(0) { max($0, $1.counter.lentUntil) } + AccountAnswer.returningTime
             loans.add(
                 OpenLoans.Loan(time: ruling.answer.time, tokens: ruling.answer.lent, until: until),
@@ -181,10 +207,21 @@ package struct AccountTable: ~Copyable {
             if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)
-            if ruling.answer.admitted > 0 { ruling.answer.firstResult = remember(request) }
+            if ruling.movesRule { move(for: request, reserves: false, at: index) }
+            // Under a shadow rule, a refused call passes all the same.
+            if ruling.answer.admitted > 0 || request.terms?.need == .optional && ruling.isDecided {
+                let wait: Int64 = request.terms?.need == .required ? ruling.answer.rate?.dueIn ?? 0 : 0
+                ruling.answer.firstResult = remember(request, dueIn: request.purpose == .take ? wait : 0)
+            }
             if ruling.joinsTurn { joinTurn(of: request, due: ruling.answer.firstResult) }
             return .answer(ruling.answer)
-        case .putBack(let returned): putBack(returned)
+        case .putBack(let returned):
+            putBack(returned)
+            if var bucket = rates.bucket(of: returned.account, at: clock.refill.time),
+                bucket.endLoan(returned.time, unspent: returned.tokens)
+            {
+                rates.store(bucket, as: returned.account)
+            }
         case .giveUp(let turn): return .ended(giveUp(turn))
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
         case .reserve: return apply(together: [operation], drift: drift)[0]
@@ -207,6 +244,7 @@ package struct AccountTable: ~Copyable {
     /// The counters of a key under any plan.
     func allCounters(of account: BucketID, by limits: AccountLimits) -> ShortList<CounterTerms> {
         switch limits {
+        case .rateOfPlan, .ownRate: []
         case .window(let window): [CounterTerms(window, of: account, clock: clock)]
         case .windowInRule(let rule, let window): [CounterTerms(window, of: account, rule: rule, policies[rule])]
         case .rule(let rule, let plan):
@@ -243,6 +281,7 @@ package struct AccountTable: ~Copyable {
             ids[i] = request.limits.rule.map { firstCounter(of: request.account, rule: $0) } ?? request.account
             if ids[i] != request.account { accounts[i] = request.account }
             counters.prefetch(ids[i]!, .list)
+            rates.prefetch(request.account, .chunk)
             if let account = accounts[i] { books.names.prefetch(account, .list) }
         }
         for i in first { if let id = ids[i] { counters.prefetch(id, .chunk) } }
@@ -310,6 +349,8 @@ package struct AccountTable: ~Copyable {
     /// What a counter, a name or the like takes at its peak: its cell, and that cell's copy and bytes in a snapshot.
     package static let bytesPerPlace: Int = 256
 
+    /// The number of keys whose buckets in the log may not be full.
+    package var bucketCount: Int { rates.count }
     package var nameCount: Int { books.names.count }
 
     /// The number of counters, blocks and stored plans that this replica has.
@@ -320,7 +361,7 @@ package struct AccountTable: ~Copyable {
     /// The places that are left of `budget`.
     package func free(of budget: Int) -> Int {
         budget - counters.count - plain.count - blocks.count - plans.count - books.places - turns.count
-            - ids.count / AccountTable.idsPerPlace
+            - (ids.count + rates.count) / AccountTable.idsPerPlace
     }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
@@ -328,7 +369,8 @@ package struct AccountTable: ~Copyable {
     package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
         let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
         guard free < budget / 2 else { return free > 0 }
-        return (keysByLimit[limit] ?? 0) * limit.placesPerKey < 8 * free
+        let buckets: Int = rates.count(ofRule: limit.isOfCaller ? 0 : limits.rule!) / AccountTable.idsPerPlace
+        return (keysByLimit[limit] ?? 0) * limit.placesPerKey + buckets < 8 * free
             && (!limit.isOfCaller || free > budget / 64)
     }
 }

@@ -8,6 +8,8 @@ public struct ClockReading: Hashable, Sendable {
     public var passed: Int64
     /// How far a majority's wall clocks have leapt ahead of their monotonic ones; 0 unless that is too far to follow.
     package var leap: Int64 = 0
+    /// Nil before log format 13.
+    package var refill: RefillClock.Reading?
 
     public init(wall: Int64, passed: Int64) { (self.wall, self.passed) = (wall, passed) }
 }
@@ -20,6 +22,7 @@ package struct ClusterClock: Hashable, Sendable {
     package var steady: Int64 = 0
     /// How far ``time`` was ahead of the wall clocks at the last batch; negative if it was behind them.
     package var offset: Int64 = 0
+    package var refill = RefillClock()
 
     /// A larger ``offset`` stays until an operator ends it, in nanoseconds.
     package static let tolerance: Int64 = 60_000_000_000
@@ -32,8 +35,11 @@ package struct ClusterClock: Hashable, Sendable {
     package var isOff: Bool { abs(offset) > ClusterClock.tolerance }
 
     /// Follows the wall clocks if they are near, and otherwise keeps running beside them.
-    package mutating func advance(by reading: ClockReading) {
-        let running: Int64 = (Amount(time) + reading.passed).value
+    package mutating func advance(by reading: ClockReading, withRates: Bool = false) {
+        let before: Int64 = refill.time
+        if withRates { refill.advance(by: reading, wallPassed: (Amount(reading.wall) - time + offset).value) }
+        // The clock of rates also knows of outages.
+        let running: Int64 = (Amount(time) + max(reading.passed, refill.time - before)).value
         var followed: ClockReading = reading
         if running - reading.wall > ClusterClock.tolerance {
             followed.wall = running

@@ -70,8 +70,9 @@ struct LimitNumber: Hashable, UnchosenKey, Sendable, BitwiseCopyable {
 extension LimitNumber {
     init(_ limits: AccountLimits) {
         switch limits {
-        case .rule(let rule, _), .windowInRule(let rule, _):
+        case .rule(let rule, _), .windowInRule(let rule, _), .rateOfPlan(let rule, _):
             self.init(rawValue: UInt32(truncatingIfNeeded: rule) | 1 << 31)
+        case .ownRate: self.init(rawValue: 1 << 12)
         case .window(let window):
             let length: Int64 = window.end.period?.length ?? 0
             let numbers = UInt64(window.tokens) &* 0x9e37_79b9_7f4a_7c15 &+ UInt64(length)

@@ -11,11 +11,18 @@ struct OpenLoans: Sendable {
         var until: Int64
     }
 
+    typealias Account = (loans: [Loan], until: Int64)
+
     /// An account stays until its last loan would have ended.
-    private var accounts: [BucketID: (loans: [Loan], until: Int64)] = [:]
+    private var accounts: [BucketID: Account] = [:]
 
     static let maximumAccounts: Int = 65_536
     static let maximumPerAccount: Int = 64
+
+    subscript(account: BucketID) -> Account? {
+        get { accounts.isEmpty ? nil : accounts[account] }
+        set { accounts[account] = newValue }
+    }
 
     /// The tokens of an account's loans since `start`; nil if it knows of none.
     func tokens(of account: BucketID, since start: Int64 = 0, at now: Int64) -> Int64? {
@@ -30,7 +37,7 @@ struct OpenLoans: Sendable {
 
     /// Notes a loan. The account's earlier ones may be out until `earlierUntil`, also if it does not know them.
     mutating func add(_ loan: Loan, to account: BucketID, earlierUntil: Int64 = 0, at now: Int64) {
-        let known: (loans: [Loan], until: Int64)? = accounts[account]
+        let known: Account? = accounts[account]
         guard known != nil || accounts.count < OpenLoans.maximumAccounts else { return }
         var loans: [Loan] = known?.loans.filter { now < $0.until } ?? []
         let until: Int64 = max(earlierUntil, known?.until ?? 0)

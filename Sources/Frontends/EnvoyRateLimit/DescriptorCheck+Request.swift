@@ -99,9 +99,10 @@ extension DescriptorCheck {
                     ?? directory.bucket(window: window, key: key.span.bytes)
             } else {
                 let rate = try Limit(tokens: tokens, per: unit.nanoseconds, burst: tokens)
-                bucket =
+                let own: RequestedBucket =
                     ruled.map { directory.bucket(limit: rate, replacing: $0.bucket, key: key.span.bytes) }
                     ?? directory.bucket(limit: rate, key: key.span.bytes)
+                bucket = directory.ownLimit(own, key: key)
             }
         } catch {
             throw CallFailure(.invalidArgument, "a limit in the request: \(error)")

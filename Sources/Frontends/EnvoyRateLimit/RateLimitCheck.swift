@@ -96,7 +96,7 @@ struct RateLimitCheck: Exchange {
         descriptors[index].asked = max(0, hits)
         let call: Call =
             use == .charge && hits > 0
-            ? Call(reporting: hits, to: bucket, key: key) : Call(taking: hits, from: bucket, key: key)
+            ? Call(charging: hits, to: bucket, key: key) : Call(taking: hits, from: bucket, key: key)
         submit(call, as: index, on: path)
     }
 

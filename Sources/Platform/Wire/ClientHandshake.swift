@@ -19,13 +19,15 @@ package struct ClientHello: Equatable, Sendable {
     }
 
     /// The version of the client protocol in this code.
-    package static let version: UInt16 = 4
+    package static let version: UInt16 = 5
     /// The version that added trial rules, recordings and figures.
     package static let versionWithRecordings: UInt16 = 2
     /// The version that added quotas, plans, blocks and requests about keys.
     package static let versionWithAccounts: UInt16 = 3
     /// The version that added whole calls: reservations, their ends, and several permits.
     package static let versionWithCalls: UInt16 = 4
+    /// The version that added rules whose rates the log counts.
+    package static let versionWithHomes: UInt16 = 5
     /// The oldest version that nodes still speak. They do not send newer features to its clients.
     package static let oldestVersion: UInt16 = 1
     /// The maximum length of a name, in bytes.

@@ -15,7 +15,7 @@ extension Command {
         case .members, .upgrade: .members
         case .slots: .slots
         case .budget, .outage: .keys
-        case .accounts(let batch): batch.deadline == nil ? .keys : .calls
+        case .accounts(let batch): batch.clock.refill != nil ? .rates : batch.deadline == nil ? .keys : .calls
         }
     }
 

@@ -30,6 +30,9 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// window never moves. The cluster's clock ignores leaps, and can be set. A bound names its key's plan.
     /// Rules can say how a reverse proxy's visitors are counted: `addressFrom`, `ipv6Prefix` and `methods`.
     case calls = 12
+    /// The log counts the rates of the rules that have moved to it, by a clock of its own. So it decides a whole call
+    /// in one step. Rules can say `countedBy`.
+    case rates = 13
 
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!

@@ -25,7 +25,7 @@ extension ReplicatedState {
             throw DecodingFailure(format: number, of: "snapshots", known: Format.newest.snapshotNumber)
         }
         self.format = format
-        accounts.knowsCalls = format >= .calls
+        (accounts.knowsCalls, accounts.knowsRates) = (format >= .calls, format >= .rates)
         if format >= .members {
             members = ClusterMembers(
                 try reader.readEach(limit: ClusterMembers.maximumCount, bytesEach: 10) {

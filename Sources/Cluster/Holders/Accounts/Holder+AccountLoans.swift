@@ -11,7 +11,7 @@ extension Holder {
     private static let idleTime: Int64 = 250_000_000
 
     func hasRoomForLoan(of id: BucketID, _ bucket: RequestedBucket) -> Bool {
-        borrows && bucket.isAccount
+        borrows && bucket.mayBeLent
             && (accounts.loanCount < OpenAccounts.maximumLoans || accounts.hasLoan(of: id))
     }
 
@@ -26,7 +26,7 @@ extension Holder {
         let isTake: Bool =
             asked.requests.isEmpty
             || asked.requests[0].request.cost > 0 && asked.requests[0].request.purpose != .giveBack
-        guard isTake, now < until, asked.mayLend, accounts.open[known: id].operations == 0,
+        guard isTake, now < until, asked.mayLend, asked.timedOut == 0, accounts.open[known: id].operations == 0,
             accounts.open[known: id].demand.isBusy, hasRoomForLoan(of: id, view.account)
         else {
             endLoan(of: id, store: store, now: now)
@@ -37,9 +37,8 @@ extension Holder {
         let isSameWindow: Bool = accounts.open[known: id].loan?.isInWindows(of: answer) == true
         let old: AccountAllowances.Allowance? = store.withTable(for: id) { table in
             let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
-            var new = AccountAllowances.Allowance(
+            let new = AccountAllowances.Allowance(
                 view: view, until: until, tokens: answer.lent, spent: answer.counted - rest)
-            if answer.lent == 0, asked.requests.isEmpty { new.rateFullAt = table.accounts.byAccount[id]?.rateFullAt }
             return table.accounts.byAccount.updateValue(new, forKey: id)
         }
         let usedAt: ClockTime = asked.requests.isEmpty ? accounts.open[known: id].loan?.usedAt ?? now : now
@@ -172,9 +171,14 @@ extension Holder {
 extension AccountView {
     /// What puts back tokens that its answer has counted; nil if the log need not hear of them.
     func returning(_ tokens: Int64, after before: Int64? = nil) -> AccountReturn? {
-        guard tokens > 0 || answer.lent > 0, hasQuotas else { return nil }
+        guard tokens > 0 && hasQuotas || answer.lent > 0 else { return nil }
         return AccountReturn(tokens, after: before, of: account.id, account.accountLimits, countedBy: answer)
     }
+}
+
+extension RequestedBucket {
+    /// Whether an account's allowance can decide its requests.
+    var mayBeLent: Bool { if case .rateOfPlan = accountLimits { false } else { asksAccount } }
 }
 
 extension OpenAccounts.Account {

@@ -16,7 +16,7 @@ extension Holder {
     mutating func openAccount(for waiting: Waiting, now: ClockTime) -> BucketID? {
         if let id = directory?.account(of: waiting.request.bucket, key: waiting.request.key).id, reachesLog(now: now) {
             accounts.begin(id, key: waiting.request.keyBytes, now: now)
-            if waiting.step?.kind ?? .read == .read, !waiting.hasID {
+            if waiting.step?.kind ?? .read == .read || waiting.request.bucket.isInLog, !waiting.hasID {
                 accounts.open[known: id].demand.add(requests: 1, tokens: 0, now: now)
             }
             accounts.waitingCount += 1
@@ -52,7 +52,7 @@ extension Holder {
     /// Does what has become due for calls and accounts. Then ``takeAccountOperations()`` may have new operations.
     package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime, replica: Replica = { _ in nil }) {
         while hasAccountWork {
-            var ready: [OpenCalls.Call] = calls.ready.takeAll()
+            var ready: [OpenCall] = calls.ready.takeAll()
             for i in ready.indices { advance(ready[i], store: store, replica: replica, now: now) }
             calls.ready.reuse(&ready)
             sendUnused(store: store, now: now)
@@ -108,24 +108,52 @@ extension Holder {
     /// Decides a request from its account's allowance. Returns false if that cannot.
     private mutating func serve(_ waiting: Waiting, from store: some AllowanceStore, now: ClockTime) -> Bool {
         let request: PendingRequest = waiting.request
-        guard request.purpose == .take, request.cost > 0, request.bucket.isAccount, !waiting.hasID, !waiting.needsLog
-        else { return false }
+        guard request.purpose == .take, request.cost > 0, request.bucket.mayBeLent, !waiting.hasID else { return false }
+        var bucket: RequestedBucket = request.bucket
+        bucket.maximumWait = request.maximumWait
         let finding: AccountAllowances.Finding = store.withTable(for: request.bucket.id) {
-            $0.accounts.take(request.cost, of: request.bucket, takes: !waiting.isRead, now: now)
+            $0.accounts.take(request.cost, of: bucket, takes: !waiting.isRead, now: now)
         }
         switch finding {
         case .taken(let view, let spent):
             take(
                 AccountResult(view: view, spent: spent - request.cost, tokens: request.cost, isLent: true),
                 for: waiting, now: now)
-        case .refused(let view, let spent):
-            take(AccountResult(view: view, spent: spent, isRefused: true, isLent: true), for: waiting, now: now)
+        case .refused(let view, let spent, let isOverRate):
+            take(
+                AccountResult(view: view, spent: spent, isRefused: true, isOverRate: isOverRate, isLent: true),
+                for: waiting, now: now)
         case .short(let view, let spent) where waiting.isRead && view.remaining(after: spent) >= request.cost:
             accounts.open[known: request.bucket.id].loan?.usedAt = now
             take(AccountResult(view: view, spent: spent), for: waiting, now: now)
         case .short, .unknown: return false
         }
         return true
+    }
+
+    /// Sends the permits of a call to the log, which decides them together.
+    mutating func ask(together steps: [Waiting], as call: UInt32, store: some AllowanceStore, now: ClockTime) {
+        let ids: [BucketID?] = steps.map { openAccount(for: $0, now: now) }
+        // Allowances decide a call only if all its permits have one.
+        let borrows: Bool = Set(ids).count == ids.count && ids.allSatisfy { $0.map { isBusy($0) } == true }
+        for case (let id?, let step) in zip(ids, steps) where !step.request.isDemand || !isLent(step.request, store, now) {
+            returnAll(of: id, store: store, now: now)
+        }
+        for case (let id?, let step) in zip(ids, steps) {
+            let lacksLoan: Bool = !accounts.hasLoan(of: id) && !accounts.open[known: id].isBorrowing
+            ask(
+                id, about: step.request.bucket, [step], borrows: borrows && lacksLoan && step.request.isDemand,
+                call: call, now: now)
+        }
+    }
+
+    private func isBusy(_ id: BucketID) -> Bool { accounts.open[known: id].demand.isBusy }
+
+    /// Whether an allowance has the tokens of a request to an account.
+    private func isLent(_ request: PendingRequest, _ store: some AllowanceStore, _ now: ClockTime) -> Bool {
+        store.withTable(for: request.bucket.id) { table in
+            table.accounts.byAccount[request.bucket.id].map { now < $0.until && $0.tokens >= request.cost } ?? false
+        }
     }
 
     /// Sends a group of equal requests to the log; with none, it only renews the allowance.
@@ -139,26 +167,42 @@ extension Holder {
             account: id, limits: limits(of: bucket, key: key), cost: 0, count: UInt32(requests.count))
         request.call = call
         if bucket.ruleHash != 0 { request.key = key }
+        if bucket.isInLog { request.terms = terms(of: requests.first, to: bucket, isBusy: isBusy(id)) }
         var mayBorrow: Bool = borrows && hasRoomForLoan(of: id, bucket)
         if !requests.isEmpty {
             let first: Waiting = requests[0]
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
-            (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.wait)
-            // A call has read the replica before it counts.
-            request.needsLog = first.step?.kind == .count || first.step?.kind == .refusal || first.needsLog
+            (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.ownersWait)
+            request.needsLog = call != 0 || first.hasID
             // A look has numbers of its own, and a reset must leave the key unused.
             mayBorrow =
                 mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
-                && request.wait == 0
-            accounts.open[at: at].operationsWithRequests += 1
+            if call == 0 { accounts.open[at: at].operationsWithRequests += 1 }
         }
         if mayBorrow { request.want = accounts.open[at: at].demand.want }
-        accounts.open[at: at].operations += 1
+        if call == 0 {
+            accounts.open[at: at].operations += 1
+        } else {
+            accounts.open[at: at].callOperations += 1
+            if request.want > 0 { accounts.open[at: at].isBorrowing = true }
+        }
         accounts.send(
             .request(request),
             OpenAccounts.Asked(
                 account: bucket, requests: requests, concernsLoan: request.want > 0, since: now,
-                mayLend: request.id == nil))
+                mayLend: request.id == nil, isOfCall: call != 0))
+    }
+
+    /// What the log needs to decide a request whole.
+    private func terms(of waiting: Waiting?, to bucket: RequestedBucket, isBusy: Bool) -> CallTerms {
+        var terms = CallTerms(range: bucket.range)
+        (terms.priority, terms.need) = (bucket.priority, waiting?.need ?? .required)
+        if let waiting, waiting.request.purpose == .take {
+            terms.maximumWait = min(max(0, waiting.request.maximumWait), Rule.maximumDelay)
+        }
+        if isBusy { terms.borrower = borrower }
+        if isBusy, case .client(let weight) = role { terms.weight = UInt8(clamping: weight) }
+        return terms
     }
 
     /// Sends an operation that is in no account's queue. If the log cannot be asked, it decides the step.
@@ -188,15 +232,20 @@ extension Holder {
         }
         let account: RequestedBucket = directory.account(of: bucket, key: asked.requests[0].request.key)
         let at: Int = accounts.open.place(of: account.id)!
-        accounts.open[at: at].operations -= 1
-        if !asked.requests.isEmpty { accounts.open[at: at].operationsWithRequests -= 1 }
+        if asked.isOfCall {
+            accounts.open[at: at].callOperations -= 1
+            if asked.concernsLoan { accounts.open[at: at].isBorrowing = false }
+        } else {
+            accounts.open[at: at].operations -= 1
+            if !asked.requests.isEmpty { accounts.open[at: at].operationsWithRequests -= 1 }
+        }
         accounts.due.append(account.id)
         var waiting: Slice<ShortList<Waiting>> { asked.requests.dropFirst(asked.timedOut) }
-        guard answer.refusal != .notYet else {
+        guard answer.refusal != .notYet || asked.isOfCall else {
             accounts.open[known: account.id].repeated += waiting
             return
         }
-        guard answer.refusal != .withheld else {
+        guard answer.refusal != .withheld, answer.refusal != .notYet else {
             for request in waiting { takeWord(answer, for: request, now: now) }
             return
         }
@@ -214,7 +263,9 @@ extension Holder {
             view.discount(borrowed: own.view.answer.lent)
         }
         decide(asked, by: view, now: now)
-        if bucket.isAccount { beginLoan(view, asked, store: store, now: now) }
+        // A call has left its permit's allowance alone if that had enough.
+        let keepsLoan: Bool = asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && accounts.hasLoan(of: account.id)
+        if bucket.mayBeLent, !keepsLoan { beginLoan(view, asked, store: store, now: now) }
         accounts.spareViews.add(view)
         for request in asked.requests { retire(request) }
     }
@@ -225,19 +276,22 @@ extension Holder {
         _ answer: AccountAnswer, now: ClockTime
     ) -> AccountView {
         .made(
-            from: &accounts.spareViews, of: account, rate: directory?.rate(of: asked, key: key, plan: answer.plan),
+            from: &accounts.spareViews, of: account,
+            rate: asked.isInLog ? nil : directory?.rate(of: asked, key: key, plan: answer.plan),
             tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
             answer: answer, heardAt: now)
     }
 
-    /// Takes an answer that describes no account: about a reservation or a block, or that a count was withheld.
+    /// Takes an answer that describes no account: about a reservation, or that a call must be sent again.
     private mutating func takeWord(_ answer: AccountAnswer, for waiting: Waiting, now: ClockTime) {
         accounts.waitingCount -= 1
         if answer.isRepeat, let call = waiting.step?.call { return replay(call, answer, now: now) }
         if answer.admitted > 0 { return decide(waiting, Decision(outcome: .allowed, limit: 0)) }
-        guard let step = waiting.step, answer.refusal == .withheld || step.kind == .refusal else {
+        guard let step = waiting.step, answer.refusal == .withheld || answer.refusal == .notYet else {
             return fail(waiting, answer.refusal.failure ?? .timeout, now: now)
         }
+        // The answers to its permits say whether a call has failed.
+        if step.kind != .reservation { step.call?.isPostponed = true }
         calls.answered(step)
     }
 
@@ -256,9 +310,9 @@ extension Holder {
             let before: Int64 = spent
             spent += tokens
             if k >= asked.timedOut {
-                take(
-                    AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted), for: waiting,
-                    now: now)
+                var result = AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted)
+                result.isOverRate = view.answer.rate?.isShort == true
+                take(result, for: waiting, now: now)
             } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
             {
                 // Its caller was not let through. A reservation in the log is ended as a whole.
@@ -282,7 +336,7 @@ extension AccountAnswer.Refusal {
     fileprivate var failure: Decision.Cause? {
         switch self {
         case .quota, .blocked, .noRoom, .notYet, .withheld, .replayed, .conflict: nil
-        case .noRule: .starting
+        case .noRule, .staysWithOwners: .starting
         case .timeout: .timeout
         case .overloaded: .overloaded
         case .notUpgraded: .notUpgraded
@@ -298,14 +352,15 @@ extension RequestedBucket {
 
 extension Holder.Waiting {
     /// Whether its call passes, although the log has not answered it in time.
-    fileprivate var passesAlone: Bool { step?.call?.steps.refusing.isEmpty ?? (request.bucket.onIsolation == .allow) }
+    fileprivate var passesAlone: Bool { step?.call?.refusing.isEmpty ?? (request.bucket.onIsolation == .allow) }
 
     /// Whether the log can decide both as one group.
     fileprivate func isLike(_ other: Holder.Waiting) -> Bool {
         let (a, b) = (request, other.request)
         return a.purpose == .take && b.purpose == .take && a.cost > 0 && a.cost == b.cost && a.isDemand == b.isDemand
             && a.bucket.id == b.bucket.id && a.bucket.hasSameAccountLimits(as: b.bucket) && !a.bucket.saturates
-            && isRead == other.isRead && needsLog == other.needsLog && !hasID && !other.hasID && wait == 0
-            && other.wait == 0
+            && isRead == other.isRead && !hasID && !other.hasID && need == other.need
+            // Each turn is an operation of its own.
+            && (!a.bucket.isInLog || a.maximumWait == 0 && b.maximumWait == 0 && a.bucket.priority == b.bucket.priority)
     }
 }

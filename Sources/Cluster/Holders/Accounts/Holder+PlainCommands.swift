@@ -8,6 +8,6 @@ extension Holder {
     {
         guard !accounts.open.isEmpty else { return true }
         for command in commands { forgetLoan(of: command.key, store: store, now: now) }
-        return commands.allSatisfy { accounts.open[$0.key]?.operations ?? 0 == 0 }
+        return commands.allSatisfy { accounts.open[$0.key].map { $0.operations + $0.callOperations } ?? 0 == 0 }
     }
 }

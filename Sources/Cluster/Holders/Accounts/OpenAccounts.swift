@@ -16,6 +16,10 @@ struct OpenAccounts {
         /// The number of operations in flight, and how many of them have requests.
         var operations: Int = 0
         var operationsWithRequests: Int = 0
+        /// The number of operations in flight that belong to calls for several permits. They wait for no round.
+        var callOperations: Int = 0
+        /// Whether one of those asks for an allowance.
+        var isBorrowing: Bool = false
         /// Its allowance in the table; nil if there is none.
         var loan: Loan?
         let inPlace = InPlace()
@@ -45,6 +49,8 @@ struct OpenAccounts {
         var since: ClockTime
         /// False if the clock may have stopped since then, so that an allowance would have no known end.
         var mayLend: Bool = true
+        /// Whether it counts together with its neighbours.
+        var isOfCall: Bool = false
         let inPlace = InPlace()
     }
 
@@ -126,7 +132,7 @@ struct OpenAccounts {
             unsent[i] = .request(request)
             asked[known: number].requests = ShortList(asked[known: number].requests.dropFirst(late))
             asked[known: number].timedOut = 0
-            guard asked[known: number].requests.isEmpty else { continue }
+            guard asked[known: number].requests.isEmpty, !asked[known: number].isOfCall else { continue }
             open[known: request.account].operationsWithRequests -= 1
         }
     }
@@ -146,5 +152,5 @@ struct OpenAccounts {
 }
 
 extension OpenAccounts.Account {
-    fileprivate var isEmpty: Bool { queue.isEmpty && repeated.isEmpty && loan == nil }
+    fileprivate var isEmpty: Bool { queue.isEmpty && repeated.isEmpty && loan == nil && callOperations == 0 }
 }

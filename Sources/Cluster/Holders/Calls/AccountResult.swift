@@ -9,28 +9,54 @@ struct AccountResult {
     /// The tokens that were counted for it; fewer than 0 if it has given some back.
     var tokens: Int64 = 0
     var isRefused: Bool = false
+    /// Whether a rate in the log had too few tokens for it.
+    var isOverRate: Bool = false
     /// Whether an allowance has decided, and so has counted the request for the list of busy keys.
     var isLent: Bool = false
 
-    /// What puts its tokens back.
-    var undoing: AccountReturn? { view.returning(tokens, after: spent) }
+    /// What puts its tokens back into its quotas.
+    var undoing: AccountReturn? { view.hasQuotas ? view.returning(tokens, after: spent) : nil }
 
-    /// The same request's result, with figures that also have the tokens of another.
-    func including(_ other: AccountResult) -> AccountResult {
-        var result: AccountResult = self
-        result.view = view.taking(other.tokens, under: other.view, after: (spent + tokens, other.spent))
-        // The new view has its own tokens already.
-        result.spent = -tokens
-        return result
-    }
-
-    /// The decision about a request for `cost` tokens, together with its rate's.
-    func decision(about cost: Int64, rate: Decision?, isBrief: Bool, now: ClockTime) -> Decision {
-        guard !isRefused else { return view.refusal(of: cost, after: spent, counted: tokens, rate: rate, now: now) }
+    /// The decision about its request. `owners` is that of a rate which is not in the log.
+    func decision(about request: PendingRequest, owners: Decision? = nil, now: ClockTime) -> Decision {
+        if isRefused { return refusal(of: request, owners: owners, now: now) }
+        let after: Int64 = view.answer.isAfterCall ? 0 : (Amount(spent) + tokens).value
+        var rate: Decision? =
+            owners ?? view.loggedRate(admitting: tokens, as: request.bucket, after: max(0, after), now: now)
+        if let logged = view.answer.rate, !isLent {
+            rate?.dueIn = request.purpose == .charge ? logged.debt : logged.dueIn
+            if request.purpose == .take { rate?.noteTurn(now: now) }
+        }
         // Plain commands may have taken a counter below 0.
         let isWhole: Bool =
-            isBrief && tokens == cost && cost > 0 && view.answer.windows.allSatisfy { $0.previousUsed >= 0 }
-        return view.decision(
-            after: (Amount(spent) + tokens).value, tokens: tokens, rate: rate, listsLimits: !isWhole, now: now)
+            request.isBrief && tokens == request.cost && tokens > 0
+            && view.answer.windows.allSatisfy { $0.previousUsed >= 0 }
+        return view.decision(after: after, tokens: tokens, rate: rate, listsLimits: !isWhole, now: now)
+    }
+
+    private func refusal(of request: PendingRequest, owners: Decision?, now: ClockTime) -> Decision {
+        guard var shown = owners else {
+            return view.refusal(
+                of: request.cost, request.purpose, as: request.bucket, isOverRate: isOverRate, after: spent,
+                counted: tokens, now: now)
+        }
+        let isOverRate: Bool = !shown.isAllowed
+        shown.outcome = .allowed
+        var decision: Decision = view.refusal(of: request.cost, after: spent, counted: tokens, rate: shown, now: now)
+        if isOverRate, shown.retryAfter < 0 { decision.retryAfter = -1 }
+        decision.wait(atLeast: shown.retryAfter)
+        return decision
+    }
+
+    /// What the repeat of a call that has passed is told: where the key stands today.
+    func replay(of request: PendingRequest, now: ClockTime) -> Decision {
+        var rate: Decision? = view.loggedRate(admitting: 0, as: request.bucket, after: 0, now: now)
+        if request.purpose == .charge, var logged = view.answer.rate {
+            logged.dueIn = max(0, logged.usage - logged.terms.tolerance)
+            rate?.dueIn = logged.debt
+        }
+        var decision: Decision = view.decision(after: spent, tokens: 0, rate: rate, now: now)
+        decision.isReplayed = true
+        return decision
     }
 }

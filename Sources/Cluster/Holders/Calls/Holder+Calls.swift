@@ -2,218 +2,139 @@ import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
 
-// Carries out the steps of calls, and tells their callers. ``CallSteps`` has the order.
+// Sends a call to its home, and takes it through the stages of an ``OpenCall`` if it needs several answers.
 
 extension Holder {
-    /// Takes a call that more than one token bucket decides. See ``CallSteps/mayPass``.
-    mutating func begin(_ request: PendingRequest, sink: Int, mayPass: Bool = false, now: ClockTime) {
-        counters.requests += UInt64(request.joint?.permits.count ?? 1)
-        let waiting: Waiting = waiting(request, sink: sink, now: now)
+    /// Takes a call that is more than a request to an owner.
+    mutating func begin(_ asked: PendingRequest, sink: Int, now: ClockTime) {
+        counters.requests += UInt64(asked.joint?.permits.count ?? 1)
+        var request: PendingRequest = asked
         let hasID: Bool = request.idempotencyKey != nil && request.joint?.permits.isEmpty != true
+        if hasID, request.joint == nil { request.bucket = inLog(request.bucket, key: request.keyBytes) }
+        let waiting: Waiting = waiting(request, sink: sink, now: now)
         let obstacle: Decision.Cause? =
             waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && !knowsCalls ? .notUpgraded : nil
-        if request.joint == nil {
-            if let obstacle { return decide(waiting, .unavailable(obstacle, limit: request.bucket.burst)) }
-            guard request.cost <= Quota.maximumTokens else {
-                return decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
-            }
-            // Without a rate, the count is the only step.
-            guard
-                !request.bucket.isAccount || directory?.policy(of: request.bucket)?.hasRates == true
-                    || hasID && (request.bucket.isShadow || request.bucket.isForRepeats)
-            else {
-                return submitToAccount(waiting, now: now)
-            }
-            let permit: PermitProgress = progress(request, .required, hasID: hasID)
-            let call: OpenCalls.Call = newCall(waiting, for: permit)
-            call.steps.mayPass = mayPass
-            return calls.begin(call)
+        guard request.joint == nil else {
+            let call = OpenCall(waiting, permits: permits(of: request))
+            return obstacle.map { turnAway(call, $0, now: now) } ?? calls.ready.append(call)
         }
-        let reserves: Bool = if case .reserve? = request.joint?.kind { true } else { false }
-        let call = OpenCalls.Call(
-            waiting, CallSteps(permits(of: request), reserves: reserves && knowsCalls, hasID: hasID))
-        call.steps.mayPass = mayPass
-        guard let obstacle else { return calls.begin(call) }
-        let failure: Decision = .unavailable(obstacle, limit: request.bucket.burst)
-        let decisions: [Decision] = call.steps.permits.map {
-            var decision: Decision = failure
-            note(&decision, about: $0.request, tells: false, arrived: now)
-            return decision
+        if let obstacle { return decide(waiting, .unavailable(obstacle, limit: request.bucket.burst)) }
+        guard request.cost <= Quota.maximumTokens else {
+            return decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
         }
-        answer(call, failure, JointAnswer(decisions: decisions))
+        let isOneStep: Bool =
+            request.bucket.isInLog || request.bucket.isAccount && directory?.policy(of: request.bucket)?.hasRates != true
+        if isOneStep, !request.bucket.isForRepeats { return submitToAccount(waiting, now: now) }
+        calls.ready.append(OpenCall(waiting, permits: permits(of: request)))
     }
 
-    /// A new call with one permit, in the memory of an earlier one.
-    private mutating func newCall(_ waiting: Waiting, for permit: consuming PermitProgress) -> OpenCalls.Call {
-        guard let call = calls.spares.take() else {
-            return OpenCalls.Call(waiting, CallSteps([permit], reserves: false, hasID: waiting.hasID))
-        }
-        if let view = call.steps.permit(0, { $0.account?.view }) { accounts.spareViews.add(view) }
-        retire(call.waiting)
-        call.begin(waiting, for: permit)
-        return call
+    /// The bucket for a call that needs the log. It stays at its owner if the log cannot count rates yet.
+    private func inLog(_ bucket: RequestedBucket, key: KeyBytes) -> RequestedBucket {
+        guard let directory, directory.logCountsRates else { return bucket }
+        return directory.inLog(bucket, key: key)
     }
 
-    private func progress(_ request: PendingRequest, _ need: JointCall.Need, hasID: Bool) -> PermitProgress {
-        var permit = PermitProgress(
-            request: request, need: need, blockFor: directory?.policy(of: request.bucket)?.blockFor,
-            totalCost: request.cost)
-        // Its account has its ids, under any rule.
-        if hasID { permit.request.mayBeBlocked = true }
-        return permit
-    }
-
-    private func permits(of request: PendingRequest) -> [PermitProgress] {
+    func permits(of request: PendingRequest) -> [PermitProgress] {
+        // An account has the idempotency keys, under any rule.
         let hasID: Bool = request.idempotencyKey != nil
-        guard let joint = request.joint else { return [progress(request, .required, hasID: hasID)] }
-        var permits: [PermitProgress] = joint.permits.map { permit in
-            let cost: Int64 = min(max(0, permit.cost), Quota.maximumTokens)
-            var own = PendingRequest(bucket: permit.bucket, key: permit.key, cost: cost, number: 0)
+        guard let joint = request.joint else {
+            var own: PendingRequest = request
+            own.mayBeBlocked = own.mayBeBlocked || hasID
+            return [PermitProgress(own, need: .required)]
+        }
+        // A shadow rule refuses nobody, so it moves no other rule.
+        let needsLog: Bool = hasID || joint.kind != .acquire || joint.permits.count { !$0.bucket.isShadow } > 1
+        return joint.permits.map { permit in
+            let moves: Bool = needsLog || permit.bucket.isShadow && joint.permits.count > 1
+            var own = PendingRequest(
+                bucket: moves ? inLog(permit.bucket, key: KeyBytes(permit.key)) : permit.bucket, key: permit.key,
+                cost: min(max(0, permit.cost), Quota.maximumTokens), number: 0)
             // Most of a reservation usually comes back, so it earns its holder no allowance.
-            (own.isDemand, own.mayBeBlocked) = (
-                joint.kind == .acquire, request.mayBeBlocked && permit.bucket.ruleHash != 0
-            )
-            return progress(own, permit.bucket.isShadow ? .optional : permit.need, hasID: hasID)
+            own.isDemand = joint.kind == .acquire
+            own.mayBeBlocked = hasID || request.mayBeBlocked && permit.bucket.ruleHash != 0
+            return PermitProgress(own, need: permit.need)
         }
-        for i in permits.indices where permits[i].need == .required {
-            let earlier: PermitProgress? = permits[..<i].last {
-                $0.need == .required && $0.request.bucket.id == permits[i].request.bucket.id
-            }
-            permits[i].totalCost = min(Quota.maximumTokens, permits[i].totalCost + (earlier?.totalCost ?? 0))
-        }
-        return permits
     }
 
-    /// Lets paused calls go on, and ends the reservations that have expired here.
-    mutating func reviewCalls(store: some AllowanceStore, now: ClockTime) {
-        calls.resume(now: now)
-        expireReservations(store: store, now: now)
+    /// Lets postponed calls ask again, and ends the reservations that have expired here.
+    mutating func reviewCalls(now: ClockTime) {
+        calls.ready += calls.postponed.takeAll()
+        expireReservations(now: now)
     }
 
-    // MARK: Actions
+    // MARK: Stages
 
-    /// Carries out a call's next steps, until it must wait for an answer.
-    mutating func advance(_ call: OpenCalls.Call, store: some AllowanceStore, replica: Replica, now: ClockTime) {
+    /// Takes a call through its next stages, until it must wait for an answer.
+    mutating func advance(_ call: OpenCall, store: some AllowanceStore, replica: Replica, now: ClockTime) {
         if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
-            return end(reservation: id, actual: max(0, actual), for: call, store: store, now: now)
+            return end(reservation: id, actual: max(0, actual), for: call, now: now)
         }
         // An answer that comes at once must not make the call ready.
         call.awaited += 1
-        var goesOn: Bool = true
-        while goesOn, call.awaited == 1 {
-            let actions: ShortList<CallSteps.Action> = call.steps.next(
-                isKnownShort: { [drift] in store.knownRefusal(of: $1, by: $0, drift: drift, now: now) != nil }, now: now
-            )
-            for i in 0..<actions.count {
-                carryOut(actions[i], for: call, store: store, replica: replica, now: now)
-                switch actions[i] {
-                case .finish, .pause, .pass: goesOn = false
-                default: break
-                }
+        defer { call.awaited -= 1 }
+        while call.awaited == 1 {
+            switch call.stage {
+            case .start: read(for: call, replica: replica, now: now)
+            case .reads where call.earlier == nil && !call.onlyRecalls: askOwners(for: call, now: now)
+            case _ where call.isOver, .counts where !call.isPostponed: return finish(call, store: store, now: now)
+            case .reads, .rates, .counts: count(call, store: store, now: now)
             }
         }
-        call.awaited -= 1
     }
 
-    private mutating func carryOut(
-        _ action: CallSteps.Action, for call: OpenCalls.Call, store: some AllowanceStore, replica: Replica,
-        now: ClockTime
-    ) {
-        switch action {
-        case .read(let i):
-            // The replica would answer before the recall that it follows.
-            if call.id == nil, !call.steps.readsAfterRecall,
-                let view = call.steps.permit(i, { read($0.request, from: replica, now: now) })
-            {
-                return call.steps.read(i, AccountResult(view: view, spent: 0))
+    private mutating func read(for call: OpenCall, replica: Replica, now: ClockTime) {
+        call.stage = .reads
+        for i in call.permits.indices where call.permits[i].needsRead {
+            if call.id == nil, let view = read(call.permits[i].request, from: replica, now: now) {
+                take(read: AccountResult(view: view, spent: 0), for: i, of: call)
+            } else {
+                submitToAccount(step(.read, i, of: call), now: now)
             }
-            submitToAccount(step(.read, i, of: call, now: now), now: now)
-        case .take(let i): askRate(.take, i, of: call, now: now)
-        case .look(let i): askRate(.look, i, of: call, now: now)
-        case .recall(let i): submitToAccount(step(.recall, i, of: call, now: now), now: now)
-        case .count(let i):
-            let steps = ShortList(one: step(.count, i, of: call, now: now))
-            count(steps, reserves: false, of: call, store: store, now: now)
-        case .countTogether(let permits, let others, let reserves):
-            let steps: ShortList<Waiting> =
-                permits.mapped { step(.count, $0, of: call, now: now) }
-                + others.mapped { step(.remember, $0, of: call, now: now) }
-            count(steps, reserves: reserves, of: call, store: store, now: now)
-        case .giveBack(let i):
-            settle(
-                call.steps.permits[i], used: 0, as: call.reservation?.id ?? 0, since: call.steps.askedAt, store: store,
-                now: now)
-            call.steps.gaveBack(i)
-        case .drain(let i):
-            let drain: Waiting = step(.refusal, i, of: call, now: now)
-            drain.request.cost = call.steps.permits[i].quotaCost
-            submitToAccount(drain, now: now)
-        case .block(let i):
-            let account: RequestedBucket = call.steps.permits[i].account!.view.account
-            forgetLoan(of: account.id, store: store, now: now)
-            let block: Waiting = step(.refusal, i, of: call, now: now)
-            // Without an answer, it must take nothing from the node's share.
-            block.request.bucket.onIsolation = .deny
-            send(.lockOut(account.id, rule: account.ruleHash, key: block.request.key), as: block, now: now)
-        case .pass:
-            calls.toPass.append((call.waiting.request, call.waiting.sink))
-            calls.finished(call)
-        case .pause: calls.paused.append((call, now + OpenCalls.pause))
-        case .finish: finish(call, store: store, now: now)
         }
+    }
+
+    /// A call that is refused already only looks at its rates, for their waits.
+    private mutating func askOwners(for call: OpenCall, now: ClockTime) {
+        call.stage = .rates
+        let isRefused: Bool = !call.refusing.isEmpty
+        for i in call.permits.indices {
+            guard let bucket = call.permits[i].ownersBucket else { continue }
+            let onlyLooks: Bool = isRefused || call.permits[i].outcome != .allowed
+            let onward: Waiting = step(onlyLooks ? .look : .take, i, of: call)
+            // A part that is closed to a client was measured in the rate that the client knows.
+            (onward.request.bucket, onward.request.closed) = (bucket, 0)
+            if onlyLooks {
+                (onward.request.cost, onward.request.purpose) = (0, .take)
+            } else if onward.request.purpose == .charge {
+                onward.request.maximumWait = bucket.terms.maximumDebt
+            }
+            if accept(onward.request, { _ in onward }, now: now) != nil { route(onward, now: now) }
+        }
+    }
+
+    private mutating func count(_ call: OpenCall, store: some AllowanceStore, now: ClockTime) {
+        (call.stage, call.isPostponed) = (.counts, false)
+        let due: [Int] = call.permits.indices.filter {
+            call.permits[$0].needsCount || call.id != nil && !call.permits[$0].isCounted
+        }
+        let steps: [Waiting] = due.map { step(call.permits[$0].needsCount ? .count : .remember, $0, of: call) }
+        let reserves: Bool = call.reservation != nil && knowsCalls && !call.onlyRecalls
+        guard now < call.waiting.deadline || steps.isEmpty else {
+            for late in steps { decideAlone(late, cause: .timeout, now: now) }
+            return
+        }
+        guard steps.count > 1 || reserves else {
+            for only in steps { submitToAccount(only, now: now) }
+            return
+        }
+        let number: UInt32 = nextCallNumber()
+        ask(together: steps, as: number, store: store, now: now)
+        if reserves { send(.reserve(reserved(by: call, first: due), call: number), for: call, now: now) }
     }
 
     /// A permit's request as a step of its call.
-    private mutating func step(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime)
-        -> Waiting
-    {
-        let step = OpenCalls.Step(kind, of: call, permit: i, now: now)
-        return call.steps.permit(i) { waiting($0.request, as: step, of: call.waiting) }
-    }
-
-    private mutating func askRate(_ kind: OpenCalls.Step.Kind, _ i: Int, of call: OpenCalls.Call, now: ClockTime) {
-        let (bucket, takes): (RequestedBucket, Bool) = call.steps.permit(i) { ($0.bucket!, $0.takes) }
-        let onward: Waiting = step(kind, i, of: call, now: now)
-        // A part that is closed to a client was measured in the rate that the client knows.
-        (onward.request.bucket, onward.request.closed) = (bucket, 0)
-        if kind == .look {
-            (onward.request.cost, onward.request.purpose, onward.request.gathers) = (0, .take, false)
-            onward.request.refusedTime = call.steps.refusedTime(of: i)
-        } else if onward.request.purpose == .charge {
-            onward.request.maximumWait = onward.request.bucket.terms.maximumDebt
-        } else if takes, knowsCalls, let id = call.reservation?.id {
-            onward.step!.reservation = id
-        } else if takes, onward.request.maximumWait == 0 {
-            // A span comes back whole. A refund loses what has drained, but needs no settlement if the call passes.
-            if call.waiting.request.joint != nil || !knowsCalls && call.steps.permits[i].needsCount {
-                onward.request.gathers = true
-            }
-        }
-        if accept(onward.request, { _ in onward }, now: now) != nil { route(onward, now: now) }
-    }
-
-    private mutating func count(
-        _ steps: ShortList<Waiting>, reserves: Bool, of call: OpenCalls.Call, store: some AllowanceStore, now: ClockTime
-    ) {
-        if now >= call.waiting.deadline, !steps.isEmpty {
-            for waiting in steps { decideAlone(waiting, cause: .timeout, now: now) }
-        } else if !reserves,
-            !knowsCalls && !role.isClient || steps.count == 1
-                || steps.allSatisfy({ !$0.hasID && isLent($0.request, store, now: now) })
-        {
-            for waiting in steps { submitToAccount(waiting, now: now) }
-        } else {
-            let ids: [BucketID?] = steps.map { openAccount(for: $0, now: now) }
-            for case let id? in ids {
-                if accounts.open[known: id].operations > 0 { call.steps.mayFollowOwnLoan = true }
-                returnAll(of: id, store: store, now: now)
-            }
-            let number: UInt32 = nextCallNumber()
-            for case (let id?, let waiting) in zip(ids, steps) {
-                ask(id, about: waiting.request.bucket, [waiting], borrows: false, call: number, now: now)
-            }
-            if reserves { send(.reserve(reserved(by: call), call: number), for: call, now: now) }
-        }
+    private mutating func step(_ kind: OpenCall.Step.Kind, _ i: Int, of call: OpenCall) -> Waiting {
+        waiting(call.permits[i].request, as: OpenCall.Step(kind, of: call, permit: i), of: call.waiting)
     }
 
     /// A new ``AccountOperation/call``.
@@ -222,65 +143,43 @@ extension Holder {
         return calls.lastNumber
     }
 
-    /// Whether an allowance has the tokens of a request to an account.
-    private func isLent(_ request: PendingRequest, _ store: some AllowanceStore, now: ClockTime) -> Bool {
-        store.withTable(for: request.bucket.id) { table in
-            table.accounts.byAccount[request.bucket.id].map { now < $0.until && $0.tokens >= request.cost } ?? false
-        }
-    }
-
     // MARK: Answers
 
     /// Takes what an account has said about a request.
     mutating func take(_ result: AccountResult, for waiting: Waiting, now: ClockTime) {
-        guard let step = waiting.step else {
-            guard !result.view.answer.isRepeat else {
-                var steps = CallSteps(permits(of: waiting.request), reserves: false, hasID: true)
-                steps.found(0, result.view)
-                return calls.ready.append(OpenCalls.Call(waiting, steps))
-            }
-            guard result.view.rate == nil || waiting.hasID else {
-                // The rule has got a rate since the request came.
-                let call = OpenCalls.Call(waiting, CallSteps(permits(of: waiting.request), counted: result))
-                return calls.ready.append(call)
-            }
-            noteTraffic(of: result, waiting.request, now: now)
-            return decide(
-                waiting,
-                result.decision(about: waiting.request.cost, rate: nil, isBrief: waiting.request.isBrief, now: now))
-        }
+        guard let step = waiting.step else { return finish(waiting, by: result, now: now) }
         guard let call = step.call else { return }
         switch step.kind {
-        case _ where result.view.answer.isRepeat: call.steps.found(step.permit, result.view)
-        case .read: call.steps.read(step.permit, result)
-        case .remember: call.steps.remembered()
-        case .count:
-            if let read = call.steps.permit(step.permit, { $0.account?.view }) { accounts.spareViews.add(read) }
-            call.steps.counted(step.permit, result)
-        case .recall, .take, .look, .reservation, .refund, .refusal: break
+        case _ where result.view.answer.isRepeat:
+            if call.earlier?.refusal != .conflict { call.earlier = result.view.answer }
+            call.permits[step.permit].account = AccountResult(view: result.view, spent: 0)
+        case .read: take(read: result, for: step.permit, of: call)
+        case .count: (call.permits[step.permit].account, call.permits[step.permit].isCounted) = (result, true)
+        case .remember: call.permits[step.permit].isCounted = true
+        case .take, .look:
+            // Its rule has moved to the log while it waited for its owner.
+            return take(result.decision(about: waiting.request, now: now), for: step, of: waiting.request.bucket)
+        case .reservation, .refund: break
         }
         calls.answered(step)
     }
 
-    /// Takes the decision about any other step.
-    mutating func take(_ decision: Decision, span: HeldSpan?, of bucket: RequestedBucket, for step: OpenCalls.Step) {
+    private func take(read result: AccountResult, for i: Int, of call: OpenCall) {
+        call.permits[i].account = result
+        if call.permits[i].takes, result.view.answer.blockedUntil > 0 { call.permits[i].account!.isRefused = true }
+    }
+
+    /// Takes an owner's decision about a step, or one that was made without the cluster.
+    mutating func take(_ decision: Decision, for step: OpenCall.Step, of bucket: RequestedBucket) {
         guard let call = step.call else { return }
         let i: Int = step.permit
         switch step.kind {
-        case .read, .count, .remember: call.steps.decidedAlone(i, decision)
-        case .recall: call.steps.failedToRecall()
-        case .take:
-            let isDoubtful: Bool = doubts(decision, by: bucket, of: step)
-            let tokens = PermitProgress.Taken(
-                span: span, at: step.axis, heard: step.heard, bucket: bucket.id, terms: bucket.terms)
-            call.steps.took(i, decision, tokens, isDoubtful: isDoubtful)
-            call.steps.note(step.admission, of: i)
-        case .look:
-            let permit: PermitProgress = call.steps.permits[i]
-            let isDoubtful: Bool = doubts(permit.judged(by: decision), by: bucket, of: step)
-            call.steps.looked(i, decision, isDoubtful: isDoubtful, at: max(step.since, step.heard))
-        case .reservation: call.steps.reserved(decision)
-        case .refund, .refusal: break
+        case .read, .count, .remember: (call.permits[i].alone, call.permits[i].isCounted) = (decision, true)
+        case .take where decision.outcome == .unavailable || decision.isIsolated: call.permits[i].alone = decision
+        case .take: (call.permits[i].rate, call.permits[i].admission) = (decision, step.admission.map { ($0, bucket.id) })
+        case .look: call.permits[i].take(look: decision, at: call.permits[i].ownersBucket ?? bucket)
+        case .reservation: call.verdict = decision
+        case .refund: break
         }
         calls.answered(step)
     }

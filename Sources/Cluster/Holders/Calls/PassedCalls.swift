@@ -12,8 +12,6 @@ struct PassedCalls {
         let since: ClockTime
         /// Nil once it has its answer.
         var caller: Submitted?
-        /// The buckets whose settlements it must not overtake.
-        let returned: [BucketID]
         /// The requests that wait for the tokens that this end returns.
         var followers: [Submitted] = []
 
@@ -50,8 +48,8 @@ struct PassedCalls {
     /// Whether any call was ever passed, so that the cluster may have a reservation of this client.
     var isInUse: Bool { lastNumber > 0 }
 
-    mutating func add(_ call: NamedCall, for caller: Submitted?, behind returned: [BucketID] = [], now: ClockTime) {
-        var new = Pending(call: call, since: now, caller: caller, returned: returned)
+    mutating func add(_ call: NamedCall, for caller: Submitted?, now: ClockTime) {
+        var new = Pending(call: call, since: now, caller: caller)
         guard count < PassedCalls.maximumCount * (new.isEnd ? 2 : 1) else { return fail(&new, .overloaded) }
         lastNumber += 1
         pending[lastNumber] = new
@@ -70,10 +68,10 @@ struct PassedCalls {
         return true
     }
 
-    mutating func takeUnsent(hasSettlement: (BucketID) -> Bool) -> [ClientMessage] {
+    mutating func takeUnsent() -> [ClientMessage] {
         guard !unsent.isEmpty else { return [] }
-        let due: [UInt64] = unsent.filter { !pending[$0]!.returned.contains(where: hasSettlement) }.sorted()
-        unsent.subtract(due)
+        let due: [UInt64] = unsent.sorted()
+        unsent = []
         sent.formUnion(due)
         return due.map { .call(number: $0, pending[$0]!.call) }
     }

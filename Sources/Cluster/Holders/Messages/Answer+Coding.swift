@@ -91,12 +91,8 @@ extension VerdictBatch {
     private static let hasTimes: UInt8 = 1 << 7
     /// A flag in a verdict's outcome: the refusal's `tat` follows. It defaults to the verdict's `tat`.
     private static let hasRefusal: UInt8 = 1 << 6
-    /// A flag in a verdict's outcome: the epoch of gathered spans follows. It defaults to 0.
-    private static let hasEpoch: UInt8 = 1 << 5
-    /// The flags in a verdict's outcome that hold its ``Verdict/doubt``.
+    /// The flags in a verdict's outcome by which release 0.3.0 says what a crash may have cost. They are ignored.
     private static let doubt: UInt8 = 3 << 3
-    /// A flag in a verdict's count: its ``Verdict/refill`` follows.
-    private static let hasRefill: UInt32 = 1 << 31
     /// A verdict without times.
     private static let minimumVerdictBytes = 17
     /// Its approximate size in bytes.
@@ -111,22 +107,15 @@ extension VerdictBatch {
         for verdict in verdicts {
             let times = verdict.axis != .never || verdict.tat != .never
             let refusal = verdict.refusalTat != verdict.tat
-            writer.write(
-                verdict.outcome.rawValue | (times ? Self.hasTimes : 0) | (refusal ? Self.hasRefusal : 0)
-                    | (verdict.epoch != 0 ? Self.hasEpoch : 0) | verdict.doubt.rawValue)
+            writer.write(verdict.outcome.rawValue | (times ? Self.hasTimes : 0) | (refusal ? Self.hasRefusal : 0))
             writer.write(verdict.firstTicket)
-            writer.write(verdict.count | (verdict.refill != nil ? Self.hasRefill : 0))
+            writer.write(verdict.count)
             writer.write(verdict.admitted)
             if times {
                 writer.write(verdict.axis.ns)
                 writer.write(verdict.tat.ns)
             }
             if refusal { writer.write(verdict.refusalTat.ns) }
-            if verdict.epoch != 0 { writer.write(verdict.epoch) }
-            if let refill = verdict.refill {
-                writer.write(refill.fullIn)
-                writer.write(refill.idleBeforeToken)
-            }
         }
     }
 
@@ -142,16 +131,14 @@ extension VerdictBatch {
 
     private static func decodeVerdict(from reader: inout ByteReader) throws(DecodingFailure) -> Verdict {
         let byte = try reader.read(UInt8.self)
-        guard let outcome = Verdict.Outcome(rawValue: byte & ~(hasTimes | hasRefusal | hasEpoch | doubt)),
-            let doubted = Verdict.Doubt(rawValue: byte & doubt)
-        else {
+        guard let outcome = Verdict.Outcome(rawValue: byte & ~(hasTimes | hasRefusal | doubt)) else {
             throw DecodingFailure(
                 "the outcome \(byte) at offset \(reader.consumed - 1) is not known to this version of Millrace: "
                     + "upgrade this node")
         }
         let (ticket, count): (UInt64, UInt32) = (try reader.read(), try reader.read())
         var verdict = Verdict(
-            firstTicket: ticket, count: count & ~hasRefill, outcome: outcome, admitted: try reader.read())
+            firstTicket: ticket, count: count, outcome: outcome, admitted: try reader.read())
         if byte & hasTimes != 0 {
             verdict.axis = AxisTime(ns: try reader.read())
             verdict.tat = AxisTime(ns: try reader.read())
@@ -160,13 +147,9 @@ extension VerdictBatch {
                     "a verdict at offset \(reader.consumed - 16) spells out times that it does not have")
             }
         }
-        (verdict.refusalTat, verdict.doubt) = (verdict.tat, doubted)
+        verdict.refusalTat = verdict.tat
         if byte & hasRefusal != 0 {
             verdict.refusalTat = AxisTime(ns: try reader.read(Int64.self, otherThan: verdict.tat.ns))
-        }
-        if byte & hasEpoch != 0 { verdict.epoch = try reader.read(UInt64.self, otherThan: 0) }
-        if count & hasRefill != 0 {
-            verdict.refill = try Verdict.Refill(fullIn: reader.read(), idleBeforeToken: reader.read())
         }
         return verdict
     }

@@ -65,17 +65,13 @@ extension ByteWriter {
         let state: KeyState? = decision.account.map {
             KeyState(plan: $0.plan, isPlanStored: $0.isPlanStored, blockedUntil: $0.blockedUntil, limits: $0.limits)
         }
-        write(decision.idle)
+        // Release 0.3.0 has an idle time here, and another one for each rate. They are always absent.
+        write(false)
         write(KeyAnswer.done(state))
         guard let account = decision.account else { return }
-        for limit in account.limits where limit.kind == .rate { write(limit.idle) }
+        for limit in account.limits where limit.kind == .rate { write(false) }
         write(account.tokens)
         write(account.borrowed)
-    }
-
-    private mutating func write(_ idle: IdleTime) {
-        write(idle != .none)
-        if idle != .none { for time in [idle.total, idle.beforeNextToken] { write(time) } }
     }
 }
 
@@ -91,19 +87,17 @@ extension ByteReader {
             try readBool(), try readBool(), try readBool()
         )
         (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
-        decision.idle = try readIdleTime()
+        try skipIdleTime()
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
-        guard var state else { return decision }
-        for i in state.limits.indices where state.limits[i].kind == .rate {
-            state.limits[i].idle = try readIdleTime()
-        }
+        guard let state else { return decision }
+        for limit in state.limits where limit.kind == .rate { try skipIdleTime() }
         decision.account = AccountDetails(
             plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
             tokens: try read(), view: nil, borrowed: try read())
         return decision
     }
 
-    private mutating func readIdleTime() throws(DecodingFailure) -> IdleTime {
-        try readBool() ? IdleTime(total: read(), beforeNextToken: read()) : .none
+    private mutating func skipIdleTime() throws(DecodingFailure) {
+        if try readBool() { _ = try (read(Int64.self), read(Int64.self)) }
     }
 }

@@ -138,12 +138,6 @@ extension ClientMessage {
     public var inFormat11: ClientMessage? {
         switch self {
         case .turn: nil
-        case .verdicts(let conversation, let batch): .verdicts(conversation: conversation, batch.inFormat11)
-        case .answer(let answer):
-            .answer(
-                Answer(
-                    conversation: answer.conversation, number: answer.number, readings: answer.readings,
-                    items: answer.items, verdicts: answer.verdicts.inFormat11))
         case .accountAnswers(let all):
             .accountAnswers(all.map { NumberedAnswer(number: $0.number, answer: $0.answer.inFormat11) })
         case .keyAnswer(let number, .done(let state)): .keyAnswer(number: number, .done(state?.inFormat11))

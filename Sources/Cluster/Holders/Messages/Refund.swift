@@ -1,42 +1,36 @@
 import MillraceBasics
 package import MillraceLimiterCore
 
-/// Tokens that a key's owner has admitted, and that were not used: the rest of a reservation, those of a call that
-/// the log has refused afterwards, or a turn that was given up.
+/// Tells a key's owner that nobody waits for a turn any more. It is safe to repeat.
 package struct Refund: Hashable, Sendable {
-    /// The identities of the key, and of the bucket that they were taken from.
+    /// The identities of the key, and of the bucket that has given the turn.
     package var key: BucketID
     package var bucket: BucketID
-    /// The id of their reservation, or the ``AdmissionID`` of their turn; otherwise 0.
-    package var reservation: UInt64
+    /// The ``AdmissionID`` of the turn. Owners ignore what nodes of release 0.3.0 return under other numbers.
+    package var turn: UInt64
     package var cost: Int64
-    package var unused: Int64
-    package var takenAt: AxisTime
-    /// How long the whole cost takes to drain at least, in nanoseconds. If it is 0, the owner takes back only a
-    /// reservation or a turn that it knows, which is safe to repeat.
-    package var drainTime: Int64
-    /// The range's epoch in its holder's log. An earlier tenure takes no repeat: a later one may have had the first.
+    /// The range's epoch in its holder's log. An earlier tenure does not take it: a later one may have done so.
     package var epoch: UInt64 = 0
-
-    package var isRepeat: Bool { drainTime <= 0 }
 }
+
+// Release 0.3.0 also reads the unused tokens, when they were taken, and how long they take to drain.
 
 extension Refund {
     func encode(into writer: inout ByteWriter) {
         writer.write(key)
         writer.write(bucket)
-        writer.write(reservation)
+        writer.write(turn)
         writer.write(varying: cost)
-        writer.write(varying: unused)
-        writer.write(takenAt.ns)
-        writer.write(varying: drainTime)
+        writer.write(varying: cost)
+        writer.write(AxisTime.never.ns)
+        writer.write(varying: 0)
         writer.write(epoch)
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
-        self.init(
-            key: try reader.readBucketID(), bucket: try reader.readBucketID(), reservation: try reader.read(),
-            cost: try reader.readVarying(), unused: try reader.readVarying(), takenAt: AxisTime(ns: try reader.read()),
-            drainTime: try reader.readVarying(), epoch: try reader.read())
+        try self.init(
+            key: reader.readBucketID(), bucket: reader.readBucketID(), turn: reader.read(), cost: reader.readVarying())
+        _ = try (reader.readVarying(), reader.read(Int64.self), reader.readVarying())
+        epoch = try reader.read()
     }
 }

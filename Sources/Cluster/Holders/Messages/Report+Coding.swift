@@ -121,9 +121,7 @@ extension ReportItem {
     fileprivate static let predecessorBytes = 32
     /// The size of a group of requests without a closed part.
     fileprivate static let groupBytes = 28
-    /// A flag in a group's count: its requests gather.
-    private static let gathers: UInt32 = 1 << 31
-    /// Its requests are critical.
+    /// A flag in a group's count: its requests are critical.
     private static let critical: UInt32 = 1 << 30
     /// A part of the bucket is closed to its requests. The size of that part follows the group's other fields.
     private static let closed: UInt32 = 1 << 29
@@ -131,21 +129,14 @@ extension ReportItem {
     private static let charges: UInt32 = 1 << 28
     /// Its requests give tokens back.
     private static let givesBack: UInt32 = 1 << 27
-    /// Its request makes a reservation, whose id follows.
-    private static let reserves: UInt32 = 1 << 26
-    /// Its requests can do without their spans.
+    /// Even a short turn of its requests may be given up.
     private static let mayRefund: UInt32 = 1 << 25
-    /// Its request has an idempotency key, which comes last.
-    private static let claims: UInt32 = 1 << 24
-    /// Its requests wait for calls that hold tokens.
-    private static let awaitsCalls: UInt32 = 1 << 23
-    /// What their quotas had left follows.
-    private static let hasQuota: UInt32 = 1 << 22
-    /// The time of the refusal that they check follows.
-    private static let checksRefusal: UInt32 = 1 << 21
-    private static let groupFlags: UInt32 =
-        gathers | critical | closed | charges | givesBack | reserves | mayRefund | claims | awaitsCalls | hasQuota
-        | checksRefusal
+    /// Flags that only earlier releases set. They are ignored, with the fields that they announce: a number for each of
+    /// the first, in this order, and then an idempotency key.
+    private static let formerNumbers: [UInt32] = [1 << 26, 1 << 22, 1 << 21]
+    private static let formerKey: UInt32 = 1 << 24
+    /// The count is below all flags.
+    private static let groupFlags: UInt32 = .max << 21
     fileprivate static let settledBytes = 24
 
     fileprivate func encode(into writer: inout ByteWriter) {
@@ -178,23 +169,13 @@ extension ReportItem {
                 let group: WaitingGroup = waiting[i]
                 writer.write(group.firstTicket)
                 var bits: UInt32 = group.count | Self.bits(of: group.purpose)
-                if group.gathers { bits |= Self.gathers }
                 if group.mayRefund { bits |= Self.mayRefund }
                 if group.priority == .critical { bits |= Self.critical }
                 if group.closed != 0 { bits |= Self.closed }
-                if group.reservation != 0 { bits |= Self.reserves }
-                if group.claim != nil { bits |= Self.claims }
-                if group.awaitsCalls { bits |= Self.awaitsCalls }
-                if group.quotaLeft != nil { bits |= Self.hasQuota }
-                if group.refusedTime != nil { bits |= Self.checksRefusal }
                 writer.write(bits)
                 writer.write(group.time)
                 writer.write(group.maximumWait)
                 if group.closed != 0 { writer.write(group.closed) }
-                if group.reservation != 0 { writer.write(group.reservation) }
-                if let left = group.quotaLeft { writer.write(left) }
-                if let time = group.refusedTime { writer.write(time) }
-                group.claim?.encode(into: &writer)
             }
         }
         if let settlement {
@@ -305,13 +286,10 @@ extension ReportItem {
                 purpose: purpose(of: count),
                 time: try reader.read(), maximumWait: try reader.read(),
                 priority: count & critical != 0 ? .critical : .normal)
-            (group.gathers, group.mayRefund) = (count & gathers != 0, count & mayRefund != 0)
+            group.mayRefund = count & mayRefund != 0
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
-            group.reservation = count & reserves != 0 ? try reader.read(UInt64.self, otherThan: 0) : 0
-            if count & hasQuota != 0 { group.quotaLeft = try reader.read(Int64.self) }
-            if count & checksRefusal != 0 { group.refusedTime = try reader.read(Int64.self) }
-            if count & claims != 0 { group.claim = try IdempotencyKey(from: &reader) }
-            group.awaitsCalls = count & awaitsCalls != 0
+            for flag in formerNumbers where count & flag != 0 { _ = try reader.read(Int64.self) }
+            if count & formerKey != 0 { _ = try IdempotencyKey(from: &reader) }
             groups.append(group)
         }
         return groups

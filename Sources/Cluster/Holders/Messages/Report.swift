@@ -7,9 +7,7 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     public var firstTicket: UInt64
     public var count: UInt32
     public var purpose: Purpose
-    /// Whether an admitted request gets its span, so that its holder can put it back among its allowances.
-    public var gathers = false
-    /// Whether their calls may yet be refused, and then return the tokens by a ``Refund``. They can do without spans.
+    /// Whether even a short turn of theirs may be given up.
     package var mayRefund: Bool = false
     public var priority: Priority
     /// The virtual time that one of them takes; 0 for read-only requests.
@@ -19,19 +17,6 @@ public struct WaitingGroup: Hashable, Sendable, BitwiseCopyable {
     /// The part of the bucket that they cannot use, in nanoseconds of virtual time. A node sets this for a client that
     /// has had more than its share while other clients are unsatisfied.
     public var closed: Int64 = 0
-    /// The id of the reservation that a single request makes; 0 for none. From nodes only, and from log format 12 on.
-    package var reservation: UInt64 = 0
-    /// The idempotency key for which a single request takes its tokens. With a look, its call has given them back. From
-    /// nodes only, and from log format 12 on.
-    package var claim: IdempotencyKey?
-    /// Whether they wait for undecided calls that hold tokens, although they only look or gather. From nodes only, and
-    /// from log format 12 on.
-    package var awaitsCalls: Bool = false
-    /// The virtual time of what their quotas had left, if that is less than the bucket could admit at once.
-    /// From nodes only, and from log format 12 on.
-    package var quotaLeft: Int64?
-    /// For the looks of a refused call, the virtual time that it asks for. From log format 12 and client protocol 4 on.
-    package var refusedTime: Int64?
 
     public init(
         firstTicket: UInt64, count: UInt32, purpose: Purpose = .take, time: Int64, maximumWait: Int64,
@@ -250,18 +235,6 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
         case timeout = 5
         /// The node could not decide, because too many requests wait there.
         case overloaded = 6
-        /// The log must first decide a call that has taken tokens. It has the same idempotency key, or the quotas have
-        /// no room for both.
-        case rival = 7
-    }
-
-    /// What a bucket may lack through no fault of its callers. The values are flags beside the outcome.
-    package enum Doubt: UInt8, Sendable, BitwiseCopyable {
-        /// Up to six seconds of its refill, if there was a crash.
-        case refill = 0
-        /// Any part, since its rate has changed or a turn has stayed used.
-        case all = 8
-        case nothing = 16
     }
 
     public var firstTicket: UInt64
@@ -273,27 +246,9 @@ public struct Verdict: Hashable, Sendable, BitwiseCopyable {
     /// The bucket's `tat` after the last admitted request.
     public var tat: AxisTime
     /// The `tat` used to refuse the others. It is ahead of ``tat`` for a holder that has had more than its share, and
-    /// behind it by the debt that a charge may leave, and by borrowed tokens. Looks and charges have those here. It is
-    /// also ahead by the ``Decision/idle`` time of the wait. If a single request has got a place within the bucket,
-    /// ``tat`` is its end, and this is the bucket's.
+    /// behind it by the debt that a charge may leave, and by borrowed tokens. Looks and charges have those here. If a
+    /// single request has got a turn within the bucket, ``tat`` is its end, and this is the bucket's.
     public var refusalTat: AxisTime
-    /// The epoch of the spans, for requests that gather; 0 otherwise.
-    public var epoch: UInt64 = 0
-    /// For nodes only, and from log format 12 on.
-    package var doubt: Doubt = .refill
-    /// Only if the bucket has ``IdleTime``. From log format 12 and client protocol 4 on.
-    package var refill: Refill?
-
-    package struct Refill: Hashable, Sendable, BitwiseCopyable {
-        /// How long the bucket takes to fill.
-        package var fullIn: Int64
-        /// See ``IdleTime/beforeNextToken``.
-        package var idleBeforeToken: Int64
-
-        package init(fullIn: Int64, idleBeforeToken: Int64) {
-            (self.fullIn, self.idleBeforeToken) = (fullIn, idleBeforeToken)
-        }
-    }
 
     public init(
         firstTicket: UInt64, count: UInt32, outcome: Outcome, admitted: UInt32 = 0, axis: AxisTime = .never,
@@ -329,11 +284,9 @@ extension Verdict {
     package enum Mark: Int64 {
         /// The key is blocked.
         case blocked = 1
-        /// A crash may have caused the refusal.
-        case doubtful
     }
 
-    package var mark: Mark? { outcome == .decided && epoch == 0 ? Mark(rawValue: axis.ns) : nil }
+    package var mark: Mark? { outcome == .decided ? Mark(rawValue: axis.ns) : nil }
 
     /// Marks a verdict whose axis is 0. Only the differences of its times matter, so clients of earlier releases
     /// notice nothing.
@@ -368,13 +321,6 @@ public struct VerdictBatch: Hashable, Sendable {
 
     /// The number of the last one; ``first`` - 1 if there is none.
     public var last: UInt64 { first + UInt64(verdicts.count) - 1 }
-
-    /// As a client before protocol 4 can read it.
-    var inFormat11: VerdictBatch {
-        var batch: VerdictBatch = self
-        for i in verdicts.indices where verdicts[i].refill != nil { batch.verdicts[i].refill = nil }
-        return batch
-    }
 }
 
 /// The owner's answer to one report.
@@ -436,8 +382,8 @@ extension ReportItem {
             if !(0...max(Rule.maximumDelay, debt)).contains(group.maximumWait) {
                 throw InvalidValue("a wait of \(group.maximumWait) ns")
             }
-            if group.purpose != .take, group.gathers || (group.time == 0) != (group.purpose == .reset) {
-                throw InvalidValue("a \(group.purpose) must not gather or have a time of \(group.time)")
+            if group.purpose != .take, (group.time == 0) != (group.purpose == .reset) {
+                throw InvalidValue("a \(group.purpose) must not have a time of \(group.time)")
             }
             if !(0...terms.tolerance).contains(group.closed) { throw InvalidValue("\(group.closed) ns closed") }
             if group.firstTicket > .max / 2 { throw InvalidValue("ticket \(group.firstTicket)") }

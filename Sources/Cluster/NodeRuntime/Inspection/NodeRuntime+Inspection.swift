@@ -98,7 +98,6 @@ extension NodeRuntime {
     package var boundCount: Int { RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) } }
     package var ownerCounters: Owner.Counters { owner.counters }
     package var holderCounters: Holder.Counters { holder.counters }
-    package mutating func takeCallEvents() -> [CallEvent] { holder.takeCallEvents() }
     /// Batches of covers that have been proposed and not been applied.
     package var coversInFlight: Int { owner.coversInFlight }
 

@@ -33,13 +33,19 @@ extension NodeRuntime {
         leftovers = LeftoverBatches(saved.leftovers)
         guard let (time, isCertain) = saved.outage(until: now, refills: refills) else { return }
         outage = Outage(stamps: saved.stamps, isCertain: isCertain, measuredAt: now.clock + -time)
+        guard var refill = saved.refill else { return }
+        refill.isCertain = refill.isCertain && isCertain
+        refillWatch.resume(from: refill, at: now.clock + -time)
     }
 
     /// What the next process on this disk needs to measure an outage; nil if the stored axes must stay.
     public func savedAxes(at now: MachineTime) -> SavedAxes? {
         guard outage == nil, state.format >= .keys, let cluster else { return nil }
         let stamps: [Stamp] = owner.stamps(state: state, now: now.clock)
-        return SavedAxes(cluster: cluster, time: now, stamps: stamps, leftovers: leftovers.batches)
+        var saved = SavedAxes(cluster: cluster, time: now, stamps: stamps, leftovers: leftovers.batches)
+        guard state.format >= .rates else { return saved }
+        saved.refill = refillWatch.estimate(of: state.accounts.clock.refill, drift: state.parameters.drift, now: now.clock)
+        return saved
     }
 
     /// The same, with the tokens that this process has not returned. It must handle no event afterwards.
@@ -73,12 +79,12 @@ extension NodeRuntime {
         guard outage == nil else { return reportOutage(now: now) }
         if owesStamps { propose(owner.stamps(state: state, now: now), isCertain: true) }
         owesStamps = false
-        let age: Int64 = now - axesSaved.at
+        let (age, changes): (Int64, UInt64) = (now - axesSaved.at, owner.anchorChanges &+ state.accounts.clock.refill.run)
         let isOld: Bool =
             axesSaved.hasFailed
             ? age > NodeRuntime.retryInterval : age > NodeRuntime.savingInterval && state.applied != axesSaved.applied
-        guard state.format >= .keys, isOld || owner.anchorChanges != axesSaved.changes else { return }
-        axesSaved = (owner.anchorChanges, state.applied, now, false)
+        guard state.format >= .keys, isOld || changes != axesSaved.changes else { return }
+        axesSaved = (changes, state.applied, now, false)
         outputs.savesAxes = true
     }
 

@@ -30,11 +30,12 @@ public enum OutageRefill: String, CaseIterable, Sendable {
 
 /// How far the axes had come at one moment, as a node keeps it for its next process (design, section 4).
 ///
-///     version   UInt8    1, or 2 if it has leftovers
+///     version   UInt8    1; 2 if it has leftovers; 3 if it also has the clock of rates
 ///     cluster   UInt64
 ///     boot      UInt64, clock Int64, wall Int64
 ///     stamps    as in an `outage` entry
 ///     leftovers a list of batches, each as in an `accounts` entry
+///     refill    run UInt64, time Int64, whether that is certain
 ///     checksum  UInt32   of everything before it (CRC-32C)
 public struct SavedAxes: Equatable, Sendable {
     var cluster: UInt64
@@ -42,9 +43,11 @@ public struct SavedAxes: Equatable, Sendable {
     var stamps: [Stamp]
     /// See ``LeftoverBatches``.
     var leftovers: [AccountBatch] = []
+    /// How far the log's clock of rates had come.
+    var refill: RefillClock.Estimate?
 
     /// How far a wall clock may gain during an outage, in nanoseconds.
-    public static let wallTolerance: Int64 = 1_000_000_000
+    public static let wallTolerance: Int64 = RefillClock.wallTolerance
     /// A longer outage counts as this long: ten years. An axis has room for 73.
     private static let maximumOutage: Int64 = 315_360_000_000_000_000
 
@@ -61,13 +64,14 @@ public struct SavedAxes: Equatable, Sendable {
     /// The bytes to store.
     public var encoded: [UInt8] {
         var writer = ByteWriter()
-        writer.write(UInt8(leftovers.isEmpty ? 1 : 2))
+        writer.write(UInt8(refill != nil ? 3 : leftovers.isEmpty ? 1 : 2))
         writer.write(cluster)
         writer.write(time.boot)
         writer.write(time.clock.ns)
         writer.write(time.wall)
         writer.write(stamps)
-        if !leftovers.isEmpty { writer.write(each: leftovers) { $0.write($1) } }
+        if !leftovers.isEmpty || refill != nil { writer.write(each: leftovers) { $0.write($1) } }
+        if let refill { writer.write(refill) }
         writer.write(CRC32C.checksum(writer.bytes))
         return writer.bytes
     }
@@ -78,17 +82,18 @@ extension SavedAxes {
     public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
         var reader = ByteReader(bytes)
         let version: UInt8 = try reader.read()
-        guard version == 1 || version == 2 else {
+        guard (1...3).contains(version) else {
             throw DecodingFailure("its format is not known to this version of Millrace")
         }
         cluster = try reader.read()
         time = MachineTime(boot: try reader.read(), clock: ClockTime(ns: try reader.read()), wall: try reader.read())
         stamps = try reader.readStamps()
-        if version == 2 {
+        if version >= 2 {
             leftovers = try reader.readEach(bytesEach: 48) { (reader: inout ByteReader) throws(DecodingFailure) in
-                try reader.readAccountBatch()
+                try reader.readAccountBatch(endsEntry: false)
             }
         }
+        if version == 3 { refill = try reader.readRefillEstimate() }
         guard try reader.read(UInt32.self) == CRC32C.checksum(Array(bytes.dropLast(4))) else {
             throw DecodingFailure("its checksum is wrong")
         }

@@ -17,7 +17,7 @@ extension Lender {
         for group in item.waiting {
             let bucket = bucket.with(group.priority)
             let local = Lender.decide(group, bucket, closed: share.closed, holder: holder, store: store, now: now)
-            tell(local, of: group, item, to: conversation, holder: holder, now: now)
+            tell(local, of: group, to: conversation)
             if local.admitted > 0 {
                 note(local.admitted, group, item, in: conversation, now: now)
                 let counted = RuleDecisions(allowed: UInt64(local.admitted))
@@ -67,8 +67,6 @@ extension Lender {
         /// The `tat` on which the decision is based.
         var tat = AxisTime.never
         var axis = AxisTime.never
-        /// The span of each admitted request, if the group gathers.
-        var gathered: [HeldSpan] = []
     }
 
     private static func decide(
@@ -79,37 +77,22 @@ extension Lender {
         var local = LocalDecision()
         // Other requests only read the bucket, or affect it as a whole.
         guard group.time > 0, group.purpose == .take else { return local }
-        // A refusal that locks a key out must come from its owner.
-        guard holder.directory?.locksOut(bucket) != true else { return local }
         let cost = bucket.terms.tokens(in: group.time)
         let scaled = holder.drift.longest(now.ns)
-        let tag = holder.bracket(of: bucket.range)?.tag
         store.withTable(for: bucket.id) { table in
             // A client that has had more than its share leaves something to the others.
             var room = closed > 0 ? table.held(bucket.id, scaled: scaled) - closed : .max
             while local.admitted < group.count, room >= group.time {
-                if group.gathers {
-                    guard let tag,
-                        let span = table.take(
-                            bucket.id, from: group.time, to: group.time, unit: bucket.terms.emissionInterval, tag: tag,
-                            scaled: scaled)
-                    else { return }
-                    table.noteUse(of: cost, bucket.id)
-                    local.gathered.append(span)
-                } else {
-                    switch table.decide(
-                        bucket.id, time: group.time, tokens: cost, tolerance: bucket.room, scaled: scaled)
-                    {
-                    case .allowed(let tat, let axis): (local.tat, local.axis) = (tat, axis)
-                    case .limited(let tat, let axis):
-                        // Count the refusal for the client, not for local callers.
-                        table.forgetRefusal(of: bucket.id)
-                        guard group.maximumWait == 0 else { return }
-                        local.refused = group.count - local.admitted
-                        if local.admitted == 0 { (local.tat, local.axis) = (tat, axis) }
-                        return
-                    case .unknown: return
-                    }
+                switch table.decide(bucket.id, time: group.time, tokens: cost, tolerance: bucket.room, scaled: scaled) {
+                case .allowed(let tat, let axis): (local.tat, local.axis) = (tat, axis)
+                case .limited(let tat, let axis):
+                    // Count the refusal for the client, not for local callers.
+                    table.forgetRefusal(of: bucket.id)
+                    guard group.maximumWait == 0 else { return }
+                    local.refused = group.count - local.admitted
+                    if local.admitted == 0 { (local.tat, local.axis) = (tat, axis) }
+                    return
+                case .unknown: return
                 }
                 local.admitted += 1
                 if room != .max { room -= group.time }
@@ -119,25 +102,10 @@ extension Lender {
     }
 
     /// Tells a client what the node has decided about a group of its requests.
-    private mutating func tell(
-        _ local: LocalDecision, of group: WaitingGroup, _ item: ReportItem, to conversation: UInt64,
-        holder: borrowing Holder,
-        now: ClockTime
-    ) {
+    private mutating func tell(_ local: LocalDecision, of group: WaitingGroup, to conversation: UInt64) {
         counters.admitted += UInt64(local.admitted)
         counters.refused += UInt64(local.refused)
-        if !local.gathered.isEmpty, let bracket = holder.bracket(of: item.range) {
-            let axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
-            // The spans may not be adjacent, so each gets its own verdict.
-            for (i, span) in local.gathered.enumerated() {
-                remember(AxisSpan(start: span.start, end: span.end), of: item.id, lentTo: conversation, at: axis)
-                var verdict = Verdict(
-                    firstTicket: group.firstTicket + UInt64(i), count: 1, outcome: .decided, admitted: 1, axis: axis,
-                    tat: span.end)
-                verdict.epoch = bracket.epoch
-                conversations.give(verdict, to: conversation)
-            }
-        } else if local.admitted + local.refused > 0 {
+        if local.admitted + local.refused > 0 {
             conversations.give(
                 Verdict(
                     firstTicket: group.firstTicket, count: local.admitted + local.refused, outcome: .decided,
@@ -166,18 +134,13 @@ extension Lender {
             nextNumber += 1
             asked[number] = Asked(
                 conversation: conversation, ticket: group.firstTicket + k, id: bucket.id, time: group.time,
-                tolerance: item.terms.room(for: group.priority), range: bucket.range, terms: item.terms,
+                tolerance: item.terms.room(for: group.priority), terms: item.terms,
                 mayWait: group.mayWaitForTurn)
             var request = PendingRequest(
                 bucket: bucket, key: item.name?.key ?? [], cost: cost, purpose: group.purpose,
                 maximumWait: group.maximumWait,
                 number: number)
-            // The client could not put the span of a plan's rate back.
-            (request.gathers, request.mayBeBlocked) = (group.gathers && !mayBeBlocked, mayBeBlocked)
-            // A client that only makes reservations asks for no allowance.
-            request.isDemand = !group.gathers || item.want > 0
-            request.closed = group.closed
-            if group.time == 0, !mayBeBlocked { request.refusedTime = group.refusedTime ?? 0 }
+            (request.mayBeBlocked, request.closed) = (mayBeBlocked, group.closed)
             holder.submit(request, sink: Holder.clientSink, now: now)
         }
     }

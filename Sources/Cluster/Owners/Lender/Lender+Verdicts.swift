@@ -6,7 +6,7 @@ public import MillraceLimiterCore
 
 extension Lender {
     /// Passes on the decision about a client's request, from the owner or by the rule's `onIsolation`.
-    public mutating func decided(_ decided: Holder.Decided, holder: borrowing Holder, now: ClockTime) {
+    public mutating func decided(_ decided: Holder.Decided, now: ClockTime) {
         // The conversation may be over. Each number comes back once.
         guard let request = asked.removeValue(forKey: decided.number) else { return }
         if let left = waiting[request.conversation] { waiting[request.conversation] = left > 1 ? left - 1 : nil }
@@ -15,7 +15,7 @@ extension Lender {
             // A client works out what is left from the time until its own idea of the bucket is full.
             let left = Amount(decision.remaining / request.terms.unit) * request.terms.emissionInterval
             let usage: Amount = Amount(max(0, request.tolerance - left.value)) + decision.dueIn
-            (decision.resetAfter, decision.idle) = (usage.value, .none)
+            decision.resetAfter = usage.value
         }
         shares.charge(
             request.id, to: request.conversation,
@@ -29,21 +29,12 @@ extension Lender {
                 passedOn.append(
                     (AdmissionID(conversation: request.conversation, ticket: request.ticket, axis: nil), decided))
             }
-            // Only the difference of the two times matters, unless the client gathers tokens.
+            // Only the difference of the two times matters.
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = AxisTime(ns: decision.usage)
             verdict.refusalTat = verdict.tat - decision.borrowed
             // Its turn may be ahead of others.
             if request.mayWait { verdict.tat = min(verdict.tat, AxisTime(ns: request.tolerance) + decision.dueIn) }
-            if let span = decided.span, let bracket = holder.bracket(of: request.range), bracket.tag == span.tag {
-                verdict.axis = AxisTime(ns: bracket.base + holder.drift.longest(now.ns))
-                verdict.tat = span.end
-                verdict.refusalTat = verdict.axis + decision.usage
-                verdict.epoch = bracket.epoch
-                remember(
-                    AxisSpan(start: span.start, end: span.end), of: request.id, lentTo: request.conversation,
-                    at: verdict.axis)
-            }
         case .limited:
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.usage)
@@ -55,17 +46,8 @@ extension Lender {
             case .isolated, .starting, .notUpgraded, .none: verdict.outcome = .cutOff
             }
         }
-        if decision.idle != .none {
-            verdict.refill = Verdict.Refill(fullIn: decision.resetAfter, idleBeforeToken: decision.idle.beforeNextToken)
-        }
         if decision.isIsolated { verdict.outcome = .isolated }
-        if decision.account?.blockedUntil != nil {
-            verdict.add(.blocked)
-        } else if decision.outcome == .limited,
-            holder.doubts(decision, decided.doubt, by: request.terms, in: request.range, askedAt: decided.arrived)
-        {
-            verdict.add(.doubtful)
-        }
+        if decision.account?.blockedUntil != nil { verdict.add(.blocked) }
         conversations.give(verdict, to: request.conversation)
     }
 

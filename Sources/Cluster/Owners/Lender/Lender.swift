@@ -17,7 +17,6 @@ public struct Lender: ~Copyable {
         var time: Int64
         /// The part of the bucket that the request can use, in nanoseconds.
         var tolerance: Int64
-        var range: RangeID
         /// The limit as the client knows it.
         var terms: BucketTerms
         var mayWait: Bool

@@ -7,15 +7,11 @@ import MillraceLimiterCore
 extension Owner {
     /// Notes the first requests of a waiter, which are admitted. Their holder hears that they end at `end`.
     mutating func noteAdmitted(
-        _ count: Int64, of waiter: Tenure.Waiter, upTo end: AxisTime, in range: RangeID, _ bucket: OwnedBucket,
-        state: borrowing ReplicatedState, now: ClockTime
+        _ count: Int64, of waiter: Tenure.Waiter, upTo end: AxisTime, in range: RangeID, now: ClockTime
     ) {
         let axis: AxisTime = tenures[range].axis(at: now)
         noteAdmitted(count, waiter.group, of: waiter.bucket, shown: end, in: range, now: now)
         nameAdmissions(Int(count), of: waiter, axis: axis)
-        tenures[range].notePermits(count, of: waiter, upTo: end, in: bucket, now: now)
-        recentTakes.add(count * waiter.group.time, of: bucket.id, now: now)
-        addClaim(of: waiter.group, to: bucket.id, state: state)
     }
 
     /// Counts the admitted requests of a group, and records them for the decision log. `shown` is the `tat` that their

@@ -53,12 +53,11 @@ extension Owner {
 
     /// The range's ``RangeState/followed``, once the log has all that its tenure has proposed.
     func followed(in range: RangeID, state: borrowing ReplicatedState) -> LogIndex {
-        state.format >= .calls && replanned[range.index].isEmpty ? state.applied : 0
+        state.format >= .calls && replanned[range.index].isEmpty ? movesFollowed(in: range, state: state) : 0
     }
 
     private mutating func noteConversions(in range: RangeID) {
         if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
-        conversions += tenures[range].conversions.takeAll()
     }
 
     /// Whether the holder and this owner agree on the key's rule. Otherwise one of them lags behind the log, and the
@@ -80,24 +79,23 @@ extension Owner {
         let opening = tenures[range].open(
             named, id: id, to: intent, budget: KeyBudget(state), log: state[range],
             axis: axis)
-        if tenures[range].proposedBounds > proposed || !tenures[range].conversions.isEmpty {
-            noteConversions(in: range)
-        }
+        if tenures[range].proposedBounds > proposed { noteConversions(in: range) }
         return opening
     }
 
     /// Answers requests whose bucket could not be opened, or lets them wait until their rate can be put in force.
     mutating func turnAway(
-        _ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, state: borrowing ReplicatedState,
-        now: ClockTime
+        _ waiter: Tenure.Waiter, _ opening: Tenure.Opening?, in range: RangeID, now: ClockTime
     ) {
         let group = waiter.group
-        var look: Verdict
+        let axis: AxisTime = tenures[range].axis(at: now)
+        let look: Verdict
         switch opening {
         case .noRoom(let tat)? where group.time == 0 || group.purpose == .giveBack, .absent(let tat)?:
-            look = Verdict(looking: group, at: tenures[range].axis(at: now), tat: tat)
+            look = Verdict(looking: group, at: axis, tat: tat)
         case .otherRate(let bucket)? where group.time == 0 && group.purpose != .reset:
-            look = tenures[range].look(group, at: bucket, under: waiter.bucket.tag, axis: tenures[range].axis(at: now))
+            let tat: AxisTime = tenures[range].convertedTat(of: bucket, to: waiter.bucket.tag, axis: axis)
+            look = Verdict(looking: group, at: axis, tat: tat)
         case .noRoom?:
             count { $0.refusedKeys += UInt64(group.count) }
             limitWithoutRoom = BudgetedLimit(key: waiter.bucket.key, terms: waiter.bucket.terms)
@@ -107,10 +105,6 @@ extension Owner {
             enqueue(waiter, in: range, now: now)
             return
         case .open?, nil: return give(Verdict(.notOwner, for: group), to: waiter.conversation)
-        }
-        if let id = waiter.bucket.key?.id {
-            look.doubt = tenures[range].doubt(ofLookAt: id, in: state.format, axis: look.axis)
-            if group.time == 0 { endClaim(group.claim, to: id, state: state) }
         }
         give(look, to: waiter.conversation)
     }

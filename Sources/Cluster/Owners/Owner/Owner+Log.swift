@@ -18,9 +18,9 @@ extension Owner {
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
             servePostponed(state: state, now: now)
-            claims.expire(now: now)
             flushDeferred(now: now)
         }
+        if isTick || moveSeen.index < state.latestMove { handOverRules(state: state, now: now) }
         if dirtyRanges != 0, mayPropose(isTick: isTick) { proposeCovers(state: state, now: now) }
         for (holder, conversation, batch) in conversations.takePending() {
             outbox.append((holder, .verdicts(conversation: conversation, batch)))
@@ -272,7 +272,8 @@ extension Owner {
             return false
         }
         guard now >= keepsTurnsUntil || tenures[range].turns.isEmpty else { return false }
-        tenures[range].phase = .releasing
+        // A release has the exact bounds of all rules.
+        (tenures[range].phase, tenures[range].movedUpTo) = (.releasing, state.applied)
         stopServing(range)
         let (tats, floors) = tenures[range].exactState(log: state[range], axis: axis)
         let count = max(1, (tats.count + maximumBounds - 1) / maximumBounds)
@@ -282,7 +283,7 @@ extension Owner {
                 tats: Array(tats.dropFirst(k * maximumBounds).prefix(maximumBounds)),
                 floors: k == count - 1 ? floors : [])
         }
-        chunks[count - 1].handover = tenures[range].handover(by: rules, log: state[range], axis: axis)
+        chunks[count - 1].handover = tenures[range].handover(axis: axis)
         chunks[count - 1].handover!.followed = followed(in: range, state: state)
         tellAxis(of: range, state: state, now: now)
         for waiter in tenures[range].waiting {

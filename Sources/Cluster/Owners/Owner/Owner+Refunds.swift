@@ -1,19 +1,21 @@
-import MillraceBasics
 import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// A refund is confirmed when the log has its key's lowered bound, so that no crash undoes it.
+// A turn that was given up is confirmed when the log has its key's lowered bound, so that no crash undoes it.
 
 extension Owner {
     mutating func take(_ refund: Refund, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
-        guard isServing(range), !tenures[range].isLegacy else { return }
+        guard isServing(range), !tenures[range].isLegacy, refund.epoch <= tenures[range].epoch else { return }
         let axis: AxisTime = tenures[range].axis(at: now)
-        guard let (time, terms) = tenures[range].take(refund, log: state[range], axis: axis), time > 0 else { return }
+        guard var bucket = tenures[range].bucket(of: refund.key, log: state[range], axis: axis),
+            let time = tenures[range].giveUpTurn(refund.turn, of: &bucket, log: state[range], axis: axis)
+        else { return }
+        tenures[range].update(bucket, axis: axis)
+        guard isTracing, time > 0 else { return }
         let group = WaitingGroup(firstTicket: 0, count: 1, purpose: .giveBack, time: time, maximumWait: 0)
-        trace(-time, group, of: NamedBucket(id: refund.bucket, terms: terms), shown: axis, in: range, at: now)
-        guard isTracing else { return }
-        admissions[admissions.count - 1].name = AdmissionID(value: refund.reservation)
+        trace(-time, group, of: NamedBucket(id: refund.bucket, terms: bucket.terms), shown: axis, in: range, at: now)
+        admissions[admissions.count - 1].name = AdmissionID(value: refund.turn)
         admissions[admissions.count - 1].isProvisional = !tenures[range].isCovered
     }
 
@@ -31,23 +33,17 @@ extension Owner {
         }
         item.waiting = ShortList(item.waiting.filter { !$0.isLook })
     }
-
-    /// Lets a look that comes with a return wait for the lowered bound: a refused call ends with such a look. Returns
-    /// false if the requests can be decided now.
-    mutating func awaitLowering(
-        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, state: borrowing ReplicatedState,
-        now: ClockTime
-    ) -> Bool {
-        guard waiter.group.isLook, !hasLostTheLog(at: now) else { return false }
-        tenures[range].lowerAfterReturn(&bucket, axis: tenures[range].axis(at: now))
-        guard bucket.record.loweredAt > state[range].appliedBounds else { return false }
-        var waiter: Tenure.Waiter = waiter
-        waiter.neededBounds = bucket.record.loweredAt
-        enqueue(waiter, in: range, now: now)
-        return true
-    }
 }
 
 extension WaitingGroup {
     var isLook: Bool { time == 0 && purpose == .take }
+}
+
+extension Verdict {
+    /// The answer to requests that take nothing.
+    init(looking group: WaitingGroup, at axis: AxisTime, tat: AxisTime) {
+        self.init(
+            firstTicket: group.firstTicket, count: group.count, outcome: .decided, admitted: group.count, axis: axis,
+            tat: tat)
+    }
 }

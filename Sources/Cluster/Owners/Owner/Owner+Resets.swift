@@ -13,14 +13,11 @@ extension Tenure {
         bucket.record = BucketRecord(tat: axis, proposed: old.proposed, loweredAt: old.loweredAt, tag: old.tag)
         // Usage from before the upgrade must not be carried over again.
         (bucket.record.carriedOver, bucket.record.mayFall) = (AxisTime(ns: 0), true)
-        crashCosts.move(of: bucket.id, to: AxisSpan(start: axis, end: axis))
+        crashCosts.end(of: bucket.id, by: axis)
         passSlack(of: &bucket, log: log, axis: axis)
         returned.forget(bucket.id)
         inheritedSpans[bucket.id] = nil
-        reserved.forget(bucket.id)
         _ = turns.take(of: bucket.id) { _ in true }
-        permitSpans.forget(bucket.id)
-        undecided.forget(bucket.id)
         inherited[bucket.id] = nil
         unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }

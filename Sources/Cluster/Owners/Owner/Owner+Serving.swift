@@ -25,13 +25,9 @@ extension Owner {
         var seenRanges: UInt64 = 0
         var items: [AnswerItem] = []
         items.reserveCapacity(report.items.count)
-        var refunded: Set<BucketID> = []
         for i in report.items.indices {
             prefetch(report.items[i].key?.id ?? report.items[i].id, in: report.items[i].range, state: state)
-            for refund in report.items[i].refunds {
-                take(refund, in: report.items[i].range, state: state, now: now)
-                if refund.unused > 0 { refunded.insert(refund.key) }
-            }
+            for refund in report.items[i].refunds { take(refund, in: report.items[i].range, state: state, now: now) }
         }
         for var item in report.items {
             guard tenures[item.range].phase == .serving else {
@@ -61,18 +57,16 @@ extension Owner {
                 guard item.settlement != nil else { continue }
                 (item.waiting, item.want, item.refused, item.predecessors) = ([], 0, 0, [])
             }
-            if let served = serve(item, conversation: report.conversation, refunded: refunded, state: state, now: now) {
+            if let served = serve(item, conversation: report.conversation, state: state, now: now) {
                 items.append(served)
             }
         }
         return conversations.answer(report, readings: readings, items: items)
     }
 
-    /// Decides what one bucket's waiting requests get, and its holder's allowance. The same report has brought
-    /// refunds for the `refunded` keys.
+    /// Decides what one bucket's waiting requests get, and its holder's allowance.
     private mutating func serve(
-        _ item: ReportItem, conversation: UInt64, refunded: Set<BucketID>, state: borrowing ReplicatedState,
-        now: ClockTime
+        _ item: ReportItem, conversation: UInt64, state: borrowing ReplicatedState, now: ClockTime
     ) -> AnswerItem? {
         let (range, named) = (item.range, NamedBucket(item))
         let axis = tenures[range].axis(at: now)
@@ -87,36 +81,24 @@ extension Owner {
             follow(state.accounts.storedPlan(of: id), of: id, in: range, state: state, now: now)
         }
         var settled: [SettledSpan] = item.settlement?.spans ?? []
-        if !settled.isEmpty {
-            tenures[range].noteDecided(settled, of: named)
-            settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis)
-            settled = tenures[range].takeBackPermits(settled, of: named, log: state[range], axis: axis)
-        }
-        let isChange: Bool = item.waiting.indices.contains {
-            let group: WaitingGroup = item.waiting[$0]
-            return group.time > 0 && !isCopy(group, of: named.key?.id, state: state) || group.purpose == .reset
-        }
+        if !settled.isEmpty { settled = tenures[range].takeBackEarlier(settled, of: named, axis: axis) }
+        let isChange: Bool = item.waiting.indices.contains { !item.waiting[$0].isLook }
         let intent: Tenure.Intent = isChange ? .change : item.want > 0 ? .borrow : .look
         let opening = open(named, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
-            for group in item.waiting where !dismissIfCopy(waiter(group), in: range, state: state, now: now) {
-                turnAway(waiter(group), opening, in: range, state: state, now: now)
-            }
+            for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
             return nil
         }
         // If the rate has changed and changed back, these places belong to other tokens.
         for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
-        // They come first, or a stream of calls that are refused elsewhere would keep taking the tokens.
+        // They have waited for these tokens, so they come first.
         if !settled.isEmpty { servePostponed(for: named, in: range, &bucket, state: state, now: now) }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
         let before = tenures[range].shownTat(of: bucket, axis: axis)
-        let hasReturn: Bool = hasUnused || !refunded.isEmpty && refunded.contains(bucket.id)
-        for i in item.waiting.indices {
-            let group: WaitingGroup = item.waiting[i]
-            if hasReturn, awaitLowering(waiter(group), in: range, &bucket, state: state, now: now) { continue }
-            let isAnyRefused = decide(waiter(group), in: range, &bucket, closed: closed, state: state, now: now)
-            if isAnyRefused, !tenures[range].mayHaveRoom(for: group, in: bucket, axis: axis) { turn.isRefused = true }
+        for i in item.waiting.indices
+        where decide(waiter(item.waiting[i]), in: range, &bucket, closed: closed, state: state, now: now) {
+            turn.isRefused = true
         }
         var allowance: Allowance?
         if item.want > 0, bucket.record.lendingPause > 0 {
@@ -134,10 +116,8 @@ extension Owner {
         tenures[range].update(bucket, axis: axis)
         // A key may be reset or get a faster limit at any time. Holders must not refuse it for long after that.
         let mayFall = bucket.record.mayFall || item.key != nil && shown - axis > Owner.longestRefusal
-        // Nor must they refuse it for tokens that calls may return.
-        let tat: AxisTime = allowance == nil ? tenures[range].withoutHeld(shown, of: bucket.id, axis: axis) : shown
         return AnswerItem(
-            range: range, id: item.id, tat: tat + turn.share.shownClosed, mayFall: mayFall, allowance: allowance)
+            range: range, id: item.id, tat: shown + turn.share.shownClosed, mayFall: mayFall, allowance: allowance)
     }
 
     /// Decides a group of requests, and queues those that must wait for the log. Returns whether any were refused.
@@ -169,18 +149,11 @@ extension Owner {
             }
         }
         guard waiter.group.time > 0, waiter.group.purpose != .giveBack else {  // read-only
-            if tenures[range].heldTime(of: bucket.id, for: waiter.group, waited: waited, axis: axis) > 0,
-                postpone(waiter, in: range)
-            {
-                return false
-            }
-            let look: Verdict = tenures[range].look(
-                waiter.group, at: bucket, by: rules, in: state.format, log: state[range], axis: axis)
+            var look = Verdict(looking: waiter.group, at: axis, tat: tenures[range].shownTat(of: bucket, axis: axis))
+            look.refusalTat = look.tat - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             give(look, to: waiter.conversation)
-            endClaim(waiter.group.claim, to: bucket.id, state: state)
             return false
         }
-        if dismissIfCopy(waiter, in: range, state: state, now: now) { return false }
         // A full bucket stores no more tokens, so it must not keep any from a request.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
@@ -189,16 +162,7 @@ extension Owner {
         {
             return false
         }
-        if hasRival(waiter, in: range, bucket, axis: axis) {
-            dismiss(waiter, .rival, in: range, now: now)
-            return false
-        }
-        var waiter: Tenure.Waiter = waiter
-        if waiter.group.gathers, waiter.group.mayRefund {
-            waiter.group.gathers = tenures[range].mayGather(waiter.group, axis: axis)
-            waiter.lacksSpans = !waiter.group.gathers
-        }
-        var rest = reuse(waiter, in: range, &bucket, closed: closed, state: state, now: now)
+        var rest: Tenure.Waiter = waiter
         var isAnyRefused = false
         let atOnce = tenures[range].dueAtOnce(rest.group, of: bucket, closed: closed, axis: axis)
         if atOnce > 0 {
@@ -217,7 +181,7 @@ extension Owner {
                 return isAnyRefused
             }
             guard case .admitted(let end) = dead else { break }
-            noteAdmitted(1, of: rest, upTo: end, in: range, bucket, state: state, now: now)
+            noteAdmitted(1, of: rest, upTo: end, in: range, now: now)
             let shown: AxisTime = tenures[range].shownTat(of: bucket, axis: axis)
             give(rest.takeFirst(endingAt: end, shown: shown, axis: axis), to: rest.conversation)
         }
@@ -234,14 +198,13 @@ extension Owner {
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(
             group, to: &bucket, closed: closed, in: state.format, log: state[range], axis: axis)
-        // Requests that need their own spans get the bucket's real `tat`, where those spans end. A waiting request
-        // computes its due time from it. Other requests get the `tat` less the returned time.
+        // A waiting request computes its due time from the bucket's real `tat`. Others get that less the returned time.
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
-        let tat = group.needsOwnSpans && ruling.admitted > 0 ? bucket.tat : shown
+        let tat = group.mayWaitForTurn && ruling.admitted > 0 ? bucket.tat : shown
         let standing = group.mayWaitForTurn ? bucket.tat : shown
         if ruling.admitted > 0 {
             tenures[range].noteTurns(ruling.admitted, of: waiter, upTo: tat, in: bucket, axis: axis)
-            noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, bucket, state: state, now: now)
+            noteAdmitted(ruling.admitted, of: waiter, upTo: tat, in: range, now: now)
         }
         if ruling.admitted > 0 || ruling.waiting == 0 {
             count { $0.refused += UInt64(ruling.waiting == 0 ? ruling.refused : 0) }
@@ -254,15 +217,9 @@ extension Owner {
             if decided > ruling.admitted {
                 verdict.refusalTat = tenures[range].refusalTat(
                     standing, closed: closed, for: group, of: bucket, axis: axis)
-                let mayBeCost: Bool = tenures[range].blameCrash(
-                    for: ruling.refused, like: group, of: bucket, by: rules, log: state[range], axis: axis)
-                verdict.doubt = tenures[range].doubt(
-                    of: bucket.id, isExcused: mayBeCost, isEstimate: bucket.record.isEstimate,
-                    in: state.format, axis: axis)
             } else if group.purpose == .charge {
                 verdict.refusalTat = standing - tenures[range].borrowedTime(of: bucket.id, axis: axis)
             }
-            verdict.epoch = group.gathers && ruling.admitted > 0 ? tenures[range].epoch : 0
             give(verdict, to: waiter.conversation)
         }
         if ruling.waiting > 0 {
@@ -275,39 +232,6 @@ extension Owner {
             requestNextBound(&bucket, in: range, state: state, axis: axis)
         }
         return ruling.refused > 0
-    }
-
-    /// Admits as many gathering requests as possible from returned spans. Returns the others.
-    private mutating func reuse(
-        _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
-        state: borrowing ReplicatedState, now: ClockTime
-    ) -> Tenure.Waiter {
-        var waiter = waiter
-        guard waiter.group.gathers else { return waiter }
-        let axis = tenures[range].axis(at: now)
-        while waiter.group.count > 0 {
-            let reuse = tenures[range].reuse(
-                waiter.group, of: &bucket, closed: closed, log: state[range],
-                axis: axis)
-            if case .uncovered(let end) = reuse {
-                wait(waiter, in: range, &bucket, upTo: end, state: state, now: now)
-                waiter.group.count = 0
-            }
-            guard case .admitted(let end) = reuse else { break }
-            let shown = tenures[range].shownTat(of: bucket, axis: axis)
-            bucket.record.mayFall = true
-            tenures[range].noteSpent(waiter.group.time, of: bucket.id, bucket.record, axis: axis)
-            count { $0.admitted += 1 }
-            trace(waiter.group.time, waiter.group, of: waiter.bucket, shown: shown, in: range, at: now)
-            nameAdmissions(1, of: waiter, axis: axis)
-            tenures[range].notePermits(1, of: waiter, upTo: end, in: bucket, now: now)
-            addClaim(of: waiter.group, to: bucket.id, state: state)
-            // The spans may not be adjacent, so each gets its own verdict.
-            var verdict: Verdict = waiter.takeFirst(endingAt: end, shown: shown, axis: axis)
-            verdict.epoch = tenures[range].epoch
-            give(verdict, to: waiter.conversation)
-        }
-        return waiter
     }
 
     /// Lets requests wait for the log, and asks the log for what they need.
@@ -413,11 +337,10 @@ extension Owner {
         guard isCurrent(waiter.bucket, in: range, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
-        if dismissIfCopy(waiter, in: range, state: state, now: now) { return }
         let intent: Tenure.Intent = waiter.group.isLook ? .look : .change
         let opening = open(waiter.bucket, in: range, to: intent, state: state, axis: axis)
         guard case .open(var bucket)? = opening else {
-            return turnAway(waiter, opening, in: range, state: state, now: now)
+            return turnAway(waiter, opening, in: range, now: now)
         }
         _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now)
         tenures[range].update(bucket, axis: axis)

@@ -43,11 +43,11 @@ public struct Owner: ~Copyable {
     var spareRemoved: [Tenure.Removed] = []
     /// When records were last swept.
     var sweptAt = ClockTime(ns: 0)
-    /// Requests that wait for the holders' next reports: they give back more than is known to be spent, or lack tokens
-    /// that permits hold.
+    /// Requests that wait for the holders' next reports: they give back more than is known to be spent, or lack the
+    /// allowances of an earlier rate.
     var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
-    var claims = Claims()
-    var recentTakes = RecentTakes()
+    /// The last entry that has moved a rule to the log, and when this process applied it.
+    var moveSeen: (index: LogIndex, at: ClockTime) = (0, .distantPast)
     /// Until then, it releases no range in which requests wait for their turn.
     var keepsTurnsUntil: ClockTime = .distantPast
     /// When the current stall began: proposals have been in flight since then, and none has been applied.
@@ -63,8 +63,6 @@ public struct Owner: ~Copyable {
     package var returnedTo: [BucketID] = []
     /// The keys that were reset, noted together with ``admissions``.
     package var resets: [BucketID] = []
-    /// The keys that have got another rate. The log must hear of those that have reservations.
-    package var conversions: [(id: BucketID, rate: LimitTag)] = []
     /// The last limit that had no room for a new key.
     package var limitWithoutRoom: BudgetedLimit?
     public private(set) var counters = Counters()
@@ -241,7 +239,7 @@ public struct Owner: ~Copyable {
             case .done(let request, _):
                 guard request.incarnation == processID.incarnation else { continue }
                 batchApplied(request.number, state: state, now: now)
-            case .rulesChanged, .membersChanged, .slots, .accounts, .upgraded:
+            case .rulesChanged, .moved, .membersChanged, .slots, .accounts, .upgraded:
                 continue
             }
         }

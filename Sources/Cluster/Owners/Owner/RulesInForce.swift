@@ -12,6 +12,8 @@ struct RulesInForce: Sendable {
         var differ: Bool
         /// Whether a plan has got a rate since the last search. Keys may have stored it before, under any other tag.
         var hasNewRate: Bool = false
+        /// Whether it has moved to the log, so that no owner serves it.
+        var isInLog: Bool = false
     }
 
     /// By ``LimitTag/limit``.
@@ -20,8 +22,6 @@ struct RulesInForce: Sendable {
     private var deleted: [UInt64: Rates] = [:]
     private var overrides: [BucketID: (terms: BucketTerms, since: UInt64)] = [:]
     private var overridden = [[BucketID]](repeating: [], count: RangeID.count)
-    /// The rules that have `blockFor`, by ``LimitTag/limit``.
-    private(set) var blocking: Set<UInt64> = []
 
     private static let maximumDeleted: Int = 4_096
 
@@ -31,7 +31,7 @@ struct RulesInForce: Sendable {
         for (index, (versioned, hash)) in zip(directory.rules, directory.ruleHashes).enumerated() {
             var rates = Rates(version: versioned.version, differ: versioned.rule.plans.contains { $0.limit != nil })
             let known: Rates? = earlier.rules[LimitTag.limit(ofRule: hash)]
-            rates.hasNewRate = known?.hasNewRate == true
+            (rates.hasNewRate, rates.isInLog) = (known?.hasNewRate == true, versioned.isInLog)
             let former: Rates? = known ?? earlier.deleted[LimitTag.limit(ofRule: hash)]
             for (place, tier) in directory.policies[index].tiers.enumerated() {
                 let terms: BucketTerms? = tier.limit.map { _ in directory.terms(ofRule: index, tier: place) }
@@ -43,7 +43,6 @@ struct RulesInForce: Sendable {
                 if place > 0, terms != nil, known?.plans[tier.id.number]?.terms == nil { rates.hasNewRate = true }
             }
             rules[LimitTag.limit(ofRule: hash)] = rates
-            if directory.policies[index].blockFor != nil { blocking.insert(LimitTag.limit(ofRule: hash)) }
             for override in versioned.rule.overrides {
                 let key = Array(override.key.utf8)
                 let bucket = directory.rate(ofRule: index, tier: 0, key: key)
@@ -60,8 +59,10 @@ struct RulesInForce: Sendable {
     /// Whether a request was made by the version of its rule that is in force after the entry `applied`. A rule that
     /// was deleted decides the requests that it has left behind.
     func isCurrent(_ key: KeyIdentity, applied: UInt64) -> Bool {
-        key.rule == 0
-            || rules[LimitTag.limit(ofRule: key.rule)].map { $0.version == key.version } ?? (key.version <= applied)
+        guard key.rule != 0 else { return true }
+        let limit: UInt64 = LimitTag.limit(ofRule: key.rule)
+        guard let rates = rules[limit] else { return key.version <= applied && deleted[limit]?.isInLog != true }
+        return rates.version == key.version && !rates.isInLog
     }
 
     /// Whether a key's rate is still that of the version that it names, and has been since.
@@ -72,7 +73,7 @@ struct RulesInForce: Sendable {
 
     /// Whether keys with this tag may have another rate or plan now.
     func mayBeOutdated(_ tag: LimitTag) -> Bool {
-        guard let rates = rules[tag.limit] else { return false }
+        guard let rates = rules[tag.limit], !rates.isInLog else { return false }
         return rates.hasNewRate || rate(of: .none, writtenIn: tag, plan: nil)?.tag ?? tag != tag
     }
 
@@ -89,7 +90,7 @@ struct RulesInForce: Sendable {
     /// The rate in force for a key: that of `plan` if the rule has it, or else that of the key's last request. Nil if
     /// there is none, so that its usage drains as before.
     func rate(of key: BucketID, writtenIn old: LimitTag, plan: PlanID?) -> (tag: LimitTag, terms: BucketTerms)? {
-        guard let rates = rules[old.limit] else { return nil }
+        guard let rates = rules[old.limit], !rates.isInLog else { return nil }
         let known: UInt32? = [plan?.number ?? 0, old.plan].first { rates.plans[$0] != nil }
         // Before log format 12, bounds did not name their plans. Such keys are converted at their next use.
         guard known != nil || old.plan != 0 || !rates.differ || overrides[key] != nil else { return nil }

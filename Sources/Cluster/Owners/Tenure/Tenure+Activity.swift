@@ -106,9 +106,9 @@ extension Tenure {
         lowerBound(of: bucket.id, &bucket.record)
     }
 
-    /// Whether holders will soon return allowances or gathered spans. A later tenure could not take them back.
+    /// Whether holders will soon return allowances. A later tenure could not take them back.
     func awaitsReturns(at axis: AxisTime) -> Bool {
-        var awaits: Bool = axis - gatheredAt < Tenure.gatheringTime
+        var awaits: Bool = false
         activities.forEach { id, activity in awaits = awaits || awaitsReturns(of: id, activity, at: axis) }
         return awaits
     }

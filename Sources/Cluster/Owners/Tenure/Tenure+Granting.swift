@@ -42,8 +42,8 @@ extension Tenure {
     /// Admits as many of a group's requests as possible. `closed` is the part of the bucket that their holder cannot
     /// use.
     ///
-    /// Requests use returned spans first, because those expire sooner. For those that need spans of their own, see
-    /// ``reuse(_:of:closed:log:axis:)`` and ``dueAtOnce(_:of:closed:axis:)``.
+    /// Requests use returned spans first, because those expire sooner. For those that may wait, see
+    /// ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, in format: Format,
         log: borrowing RangeState, axis: AxisTime
@@ -53,7 +53,7 @@ extension Tenure {
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let covered = coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)
         let limit = min(allowed, covered)
-        let usesReturned: Bool = !returned.isEmpty && !group.needsOwnSpans
+        let usesReturned: Bool = !returned.isEmpty && !group.mayWaitForTurn
         let free: Int64 = usesReturned ? returned.time(of: bucket.id, upTo: limit, at: axis) : 0
         // Returned time that the log does not cover now is a reason to wait, and not to refuse.
         let allFree: Int64 =
@@ -66,21 +66,19 @@ extension Tenure {
             let time = admitted * group.time
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
-            if group.reservation != 0 { spendDueTurns(of: &bucket, upTo: start, axis: axis) }
             // The turns below these tokens may be given up.
             let spendsAtOnce: Bool = !group.mayWaitForTurn || start + group.time <= bucket.terms.emptyTat(at: axis)
             if spendsAtOnce, turns.areWaiting(at: bucket.id, axis: axis) { bucket.record.mayFall = true }
             // A new spent span begins here, but the record has room for only one.
-            let keepsSpent = group.reservation != 0 || bucket.record.mayFall || bucket.record.hearsOfSpending
-            if keepsSpent, !group.gathers, time > free, start != bucket.record.spentEnd {
+            let keepsSpent = bucket.record.mayFall || bucket.record.hearsOfSpending
+            if keepsSpent, time > free, start != bucket.record.spentEnd {
                 fileSpent(of: &bucket, axis: axis)
             }
             bucket.note(group, from: start, axis: axis)
             noteSpent(time, of: bucket.id, bucket.record, axis: axis)
-            if group.needsOwnSpans {
+            if group.mayWaitForTurn {
                 lentUntil = max(lentUntil, bucket.tat - bucket.terms.tolerance, axis + Loans.longestLife)
             }
-            if group.reservation != 0 { reserve(time, of: &bucket, as: group.reservation, axis: axis) }
             wasUsed = true
         }
         // A refusal puts a rate in force too.
@@ -90,15 +88,14 @@ extension Tenure {
             end: min(allowed, top + (fitting * group.time - allFree)))
     }
 
-    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed or
-    /// held, the part that is `closed` to their holder may soon be theirs.
+    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed,
+    /// the part that is `closed` to their holder may soon be theirs.
     func refusalTat(_ tat: AxisTime, closed: Int64, for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime)
         -> AxisTime
     {
         let tat: AxisTime = max(.never, tat + closed - (group.purpose == .charge ? bucket.terms.maximumDebt : 0))
         let wait: Int64 = (Amount(tat - axis) + group.time - bucket.terms.room(for: group.priority)).value
-        let held: Int64 = heldTime(of: bucket.id, for: group, axis: axis)
-        let soonest: Int64 = Loans.wait(wait, borrowed: closed + held + borrowedTime(of: bucket.id, axis: axis))
+        let soonest: Int64 = Loans.wait(wait, borrowed: closed + borrowedTime(of: bucket.id, axis: axis))
         return tat - (wait - soonest)
     }
 

@@ -6,24 +6,10 @@ import MillraceLimiterCore
 // next owner as they would have to this one (docs/internals/proof.md, "Tokens that come back").
 
 extension Tenure {
-    /// How long a release waits for the calls that hold spans, in nanoseconds.
-    static let gatheringTime: Int64 = 300_000_000
-    /// A refund loses the refill of its call's time. A span that is no longer than that is as well lost.
-    private static let negligibleSpan: Int64 = 20_000_000
-
     func isAboutToMove(at axis: AxisTime) -> Bool { axis - wantedAt <= Loans.returningTime }
 
-    /// Whether requests that can do without their spans get them. Only this tenure can take those back, so they get
-    /// none while the range is about to move.
-    mutating func mayGather(_ group: WaitingGroup, axis: AxisTime) -> Bool {
-        guard group.time > Tenure.negligibleSpan else { return true }
-        guard !isAboutToMove(at: axis) else { return false }
-        gatheredAt = axis
-        return true
-    }
-
-    func handover(by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime) -> Handover {
-        var handover = Handover(reservations: reserved.all, lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
+    func handover(axis: AxisTime) -> Handover {
+        var handover = Handover(reservations: [], lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
         guard !isLegacy else { return handover }
         var (first, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
         buckets.forEach { id, record in
@@ -40,13 +26,10 @@ extension Tenure {
             if fits { handover.pieces += pieces } else { handover.hasAllPieces = false }
             if fits, let key = pieces.first?.key { named.append(key) }
         }
-        let room: Int = Handover.maximumReservations - handover.reservations.count
+        let room: Int = Handover.maximumReservations
         (handover.turns, handover.otherTurnsUntil) = turns.handover(of: named, limit: room, axis: axis)
         let places: Int = Handover.maximumPieces - handover.pieces.count
         handover.usage = Array(knownUsage(axis: axis).prefix(places))
-        handover.crashCosts = Array(crashCosts.keysWithTokens.prefix(places - handover.usage.count))
-        let rest: Int = places - handover.usage.count - handover.crashCosts.count
-        handover.unharmed = Array(unharmedKeys(by: rules, log: log, axis: axis).prefix(rest))
         return handover
     }
 
@@ -85,11 +68,8 @@ extension Tenure {
         inheritedUntil = max(crashedUntil, handover?.lentUntil ?? axis + HeldSpan.longLife, turns.incompleteUntil)
         inheritsAt = handover?.hasAllPieces == true ? crashedUntil : inheritedUntil
         unopenedKeys = log.bounds.count
-        reserved = ReservedTokens(handover?.reservations ?? [])
-        for id in handover?.unharmed ?? [] { inherit(unharmed: id, log: log, axis: axis) }
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
-        for cost in handover?.crashCosts ?? [] { crashCosts.noteTokens(of: cost.key, until: cost.tat) }
         for usage in handover?.usage ?? [] { inherit(usage, log: log, axis: axis) }
     }
 
@@ -115,18 +95,13 @@ extension Tenure {
         update(bucket, axis: axis)
     }
 
-    /// How much of a key's usage was with holders at the last release.
-    func inheritedTime(of id: BucketID, axis: AxisTime) -> Int64 {
-        inheritedSpans[id]?.reduce(0) { $0 + max(0, $1.end - max($1.start, axis)) } ?? 0
-    }
-
-    /// Counts those spans as spent if `time` cannot come back without them, and if nobody can spend them any more.
+    /// Counts the spans of earlier tenures as spent if `time` cannot come back without them, and if nobody can spend them any more.
     /// Their holders settle nothing with a later tenure.
     mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
         guard axis >= inheritedUntil, spentTime(of: bucket, axis: axis) < time,
             turns[bucket.id].allSatisfy({ $0.lag == 0 || $0.due <= axis })
         else { return }
-        reserveTurns(of: bucket.id, axis: axis) { $0.lag > 0 }
+        _ = turns.take(of: bucket.id) { $0.lag > 0 }
         for span in inheritedSpans.removeValue(forKey: bucket.id) ?? [] {
             takeBack(SettledSpan(start: span.start, end: span.end, used: span.length), to: &bucket, axis: axis)
         }

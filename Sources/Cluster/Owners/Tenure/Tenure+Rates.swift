@@ -98,16 +98,8 @@ extension Tenure {
             let own: Int64 = ownSpentTime(of: bucket, axis: axis) + waiting
             inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(own, to: tag)
         }
-        crashCosts.move(of: bucket.id, to: AxisSpan(start: start, end: lent.end))
-        // A crash's cost stays in a bucket until all that was in it has drained.
-        let mayHaveCost: Bool = old.isEstimate && (axis < crashedUntil || axis - log.floor <= old.tat - axis)
-        // Under a faster rate it takes less time, which counts only while the record is an estimate.
-        if mayHaveCost, lent.end > old.tat || !new.isEstimate { crashCosts.noteTokens(of: bucket.id, until: lent.end) }
-        reserveTurns(of: bucket.id, axis: axis) { _ in true }
-        reserved.convert(of: bucket.id, from: tags[old.tag], to: tag, axis: axis)
-        undecided.convert(of: bucket.id, from: tags[old.tag], to: tag)
-        permitSpans.convert(of: bucket.id, from: tags[old.tag], to: tag, hasLent: old.hasLent, axis: axis)
-        conversions.append((bucket.id, tag))
+        crashCosts.end(of: bucket.id, by: start)
+        _ = turns.take(of: bucket.id) { _ in true }
         awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)

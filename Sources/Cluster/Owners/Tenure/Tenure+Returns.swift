@@ -9,16 +9,13 @@ extension Tenure {
     /// was spent from an allowance. So it decides every request itself while callers keep giving tokens back.
     static let lendingPause: UInt8 = 64
 
-    /// Takes back what a reservation or an allowance has not used.
+    /// Takes back what an allowance or a turn has not used.
     mutating func takeBack(_ settled: SettledSpan, to bucket: inout OwnedBucket, axis: AxisTime) {
         if settled.used < settled.end - settled.start { bucket.record.mayFall = true }
         let lent: Int64 = longAllowances.remove(AxisSpan(start: settled.start, end: settled.end), of: bucket.id)
         fileSpent(of: &bucket, axis: axis)
-        let receipt = Receipt(start: settled.start, end: settled.end)
-        for span in receipt.map({ receipts.redeem($0, used: settled.used, of: bucket.id) }) ?? [settled] {
-            let part = ReturnedSpans.Part(start: span.start, free: span.start + span.used, end: span.end)
-            returned.add(part, to: &bucket, at: axis)
-        }
+        let part = ReturnedSpans.Part(start: settled.start, free: settled.start + settled.used, end: settled.end)
+        returned.add(part, to: &bucket, at: axis)
         if !bucket.record.hasLent { keepSpent(of: bucket.id, in: &bucket.record, axis: axis) }
         guard lent > 0 else { return }
         // What the axis passes of an allowance never comes back.
@@ -33,47 +30,17 @@ extension Tenure {
             && spentTime(of: bucket, axis: axis) < min(time, shownTat(of: bucket, axis: axis) - axis)
     }
 
-    /// Whether a group would be refused for tokens that may be about to come back: from other calls, or from the
-    /// allowances of an earlier rate. A long debt or a late turn also waits for other calls.
+    /// Whether a group would be refused for the allowances of an earlier rate, which are about to come back.
     func awaitsReturns(for group: WaitingGroup, of bucket: OwnedBucket, closed: Int64, waited: Int64, axis: AxisTime)
         -> Bool
     {
-        let lent: Int64 =
-            earlierLoans.isEmpty || earlierLoans[bucket.id] == nil || waited >= Owner.longestPostponement
-            ? 0 : lentTime(of: bucket.id, axis: axis)
-        let held: Int64 = heldTime(of: bucket.id, for: group, waited: waited, axis: axis)
-        let returning: Int64 = lent + held
-        guard returning > 0 else { return false }
+        guard !earlierLoans.isEmpty, earlierLoans[bucket.id] != nil, waited < Owner.longestPostponement,
+            case let lent = lentTime(of: bucket.id, axis: axis), lent > 0
+        else { return false }
         let allowed: AxisTime = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         let room: Int64 = allowed - max(shownTat(of: bucket, axis: axis), axis)
-        // A flood on a shadow rule must not slow its callers down.
-        if group.gathers, lent == 0, group.time - room <= UndecidedSpans.callTime { return false }
-        let wait: Int64 = held > 0 ? min(group.maximumWait, UndecidedSpans.longestWait) : group.maximumWait
-        return (room - (group.maximumWait - wait)) / group.time < Int64(group.count) && returning >= group.time - room
-    }
-
-    /// What undecided calls hold of a bucket, if they came before a request that has `waited`. A plain look counts it
-    /// as used. So does a permit whose call holds other tokens, since two such calls would wait for each other.
-    func heldTime(of id: BucketID, for group: WaitingGroup, waited: Int64 = 0, axis: AxisTime) -> Int64 {
-        let spends: Bool = (group.purpose == .take || group.purpose == .charge) && group.time > 0
-        guard group.awaitsCalls || spends && !group.gathers else { return 0 }
-        return undecided.time(of: id, waited: waited, axis: axis)
-    }
-
-    /// What a bucket's `tat` would be if all undecided calls were refused.
-    func withoutHeld(_ tat: AxisTime, of id: BucketID, axis: AxisTime) -> AxisTime {
-        tat - min(undecided.time(of: id, waited: 0, axis: axis), max(0, tat - axis))
-    }
-
-    /// Whether a refused permit is no sign that its bucket is short, since undecided calls may only be passing the
-    /// tokens around. A fast bucket has some held at all times, so there each refusal counts.
-    func mayHaveRoom(for group: WaitingGroup, in bucket: OwnedBucket, axis: AxisTime) -> Bool {
-        guard group.gathers, group.mayRefund, bucket.terms.emissionInterval > UndecidedSpans.callTime else {
-            return false
-        }
-        let tat: AxisTime = withoutHeld(shownTat(of: bucket, axis: axis), of: bucket.id, axis: axis)
-        return tat + group.time <= axis + bucket.terms.room(for: group.priority)
+        return room / max(1, group.time) < Int64(group.count) && lent >= group.time - room
     }
 
     /// How much of a bucket's usage is known to be spent, so that no holder has it.
@@ -89,16 +56,12 @@ extension Tenure {
         return max(0, spentTime(of: bucket, axis: axis) - max(0, end - axis))
     }
 
-    /// Forgets returned time and receipts that the axis has passed, once a second.
+    /// Forgets returned time that the axis has passed, once a second.
     mutating func expireReturns(axis: AxisTime) {
         guard axis >= nextExpiry else { return }
         nextExpiry = axis + 1_000_000_000
         returned.expire(at: axis)
-        receipts.expire(at: axis)
-        reserved.expire(at: axis)
         spendPassedTurns(axis: axis)
-        permitSpans.expire(at: axis)
-        undecided.expire(at: axis)
         expireReportedUsage(axis: axis)
         if axis >= inheritsAt { inherited = [:] }
         crashCosts.expire(at: axis)
@@ -110,14 +73,7 @@ extension Tenure {
     mutating func takeBack(_ time: Int64, to bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
         bucket.record.lendingPause = Tenure.lendingPause
         settleInherited(for: time, of: &bucket, axis: axis)
-        return freeOwn(time, of: &bucket, axis: axis)
-    }
-
-    /// Frees spent time of this tenure, and returns how much. Open reservations drain that much sooner.
-    mutating func freeOwn(_ time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) -> Int64 {
-        let freed: Int64 = free(min(time, ownSpentTime(of: bucket, axis: axis)), of: &bucket, axis: axis)
-        reserved.advance(of: bucket.id, by: freed)
-        return freed
+        return free(min(time, ownSpentTime(of: bucket, axis: axis)), of: &bucket, axis: axis)
     }
 
     /// Frees spent time, the latest first, and returns how much.
@@ -176,55 +132,24 @@ extension Tenure {
         return min(group.count, UInt32(clamping: (free + (end - top)) / group.time))
     }
 
-    /// The result of trying to serve a request from returned time.
+    /// The result of trying to give a request a dead turn.
     enum Reuse {
-        /// It is admitted. Its span, or its receipt, ends here.
+        /// It is admitted, and its span ends here.
         case admitted(end: AxisTime)
         /// It can be admitted when the log covers the bucket up to here.
         case uncovered(end: AxisTime)
         case nothing
     }
-
-    /// Takes a returned span for the first request of a gathering group. If none is long enough, and the end of the
-    /// bucket is too short for the group, it takes several and issues a receipt.
-    mutating func reuse(
-        _ group: WaitingGroup, of bucket: inout OwnedBucket, closed: Int64,
-        log: borrowing RangeState, axis: AxisTime
-    ) -> Reuse {
-        guard !returned.isEmpty else { return .nothing }
-        let allowed = allowedEnd(of: bucket.terms, for: group.priority, maximumWait: 0, closed: closed, axis: axis)
-        let (start, covered) = (max(bucket.tat, axis), coveredEnd(of: bucket, log: log, axis: axis))
-        let free = returned.time(of: bucket.id, upTo: allowed, at: axis)
-        guard free > 0, free + (allowed - end(of: bucket, withoutGapsAbove: allowed, axis: axis)) >= group.time else {
-            return .nothing
-        }
-        if let single = returned.take(group.time, of: bucket.id, upTo: min(allowed, covered), at: axis) {
-            return .admitted(end: single + group.time)
-        }
-        guard receipts.hasRoom, (allowed - start) / group.time < Int64(group.count) else { return .nothing }
-        let last = AxisSpan(start: start, end: start + max(0, group.time - free))
-        guard last.end <= covered else { return .uncovered(end: last.end) }
-        let pieces = returned.takePieces(group.time, of: bucket.id, upTo: allowed, at: axis)
-        bucket.tat = last.end
-        wasUsed = true
-        return .admitted(end: receipts.issue(for: last.length > 0 ? pieces + [last] : pieces, of: bucket.id).end)
-    }
 }
 
 extension WaitingGroup {
-    /// Whether each request needs spans of its own, and cannot just spend returned time. A gathering request may give
-    /// them back. For a request that waits, returned time may have expired when it is due.
-    var needsOwnSpans: Bool { gathers || mayWaitForTurn }
-    var mayWaitForTurn: Bool { !gathers && purpose == .take && time > 0 && maximumWait > 0 }
+    /// Such a request needs a span of its own, since returned time may have expired when it is due.
+    var mayWaitForTurn: Bool { purpose == .take && time > 0 && maximumWait > 0 }
 }
 
 extension OwnedBucket {
     /// Records which part of these requests' spans may be returned. The spans begin at `start`.
     mutating func note(_ group: WaitingGroup, from start: AxisTime, axis: AxisTime) {
-        guard !group.gathers else {
-            record.mayFall = true
-            return
-        }
         // Requests that wait use their tokens later. Only their holder can give those up.
         let empty: AxisTime = terms.emptyTat(at: axis)
         let end: AxisTime =

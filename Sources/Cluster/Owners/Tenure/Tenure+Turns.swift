@@ -75,25 +75,6 @@ extension Tenure {
         }
     }
 
-    /// The same for one key, whose reservation ends now. That includes its inherited turns.
-    mutating func spendPassedTurns(of bucket: inout OwnedBucket, axis: AxisTime) {
-        func hasCome(_ turn: Handover.Turn) -> Bool { turn.due <= axis && turn.id != Handover.Turn.unknown }
-        for turn in reserveTurns(of: bucket.id, axis: axis, where: hasCome) {
-            disinherit(turn.place, of: bucket.id)
-            settle(turn.place, used: turn.place.length, of: &bucket, axis: axis)
-        }
-    }
-
-    /// Counts all of a key's usage as spent if only turns that have come are missing. They drain before a reservation.
-    mutating func spendDueTurns(of bucket: inout OwnedBucket, upTo end: AxisTime, axis: AxisTime) {
-        guard !bucket.record.mayFall, !bucket.record.hasLent, axis >= inheritedUntil,
-            turns[bucket.id].allSatisfy({ $0.lag == 0 && $0.due <= axis }),
-            inheritedSpans[bucket.id] == nil, returned.parts(of: bucket.id, at: axis).isEmpty
-        else { return }
-        reserveTurns(of: bucket.id, axis: axis) { _ in true }
-        (bucket.record.spentStart, bucket.record.spentEnd) = (axis, end)
-    }
-
     /// Waits go on while an axis falls back.
     mutating func inherit(turns inherited: [Handover.Turn], lag: AxisLag?) {
         for var turn in inherited where turn.end <= storedBucket(turn.key)?.tat ?? .never {
@@ -116,16 +97,4 @@ extension Tenure {
         }
     }
 
-    /// Takes out turns that now count as spent, and returns them. From then on, they come back as reservations do.
-    @discardableResult
-    mutating func reserveTurns(
-        of id: BucketID, axis: AxisTime, where isSpent: (Handover.Turn) -> Bool
-    ) -> [Handover.Turn] {
-        let spent: [Handover.Turn] = turns.take(of: id, where: isSpent)
-        for turn in spent where turn.end > axis && turn.hasName {
-            let usage: Int64 = turn.end - axis - returned.time(of: id, upTo: turn.start, at: axis)
-            reserved.add(turn.id, time: turn.end - max(turn.start, axis), of: id, usage: usage, axis: axis)
-        }
-        return spent
-    }
 }

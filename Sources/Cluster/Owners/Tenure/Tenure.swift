@@ -1,3 +1,4 @@
+import MillraceBasics
 import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
@@ -24,8 +25,6 @@ struct Tenure: ~Copyable {
         var since: ClockTime
         /// Whether a bound has been asked for them.
         var hasAsked = false
-        /// Whether they are permits that get no spans, because their range is about to move.
-        var lacksSpans: Bool = false
         /// They cannot pass before the log has taken this many of the tenure's bounds; 0 if that is not known.
         var neededBounds: UInt64 = 0
         /// For a reset or a return that was carried out: the used virtual time that its verdict shows, and the number
@@ -83,8 +82,6 @@ struct Tenure: ~Copyable {
     var sweptAt = AxisTime.never
     var shares = FairShare()
     var returned = ReturnedSpans()
-    var receipts = Receipts()
-    var reserved = ReservedTokens()
     var turns = Turns()
     var pendingQueues = PendingQueues()
     /// Until this axis time, a key's usage may include what a crash has cost.
@@ -100,8 +97,9 @@ struct Tenure: ~Copyable {
     var inherited: [BucketID: AxisTime] = [:]
     /// From this axis time on, nobody can spend a span of this tenure.
     var lentUntil: AxisTime = .never
-    var conversions: [(id: BucketID, rate: LimitTag)] = []
-    /// When expired returned time and receipts are dropped next.
+    /// It has written down the keys of the rules that have moved to the log up to this entry.
+    var movedUpTo: LogIndex = 0
+    /// When expired returned time is dropped next.
     var nextExpiry = AxisTime.never
     var activities = KeyedTable<Activity>(capacity: .max)
     /// The long allowances of the keys in ``activities``.
@@ -110,10 +108,6 @@ struct Tenure: ~Copyable {
     var earlierLoans: [BucketID: EarlierLoans] = [:]
     /// The keys that have lent short allowances, and have not been full since.
     var reported = KeyedTable<ReportedUsage>(capacity: .max)
-    /// When a span was last handed out that the release waits for.
-    var gatheredAt: AxisTime = .never
-    var permitSpans = PermitSpans()
-    var undecided = UndecidedSpans()
     /// When ``activities`` are reviewed next.
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.

@@ -43,9 +43,10 @@ extension AccountTable {
 
     /// Remembers the key of a request that has passed. Returns its ``AccountAnswer/firstResult``.
     @discardableResult
-    mutating func remember(_ request: AccountRequest) -> UInt64 {
+    mutating func remember(_ request: AccountRequest, dueIn: Int64 = 0) -> UInt64 {
         guard let call = request.id, call.use == .record else { return 0 }
-        let result: UInt64 = request.wait > 0 ? UInt64(clamping: clock.time + request.wait) : call.reservation
+        let wait: Int64 = max(request.wait, dueIn)
+        let result: UInt64 = wait > 0 ? UInt64(clamping: clock.time + wait) : call.reservation
         remember(call, in: request.account, rule: request.limits.rule, result: result)
         return result
     }
@@ -62,7 +63,7 @@ extension AccountTable {
 
     // MARK: The budget
 
-    /// So many ids take one place.
+    /// So many ids or buckets take one place.
     static let idsPerPlace: Int = 2
 
     package var idCount: Int { ids.count }

@@ -13,6 +13,11 @@ extension AccountTable {
     /// Undoes a call if its last caller has left. Returns what its rate must get back.
     mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
         guard let key = turn.key else {
+            if let tokens = turn.tokens, turn.isInLog {
+                rates.update(turn.account, at: clock.refill.time) { $0.takeBack(tokens.rate.cost, of: tokens.rate.id) }
+                if let quotas = tokens.quotas { putBack(quotas, returnsWhatItPaid: true) }
+                return undo(tokens, of: turn)
+            }
             if let quotas = turn.tokens?.quotas { putBack(quotas) }
             return turn.tokens.map { undo($0, of: turn) }
         }

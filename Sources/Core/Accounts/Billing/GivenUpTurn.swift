@@ -26,6 +26,9 @@ public struct GivenUpTurn: Hashable, Sendable {
         (self.key, self.account, self.due) = (key, account, due)
     }
 
+    /// Whether the log has given the turn. Then its rate is named by the key's account, and not by an owner's bucket.
+    package var isInLog: Bool { tokens?.rate.parts.first?.rate?.bucket == account }
+
     /// Whether an embedded client may send it. Its rate then gets back only a turn that the owner knows by its id.
     var isOfClient: Bool {
         guard let tokens else { return stoppedAt == 0 }

@@ -10,9 +10,10 @@ package struct AccountAdmission: Sendable {
 
     /// The plan and the limits at the time of the admission, without the request's own tokens.
     package var details: AccountDetails? {
-        let decided: Decision? = view.rate.map { _ in
-            Decision(outcome: .allowed, limit: rate.limit, remaining: rate.remaining, resetAfter: rate.resetAfter)
-        }
+        let decided: Decision? =
+            rate.limit == 0
+            ? nil
+            : Decision(outcome: .allowed, limit: rate.limit, remaining: rate.remaining, resetAfter: rate.resetAfter)
         return view.decision(after: spent, tokens: 0, rate: decided, now: now).account
     }
 }

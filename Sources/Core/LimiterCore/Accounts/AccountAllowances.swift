@@ -12,8 +12,6 @@ package struct AccountAllowances: Sendable {
         /// The tokens that were admitted and the requests that were refused since the holder last looked.
         package var admitted: Int64 = 0
         package var refused: Int64 = 0
-        /// When the key's rate will be full, as last heard with a refusal.
-        package var rateFullAt: ClockTime?
 
         package init(view: AccountView, until: ClockTime, tokens: Int64, spent: Int64) {
             (self.view, self.until, self.tokens, self.spent) = (view, until, tokens, spent)
@@ -23,7 +21,7 @@ package struct AccountAllowances: Sendable {
     /// What an allowance says about a request. `spent` includes the request's tokens if they were taken.
     package enum Finding {
         case taken(AccountView, spent: Int64)
-        case refused(AccountView, spent: Int64)
+        case refused(AccountView, spent: Int64, isOverRate: Bool)
         /// The allowance has too few tokens, but the account may have more.
         case short(AccountView, spent: Int64)
         case unknown
@@ -60,7 +58,7 @@ package struct AccountAllowances: Sendable {
                 return
             }
         }
-        guard view.hasQuotas, tokens > 0 else { return }
+        guard view.isCounted, tokens > 0 else { return }
         if returned.last?.view === view {
             returned[returned.count - 1].tokens += tokens
         } else if returned.count < AccountAllowances.maximumReturned {
@@ -75,21 +73,26 @@ extension AccountAllowances.Allowance {
     ) -> AccountAllowances.Finding {
         guard now < until, view.account.hasSameAccountLimits(as: account) else { return .unknown }
         let isBlocked: Bool = view.answer.blockedUntil > 0
-        if !isBlocked, cost <= tokens || !view.hasQuotas {
+        if !isBlocked, cost <= tokens || !view.isCounted {
             guard takes else { return .short(view, spent: spent) }
-            if view.hasQuotas { (tokens, spent) = (tokens - cost, spent + cost) }
+            if view.isCounted { (tokens, spent) = (tokens - cost, spent + cost) }
             admitted = (Amount(admitted) + cost).value
             return .taken(view, spent: spent)
         }
-        guard isBlocked || view.answer.allowsRefusals && view.remaining(after: spent) < cost else {
+        let age: Int64 = now - until + view.answer.life
+        // Only the log can give a turn.
+        let isOverRate: Bool =
+            account.maximumWait == 0
+            && view.answer.rate?.refuses(cost, by: account.priority, after: spent, age: age) == true
+        guard isBlocked || view.answer.allowsRefusals && (isOverRate || view.remaining(after: spent) < cost) else {
             return .short(view, spent: spent)
         }
         refused += 1
-        return .refused(view, spent: spent)
+        return .refused(view, spent: spent, isOverRate: isOverRate)
     }
 
     fileprivate mutating func note(unused: Int64, isRefused: Bool) {
-        if view.hasQuotas { spent -= unused }
+        if view.isCounted { spent -= unused }
         admitted = max(0, admitted - unused)
         if isRefused { refused += 1 }
     }

@@ -4,12 +4,12 @@
 public struct AccountAnswer: Hashable, Sendable {
     /// Why the requests beyond ``admitted`` did not pass.
     package enum Refusal: UInt8, Sendable {
-        /// A quota has too few tokens left, or all requests have passed.
+        /// A quota or the rate has too few tokens left, or all requests have passed.
         case quota
         case blocked
         /// The key is new, and its limit has used up its part of the memory for keys.
         case noRoom
-        /// The next window cannot open yet, because allowances of the last one may still be in use. Ask again.
+        /// The rule is moving to the log, or allowances of the last window may still be in use. Ask again.
         case notYet
         case noRule
         /// The log did not answer. The requests may have been counted.
@@ -22,6 +22,8 @@ public struct AccountAnswer: Hashable, Sendable {
         case replayed
         /// The idempotency key was used for another call.
         case conflict
+        /// The call needs the log, and its rule says `countedBy: owners`.
+        case staysWithOwners
     }
 
     /// One quota before the requests. Its ``end`` is that after them, since they may have opened the window.
@@ -83,6 +85,12 @@ public struct AccountAnswer: Hashable, Sendable {
     /// With an idempotency key: the reservation that the first call has made, the cost of the one that it has ended, or
     /// when its turn comes.
     package var firstResult: UInt64 = 0
+    /// Nil unless the log has judged the key's rate.
+    package var rate: RateStanding?
+    /// In a refused call, the tokens that its earlier permits need of this key's quotas.
+    package var earlier: Int64 = 0
+    /// Whether the figures are those after the whole call, because that has named the key again.
+    package var isAfterCall: Bool = false
 
     /// The longest ``life``. It is under a second, so that a change of a key reaches all holders within one.
     package static let maximumLife: Int64 = 800_000_000

@@ -37,7 +37,7 @@ public final class AccountDetails: Equatable, Sendable {
     package var blockedFor: Int64 { view.map { max(0, $0.answer.blockedUntil - $0.answer.time) } ?? 0 }
 
     /// The largest charge that the rate of the key's plan takes; nil if it has no rate.
-    package var largestCharge: Int64? { view?.rate?.terms.largestCharge }
+    package var largestCharge: Int64? { (view?.answer.rate?.terms ?? view?.rate?.terms)?.largestCharge }
 
     /// The nanoseconds after which equal parts of a sliding quota's earlier usage come back; none for other quotas.
     package func returnTimes(ofQuota index: Int, parts most: Int) -> [Int64] {
@@ -50,10 +50,7 @@ public final class AccountDetails: Equatable, Sendable {
     /// The same, so many nanoseconds later.
     func after(_ time: Int64) -> AccountDetails {
         var later: [LimitStanding] = limits
-        for i in later.indices {
-            later[i].resetAfter = max(time, later[i].resetAfter) - time
-            later[i].idle = later[i].idle.after(time)
-        }
+        for i in later.indices { later[i].resetAfter = max(time, later[i].resetAfter) - time }
         return AccountDetails(
             plan: (plan, isPlanStored), limits: later, blockedUntil: blockedUntil, tokens: tokens, view: view,
             borrowed: borrowed)

@@ -5,11 +5,16 @@ package enum AccountLimits: Hashable, Sendable, BitwiseCopyable {
     case window(CallerWindow)
     /// A caller's window in place of the limits of this rule. It counts where a quota of the same period does.
     case windowInRule(UInt64, CallerWindow)
+    /// Only the rate of a rule's plan. Embedded clients before protocol 5 ask for their quotas apart.
+    case rateOfPlan(UInt64, plan: PlanID)
+    /// A caller's rate in place of the limits of this rule, or of none if that is 0.
+    case ownRate(UInt64, BucketTerms)
 
     /// The hash of the rule whose key it is.
     package var rule: UInt64? {
         switch self {
-        case .rule(let rule, _), .windowInRule(let rule, _): rule
+        case .rule(let rule, _), .windowInRule(let rule, _), .rateOfPlan(let rule, _): rule
+        case .ownRate(let rule, _): rule == 0 ? nil : rule
         case .window: nil
         }
     }
@@ -48,7 +53,9 @@ extension RequestedBucket {
     package var accountLimits: AccountLimits {
         let end: CallerWindow.End
         switch kind {
-        case .tokenBucket, .rateOfPlan, .account: return .rule(ruleHash, plan: plan)
+        case .tokenBucket where isOfCaller: return .ownRate(ruleHash, terms)
+        case .rateOfPlan: return .rateOfPlan(ruleHash, plan: plan)
+        case .tokenBucket, .account: return .rule(ruleHash, plan: plan)
         case .windowAfter: end = .after(accountValue)
         case .windowAligned: end = .aligned(accountValue)
         case .windowOfCalendar: end = .calendar(CalendarUnit(rawValue: UInt8(accountValue))!)
@@ -63,6 +70,7 @@ extension RequestedBucket {
     package func hasSameAccountLimits(as other: RequestedBucket) -> Bool {
         kind == other.kind && accountValue == other.accountValue && wholeBurst == other.wholeBurst
             && windowOptions == other.windowOptions && ruleVersion == other.ruleVersion
+            && isInLog == other.isInLog && terms.emissionInterval == other.terms.emissionInterval
     }
 
     mutating func become(_ window: CallerWindow) {

@@ -4,7 +4,7 @@
 package final class AccountView: @unchecked Sendable {
     /// The account, with the limits that were asked for.
     @exclusivity(unchecked) package private(set) var account: RequestedBucket
-    /// The token bucket that a request must pass too; nil if the key's plan has no rate.
+    /// The token bucket that a request must pass at its owner; nil if the key's plan has none, or if the log has it.
     @exclusivity(unchecked) package private(set) var rate: RequestedBucket?
     @exclusivity(unchecked) package private(set) var answer: AccountAnswer
     /// The key's plan; nil for a window that a caller has brought.
@@ -37,41 +37,48 @@ package final class AccountView: @unchecked Sendable {
     /// Whether its requests take tokens from any quota.
     package var hasQuotas: Bool { !answer.windows.isEmpty }
 
+    /// Whether the log counts its requests at all, in a quota or in its rate.
+    package var isCounted: Bool { hasQuotas || answer.rate != nil }
+
+    /// What the log's rate says to an admitted request; nil if the log has no rate of this key.
+    package func loggedRate(admitting tokens: Int64, as asked: RequestedBucket, after spent: Int64, now: ClockTime)
+        -> Decision?
+    {
+        answer.rate.map {
+            $0.admission(of: tokens, by: $0.bucket(for: asked), after: spent, elapsed: max(0, now - heardAt))
+        }
+    }
+
+    /// The decision about a request that the log or an allowance has refused, whichever limit was short. It has the
+    /// longest of their waits. `counted` of its tokens count anyway.
+    package func refusal(
+        of cost: Int64, _ purpose: Purpose, as asked: RequestedBucket, isOverRate: Bool, after spent: Int64,
+        counted: Int64 = 0, listsLimits: Bool = true, now: ClockTime
+    ) -> Decision {
+        let quotaCost: Int64 = purpose == .charge ? 0 : (Amount(cost) + answer.earlier).value
+        guard isOverRate, let rate = answer.rate else {
+            let shown: Decision? = loggedRate(admitting: 0, as: asked, after: spent, now: now)
+            return refusal(
+                of: quotaCost, after: spent, counted: counted, rate: shown, listsLimits: listsLimits, now: now)
+        }
+        var byRate: Decision = rate.refusal(of: cost, purpose, by: rate.bucket(for: asked), after: spent)
+        let isBlocked: Bool = answer.blockedUntil > 0 && purpose != .charge
+        guard isBlocked || remaining(after: spent) < quotaCost else {
+            return decision(after: spent, tokens: 0, rate: byRate, listsLimits: listsLimits, now: now)
+        }
+        byRate.outcome = .allowed
+        var decision: Decision = refusal(
+            of: quotaCost, after: spent, counted: counted, rate: byRate, listsLimits: listsLimits, now: now)
+        if byRate.retryAfter < 0 { decision.retryAfter = -1 } else { decision.wait(atLeast: byRate.retryAfter) }
+        return decision
+    }
+
     /// The tokens that the nearest quota has left, after `spent` more than the answer says.
     package func remaining(after spent: Int64) -> Int64 {
         var least: Int64 = Quota.maximumTokens
         for i in 0..<answer.windows.count { least = min(least, standing(of: i, after: spent, now: heardAt).remaining) }
         return least
     }
-
-    /// The view after `spent.own` tokens, and then `cost` more under `other`'s plan. That plan decides how many of them
-    /// credits pay for.
-    package func taking(_ cost: Int64, under other: AccountView, after spent: (own: Int64, other: Int64))
-        -> AccountView
-    {
-        let paid: Int64 = other.credits(after: spent.other) - other.credits(after: spent.other + cost)
-        let paidIn: Int64? = other.answer.particulars?.firstIndex { $0.credits > 0 }.map {
-            other.answer.windows[$0].length
-        }
-        var later: AccountAnswer = answer
-        for i in answer.windows.indices {
-            let standing: LimitStanding = standing(of: i, after: spent.own, now: heardAt)
-            later.windows[i].used = (Amount(standing.used) + cost).value
-            later.particulars?[i].fromCredits =
-                (Amount(standing.fromCredits) + (standing.window == paidIn ? paid : 0)).value
-            later.particulars?[i].credits = max(0, standing.credits - paid)
-        }
-        return AccountView(of: account, rate: rate, tier: tier, answer: later, heardAt: heardAt)
-    }
-
-    /// Whether the tokens of a refused request count too.
-    package var countsRefused: Bool {
-        if let known = answer.particulars { return known.contains(where: \.countsRefused) }
-        return account.windowOptions.contains(.countsRefused) || tier?.quotas.contains(where: \.countsRefused) == true
-    }
-
-    /// Whether no window of some quota can ever have `cost` tokens. A short window is followed by whole ones.
-    package func neverAdmits(_ cost: Int64) -> Bool { answer.windows.indices.contains { cost > largestCost(in: $0) } }
 
     private func largestCost(in window: Int, after spent: Int64 = 0) -> Int64 {
         let (limit, known) = (answer.windows[window].limit, answer.particulars?[window])
@@ -105,7 +112,7 @@ package final class AccountView: @unchecked Sendable {
             guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
             isNearestKnown = true
             (decision.limit, decision.remaining) = (standing.limitWithCredits, standing.remaining)
-            (decision.resetAfter, decision.idle) = (standing.resetAfter, .none)
+            decision.resetAfter = standing.resetAfter
         }
         if answer.blockedUntil > 0 { decision.remaining = 0 }
         if listsLimits { decision.account = details(after: spent, tokens: tokens, rate: rate, now: now) }
@@ -134,11 +141,11 @@ package final class AccountView: @unchecked Sendable {
             }
             (decision.limit, decision.remaining) = (short.limitWithCredits, short.remaining)
             decision.resetAfter = short.resetAfter
-            (decision.retryAfter, decision.idle) = (cost > largestCost(in: i, after: spent) ? -1 : wait, .none)
+            decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
         }
         if answer.refusal == .noRoom {
             (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause)
-            (decision.resetAfter, decision.idle) = (0, .none)
+            decision.resetAfter = 0
         }
         if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
         if decision.hasNoRoom || answer.blockedUntil > 0 { decision.remaining = 0 }
@@ -167,10 +174,12 @@ package final class AccountView: @unchecked Sendable {
     private func details(after spent: Int64, tokens: Int64, rate decided: Decision?, now: ClockTime) -> AccountDetails {
         var limits: [LimitStanding] = []
         limits.reserveCapacity(answer.windows.count + 1)
-        if let rate {
+        if let rate = answer.rate?.bucket(for: account) ?? rate {
             // A bucket that was not asked belongs to a key whose requests are refused. So it is full, or soon will be.
             let full = Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
-            limits.append(LimitStanding(rate: rate, decided ?? full))
+            // The request's priority may be another than that of the request which brought the answer.
+            let priority: Priority = decided.map { $0.limit == rate.with(.critical).burst } == true ? .critical : .normal
+            limits.append(LimitStanding(rate: answer.rate == nil ? rate : rate.with(priority), decided ?? full))
         }
         for window in answer.windows.indices { limits.append(standing(of: window, after: spent, now: now)) }
         return AccountDetails(

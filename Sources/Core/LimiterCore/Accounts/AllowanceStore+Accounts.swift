@@ -15,9 +15,11 @@ extension AllowanceStore {
             return refusal(finding, of: cost, by: account, drift: drift, now: now)
         }
         guard let rate = view.rate(for: account) else {
-            onAdmission(view, spent, nil)
+            let logged: Decision? = view.loggedRate(admitting: cost, as: account, after: spent, now: now)
+            onAdmission(view, spent, logged)
             return view.decision(
-                after: spent, tokens: cost, rate: nil, listsLimits: account.listsLimits || account.isWatched, now: now)
+                after: spent, tokens: cost, rate: logged, listsLimits: account.listsLimits || account.isWatched,
+                now: now)
         }
         if let decided = decideFromAllowance(rate, cost: cost, drift: drift, now: now) {
             onAdmission(view, spent, decided)
@@ -36,6 +38,7 @@ extension AllowanceStore {
         }
         guard case .taken(let view, let spent) = finding else { return nil }
         var held = HeldTokens(bucket: account, key: key, cost: cost, since: now, takenAt: now)
+        held.decision = view.loggedRate(admitting: cost, as: account, after: spent, now: now)
         if let rate = view.rate(for: account) {
             guard let ofRate = hold(rate, key: key, cost: cost, drift: drift, now: now)?.held else {
                 withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }
@@ -71,20 +74,18 @@ extension AllowanceStore {
     ) -> Decision? {
         var decision: Decision
         switch finding {
-        case .refused(let view, let spent):
+        case .refused(let view, let spent, let isOverRate):
             // The limit and what remains say all about a bounded counter, unless it is above its limit.
             let isPlain: Bool =
                 account.windowOptions.contains(.isBounded) && !account.listsLimits
                 && view.answer.windows.allSatisfy { $0.used <= $0.limit - spent }
-            decision = view.refusal(of: cost, after: spent, counted: 0, rate: nil, listsLimits: !isPlain, now: now)
-            guard let rate = view.rate(for: account) else { break }
+            decision = view.refusal(
+                of: cost, .take, as: account, isOverRate: isOverRate, after: spent, listsLimits: !isPlain, now: now)
             // The rate may need a longer wait.
-            guard let full = withTable(for: account.id, { $0.accounts.byAccount[account.id]?.rateFullAt }),
-                let wait = rate.wait(for: cost, usage: max(0, full - now))
-            else { return nil }
-            // Whether the rate would refuse depends on how long the request may wait, which only its holder knows.
-            if decision.retryAfter >= 0, wait > decision.retryAfter, wait <= rate.maximumWait { return nil }
-            decision.wait(atLeast: wait)
+            let known: Decision? = view.rate(for: account).flatMap {
+                knownRefusal(of: cost, by: $0, drift: drift, now: now)
+            }
+            decision.wait(atLeast: known?.retryAfter ?? 0)
         case .short(let view, let spent):
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
                 let decided = knownRefusal(of: cost, by: rate, drift: drift, now: now)

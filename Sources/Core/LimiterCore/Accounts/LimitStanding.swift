@@ -27,11 +27,9 @@ public struct LimitStanding: Hashable, Sendable {
     public var credits: Int64 = 0
     /// Whether it is a sliding quota. Its window ends when its last token is back. Embedded clients are not told.
     public var isSliding: Bool = false
-    /// See ``Decision/idle``.
-    package var idle: IdleTime = .none
 
     /// For a rate, the virtual time of the tokens that its bucket lacks.
-    package var usage: Int64 { (Amount(resetAfter) - idle.total).value }
+    package var usage: Int64 { resetAfter }
 
     public init(kind: Kind, limit: Int64, used: Int64, resetAfter: Int64, window: Int64) {
         (self.kind, self.limit, self.used, self.resetAfter, self.window) = (kind, limit, used, resetAfter, window)
@@ -42,7 +40,6 @@ public struct LimitStanding: Hashable, Sendable {
         self.init(
             kind: .rate, limit: decision.limit, used: decision.limit - decision.remaining,
             resetAfter: decision.resetAfter, window: bucket.room)
-        idle = decision.idle
     }
 
     /// A quota at a time of the cluster's clock, after `spent` more tokens than the log has said.

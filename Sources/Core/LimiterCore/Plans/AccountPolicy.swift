@@ -27,6 +27,9 @@ package final class AccountPolicy: Sendable {
     package let rememberIdsFor: Int64
     /// Whether any key can have a rate.
     package let hasRates: Bool
+    /// Whether no call may move it to the log.
+    package let staysWithOwners: Bool
+    private let reserveForCritical: Int
     /// The narrowest ranges come first.
     private let addresses: [(range: AddressRange, plan: PlanID)]
 
@@ -40,9 +43,16 @@ package final class AccountPolicy: Sendable {
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
         counters = periods.map(\.counter)
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
+        (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }
+    }
+
+    /// A bucket with one of its rates, of which nothing is used.
+    package func standing(under limit: Limit) -> RateStanding {
+        let reserve: Int64 = limit.part(percent: reserveForCritical) ?? 0
+        return RateStanding(terms: BucketTerms(limit, criticalReserve: reserve), burst: limit.burst)
     }
 
     /// The index of a plan in ``tiers``; nil if the rule has no such plan.

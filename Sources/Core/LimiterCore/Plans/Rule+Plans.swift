@@ -43,7 +43,7 @@ extension Rule {
                     countsRefused: quota.countsRefused)
             }
         }
-        var rule: Rule = self
+        var rule: Rule = inFormat12
         (rule.quotas, rule.rememberIdsFor) = (known(quotas), IdempotencyKey.defaultLife)
         rule.plans = plans.map {
             try! Plan(

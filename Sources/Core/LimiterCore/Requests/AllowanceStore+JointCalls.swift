@@ -31,7 +31,7 @@ extension AllowanceStore {
     private func refusal(of joint: JointCall, by i: Int, drift: DriftBound, now: ClockTime) -> (Decision, JointAnswer)?
     {
         let permit: JointCall.Permit = joint.permits[i]
-        guard permit.need == .required,
+        guard permit.need == .required, !permit.bucket.isShadow,
             let decision = refusal(of: permit.cost, by: permit.bucket, drift: drift, now: now)
         else { return nil }
         var decisions: [Decision] = joint.permits.map {

@@ -64,12 +64,6 @@ public struct Call: Sendable {
             maximumWait: bucket.terms.maximumDebt, number: 0)
     }
 
-    /// A charge whose caller ignores the debt.
-    package init(reporting cost: Int64, to bucket: RequestedBucket, key: [UInt8]) {
-        self.init(charging: cost, to: bucket, key: key)
-        request.needsDebt = false
-    }
-
     /// Forgets what a key has used. The decision describes the key before.
     public init(resetting bucket: RequestedBucket, key: [UInt8]) {
         request = PendingRequest(bucket: bucket, key: key, cost: 0, purpose: .reset, number: 0)

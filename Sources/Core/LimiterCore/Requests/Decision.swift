@@ -52,11 +52,8 @@ public struct Decision: Equatable, Sendable {
     /// fields then describe the limit that is nearest.
     public var account: AccountDetails?
 
-    /// For a look at a rate: the part of its ``usage`` that holders have borrowed, and may still return. It is less
-    /// by the ``idle`` time that its caller's request would have to wait, and so may be below 0.
+    /// For a look at a rate: the part of its ``usage`` that holders have borrowed, and may still return.
     package var borrowed: Int64 = 0
-    /// A rate's ``resetAfter`` includes it.
-    package var idle: IdleTime = .none
     /// When a wait ends that is longer than ``shortWait``, by the clock of this process. A stop may give it up.
     package var turn: ClockTime = .distantPast
     /// Names that turn at its node; 0 if the node cannot take it back.
@@ -82,7 +79,7 @@ public struct Decision: Equatable, Sendable {
     public var isAllowed: Bool { outcome == .allowed }
 
     /// The virtual time of the tokens that a rate's bucket lacks.
-    package var usage: Int64 { (Amount(resetAfter) - idle.total).value }
+    package var usage: Int64 { resetAfter }
 
     /// After a charge, how long the key is in debt, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
@@ -90,15 +87,6 @@ public struct Decision: Equatable, Sendable {
             let excess: Int64 = (Amount(standing.used) - standing.fromCredits - standing.limit).value
             guard standing.kind == .quota, excess > 0 else { return longest }
             return max(longest, AccountAnswer.wait(standing.resetAfter, lacking: excess, borrowed: account!.borrowed))
-        }
-    }
-
-    /// Says that this refusal blocks its key for `time` nanoseconds. `start` is about now by the cluster's clock.
-    package mutating func block(for time: Int64, from start: Int64) {
-        (remaining, retryAfter) = (0, max(retryAfter, time))
-        resetAfter = max(resetAfter, retryAfter)
-        account = account.map {
-            AccountDetails(plan: $0.plan, isPlanStored: $0.isPlanStored, limits: $0.limits, blockedUntil: start + time)
         }
     }
 
@@ -111,14 +99,9 @@ public struct Decision: Equatable, Sendable {
     package var atItsTurn: Decision {
         guard isAllowed, dueIn > 0 else { return self }
         var later: Decision = self
-        later.age(by: dueIn)
+        later.resetAfter = max(dueIn, resetAfter) - dueIn
         later.account = account?.after(dueIn)
         return later
-    }
-
-    /// Takes a part of a call's wait off ``resetAfter``.
-    package mutating func age(by time: Int64) {
-        (resetAfter, idle) = (max(time, resetAfter) - time, idle.after(time))
     }
 
     /// Lets a refusal wait at least so long, unless it can never pass.

@@ -37,7 +37,7 @@ package struct HeldTokens: Sendable {
     }
 
     /// The token bucket that they are from; nil if they are only from quotas.
-    var rate: RequestedBucket? { bucket.isAccount ? decision?.account?.view?.rate(for: bucket) : bucket }
+    var rate: RequestedBucket? { bucket.asksAccount ? decision?.account?.view?.rate(for: bucket) : bucket }
 
     private func settle(
         used: Int64, of rate: RequestedBucket, returns: Bool, on store: some AllowanceStore, scaled: Int64
@@ -50,21 +50,13 @@ package struct HeldTokens: Sendable {
             if used > 0, takenAt != nil { table.noteUse(of: used, rate.id) }
             guard let span, let time = rate.time(of: used), !table.wasReset(rate.id, since: since) else { return }
             let settled = SettledReservation(bucket: rate, key: key, span: span, used: time)
-            // The owner keeps a receipt until it is settled, even if nothing is left.
-            guard used < cost || span.receipt != nil else { return table.settle(spent: settled, scaled: scaled) }
+            guard used < cost else { return table.settle(spent: settled, scaled: scaled) }
             // No loan would end such a span, so it must not stay here if its owner changes.
             let mustReturn: Bool = returns || table.wasForgotten(rate.id, since: since)
             guard mustReturn || !table.putBack(settled.rest, of: rate.id, scaled: scaled) else { return }
             table.doubtRefusals(of: rate.id, scaled: scaled)
             table.settle(settled)
         }
-    }
-}
-
-extension HeldTokens {
-    /// A span of a token bucket that was gathered for a request.
-    package init(_ span: HeldSpan, of rate: RequestedBucket, for request: PendingRequest, since: ClockTime) {
-        self.init(bucket: rate, key: request.key, cost: request.cost, since: since, span: span)
     }
 }
 
@@ -75,7 +67,7 @@ extension AllowanceStore {
         _ bucket: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound, now: ClockTime
     ) -> (held: HeldTokens, decision: Decision)? {
         guard cost > 0, let time = bucket.time(of: cost) else { return nil }
-        if bucket.isAccount {
+        if bucket.asksAccount {
             return hold(account: bucket, key: key, cost: cost, drift: drift, now: now).map { ($0, $0.decision!) }
         }
         let scaled = drift.longest(now.ns)
@@ -94,7 +86,7 @@ extension AllowanceStore {
         of cost: Int64, by bucket: RequestedBucket, drift: DriftBound, now: ClockTime
     ) -> Decision? {
         guard !bucket.isShadow else { return nil }
-        if bucket.isAccount { return refusal(of: cost, account: bucket, drift: drift, now: now) }
+        if bucket.asksAccount { return refusal(of: cost, account: bucket, drift: drift, now: now) }
         guard let refusal = knownRefusal(of: cost, by: bucket, drift: drift, now: now) else { return nil }
         withTable(for: bucket.id) { $0.decisions.noteLimited(bucket.ruleIndex, bucket.ruleHash, isShadowed: false) }
         return refusal

@@ -17,7 +17,7 @@ public final class JointCall: Sendable {
     }
 
     /// What a permit's refusal means for its call. That of a shadow rule means nothing.
-    public enum Need: UInt8, Sendable {
+    public enum Need: UInt8, Sendable, BitwiseCopyable {
         case required
         /// The call is refused if all of its alternatives are.
         case alternative
@@ -44,6 +44,14 @@ public final class JointCall: Sendable {
     public static let maximumLife: Int64 = 3_600_000_000_000
     /// The longest one of an embedded client: over seventy years. It keeps sums of times from overflowing.
     package static let maximumClientLife: Int64 = 1 << 61
+
+    /// The permits that keep a call from passing, among those with these needs and outcomes.
+    package static func refusing(_ permits: [(need: Need, passes: Bool)]) -> [Int] {
+        let hasAlternative: Bool = permits.contains { $0.need == .alternative && $0.passes }
+        return permits.indices.filter { i in
+            !permits[i].passes && (permits[i].need == .required || permits[i].need == .alternative && !hasAlternative)
+        }
+    }
 
     public init(_ kind: Kind, permits: [Permit] = []) {
         let isEnd: Bool = if case .end = kind { true } else { false }

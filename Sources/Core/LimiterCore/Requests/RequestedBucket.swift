@@ -18,6 +18,8 @@ public struct RequestedBucket: Sendable {
     public var isWatched = false
     /// Whether an admission from an account's allowance must have its ``Decision/account``, which costs an allocation.
     public var listsLimits: Bool = false
+    /// Whether the log counts its rate. Then its ``id`` is that of its key's account.
+    package internal(set) var isInLog: Bool = false
     @usableFromInline var kind: Kind = .tokenBucket
     var windowOptions: CallerWindow.Options = []
     /// The rule's index in its ``RuleDirectory``; -1 if the caller supplied the limit.
@@ -47,6 +49,10 @@ public struct RequestedBucket: Sendable {
 
     /// Whether the caller supplied the limit.
     package var isOfCaller: Bool { ruleHash == 0 || replacesRule }
+
+    /// Whether a request goes to its key's account, and not straight to an owner.
+    @inline(__always)
+    package var asksAccount: Bool { isAccount || isInLog }
 
     /// The same bucket for a request of this priority.
     @inline(__always)

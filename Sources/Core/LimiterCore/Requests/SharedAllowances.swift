@@ -17,21 +17,15 @@ public struct PendingRequest: Sendable {
     public var purpose: Purpose
     /// How long the caller would wait for its turn, in nanoseconds: at most the rule's own delay.
     public var maximumWait: Int64
-    /// Whether the caller may want to put the tokens back. Then the decision comes with its ``HeldSpan``.
-    public var gathers = false
     /// Whether it counts as demand, by which its holder sizes allowances.
     public var isDemand = true
     /// Whether an admission of its whole cost needs no ``Decision/account``. All other decisions of accounts have it.
     package var isBrief: Bool = false
-    /// Whether the caller of a charge reads its debt. Only then does its node look at that a second time.
-    package var needsDebt: Bool = true
     /// What its decision means for its caller.
     package var question: Question = .take
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that
     /// has had more than its share.
     public var closed: Int64 = 0
-    /// See `WaitingGroup.refusedTime`; 0 for none.
-    package var refusedTime: Int64 = 0
     /// Whether the key may be blocked, although its rule has no accounts. Then its account decides first all the same.
     package var mayBeBlocked: Bool = false
     package internal(set) var idempotencyKey: IdempotencyKey?

@@ -9,7 +9,8 @@ package enum BudgetedLimit: Equatable, Sendable {
 
     package init(_ limits: AccountLimits) {
         switch limits {
-        case .rule(let hash, _), .windowInRule(let hash, _): self = .rule(hash)
+        case .rule(let hash, _), .windowInRule(let hash, _), .rateOfPlan(let hash, _): self = .rule(hash)
+        case .ownRate(_, let terms): self = .rate(terms)
         case .window(let window): self = .window(window)
         }
     }

@@ -39,7 +39,7 @@ extension ByteWriter {
         let parts: UInt8 =
             (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
             | (rule.visitors == .standard ? 0 : 0x20) | (rule.rememberIdsFor == IdempotencyKey.defaultLife ? 0 : 0x10)
-        write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | parts)
+        write(UInt8(rule.tries != nil ? 2 : rule.shadow ? 1 : 0) | rule.countedBy.rawValue << 2 | parts)
         // An earlier version refuses a reserve above 99 %, so it does not misread what follows.
         write(UInt8(rule.reserveForCritical) | (rule.concurrency == nil ? 0 : 0x80))
         write(rule.overrides)
@@ -57,10 +57,11 @@ extension ByteWriter {
         write(each: visitors.methods) { $0.write($1) }
     }
 
-    /// Writes a rule with its newest earlier versions, as embedded clients get it.
+    /// Writes a rule with its newest earlier versions, as embedded clients get it. For them, `countedBy: log`
+    /// says where the rule is now.
     package mutating func write(_ rule: VersionedRule) {
         write(rule.version)
-        write(rule.rule.withoutKeySource)
+        write(rule.rule.withoutKeySource.counted(by: rule.isInLog ? .log : rule.rule.countedBy))
         write(each: rule.recent) { $0.write($1) }
     }
 
@@ -139,8 +140,10 @@ extension ByteReader {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
         let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
-        let kind = flags & 0x0F
-        guard kind <= 2 else { throw DecodingFailure("rule '\(name)' is of an unknown kind \(kind)") }
+        let kind = flags & 0x03
+        guard kind <= 2, let countedBy = CountedBy(rawValue: flags >> 2 & 0x03) else {
+            throw DecodingFailure("rule '\(name)' is of an unknown kind \(flags & 0x0F)")
+        }
         let overrides = try readOverrides()
         let concurrency = reserve & 0x80 != 0 ? try readConcurrency() : nil
         let tries = kind == 2 ? try readString(limit: Rule.maximumNameLength) : nil
@@ -156,6 +159,7 @@ extension ByteReader {
                 exact: exact, shadow: kind != 0
             ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency)
                 .trying(beside: tries).keyed(by: source, visitors: visitors).rememberingIds(for: life)
+                .counted(by: countedBy)
                 .with(
                     quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
                     planHeader: accounts.planHeader)
@@ -170,7 +174,9 @@ extension ByteReader {
         let previous = try readEach(limit: VersionedRule.maximumRecent, bytesEach: 36) {
             (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule.Earlier in try reader.readEarlier()
         }
-        return VersionedRule(rule: rule, version: version, previous: previous)
+        var versioned = VersionedRule(rule: rule, version: version, previous: previous)
+        versioned.isInLog = rule.countedBy == .log
+        return versioned
     }
 
     package mutating func readOrigin() throws(DecodingFailure) -> ChangeOrigin {

@@ -64,6 +64,8 @@ public struct Rule: Hashable, Sendable {
     public internal(set) var planHeader: String?
     /// How long it remembers the idempotency keys of calls, in nanoseconds.
     public internal(set) var rememberIdsFor: Int64 = IdempotencyKey.defaultLife
+    /// Where its rates are counted.
+    public internal(set) var countedBy: CountedBy = .either
 
     public struct Override: Hashable, Sendable {
         public var key: String

@@ -16,14 +16,28 @@ extension RuleDirectory {
 
     package func policy(of bucket: RequestedBucket) -> AccountPolicy? { place(of: bucket).map { policies[$0] } }
 
-    /// Whether a refusal by this bucket blocks its key. Then tokens that lie unused at a holder must not cause one.
-    package func locksOut(_ bucket: RequestedBucket) -> Bool {
-        bucket.kind == .rateOfPlan && place(of: bucket).flatMap { policies[$0].blockFor } != nil
+    /// Whether the log counts the rates of a bucket's rule by now.
+    package func hasMoved(_ bucket: RequestedBucket) -> Bool {
+        place(of: bucket).map { compiled[$0].isInLog } == true
+    }
+
+    /// The same bucket for a request that the log decides whole. If its rule is still at the owners, that moves it.
+    package func inLog(_ bucket: RequestedBucket, key: KeyBytes) -> RequestedBucket {
+        guard !bucket.isInLog else { return bucket }
+        var logged: RequestedBucket = bucket
+        if !bucket.isAccount { logged.id = identity(of: bucket, key: key).id }
+        logged.isInLog = true
+        return logged
+    }
+
+    /// A bucket whose limit a request of Envoy brings. Any call may ask for it together with others, so the log has it.
+    package func ownLimit(_ bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket {
+        logCountsRates ? inLog(bucket, key: KeyBytes(key)) : bucket
     }
 
     /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
     package func account(of bucket: RequestedBucket, key: @autoclosure () -> [UInt8]) -> RequestedBucket {
-        guard !bucket.isAccount else { return bucket }
+        guard !bucket.asksAccount else { return bucket }
         var account = RequestedBucket(
             account: identity(of: bucket, key: KeyBytes(key())).id, range: bucket.range, limit: bucket.burst,
             maximumCost: Quota.maximumTokens)
@@ -62,7 +76,7 @@ extension RuleDirectory {
 
     /// The account or the token bucket that stands for `bucket` in the rule's version in force.
     func bucket(like bucket: RequestedBucket, ofRule index: Int, key: [UInt8]) -> RequestedBucket {
-        guard bucket.isAccount else {
+        guard bucket.asksAccount else {
             return rate(ofRule: index, tier: policies[index].index(of: bucket.plan) ?? 0, key: key)
         }
         var account: RequestedBucket = self.bucket(at: locate(ruleIndex: index, key: key.span.bytes))
@@ -90,6 +104,7 @@ extension RuleDirectory {
 
     private func rate(at location: Location, ofRule index: Int, tier: Int) -> RequestedBucket {
         var rate: RequestedBucket = bucket(at: location)
+        rate.isInLog = false
         guard compiled[index].account >= 0 else { return rate }
         rate.kind = .rateOfPlan
         rate.plan = policies[index].tiers[tier].id
@@ -101,6 +116,19 @@ extension RuleDirectory {
     func locate(accountOfRule index: Int, key: RawSpan) -> Location {
         let (range, id) = KeyedHash.bucket(compiled[index].prefix, key: key, identity: (0, 0)) { _ in 0 }
         return (Int(compiled[index].account), range, id)
+    }
+
+    /// The same for a rule with only a rate, once that has moved to the log.
+    @inline(never)
+    func locate(loggedRateOfRule index: Int, key: RawSpan) -> Location {
+        var template: Int = index
+        let (range, id) = KeyedHash.bucket(compiled[index].prefix, key: key, identity: (0, 0)) { keyHash in
+            if let override = overrides[index][keyHash], key.hasSameBytes(as: override.key) {
+                template = override.template
+            }
+            return 0
+        }
+        return (template, range, id)
     }
 
     /// The template of a rule's accounts. Only the rates cap a cost: a key may have credits or quotas of its own.
@@ -123,6 +151,6 @@ extension RequestedBucket {
     fileprivate mutating func takeSettings(of other: RequestedBucket) {
         (maximumWait, onIsolation, isShadow) = (other.maximumWait, other.onIsolation, other.isShadow)
         (ruleIndex, ruleHash, ruleVersion) = (other.ruleIndex, other.ruleHash, other.ruleVersion)
-        replacesRule = other.replacesRule
+        (replacesRule, isInLog) = (other.replacesRule, other.isInLog)
     }
 }

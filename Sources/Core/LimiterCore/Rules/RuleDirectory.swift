@@ -13,6 +13,7 @@ public final class RuleDirectory: Sendable {
         var prefix: SipState
         var version: UInt64
         var hasOverrides: Bool
+        var isInLog: Bool
         /// The index of this rule's trial rule; -1 if there is none.
         var trial: Int32 = -1
         /// The index of its account in ``templates``, which its plans' rates follow; -1 if it has no accounts.
@@ -52,6 +53,9 @@ public final class RuleDirectory: Sendable {
     /// Whether all requests are recorded, including those that supply their own limit.
     package let isRecorded: Bool
 
+    /// Whether the log can count rates, which it does from format 13 on. Embedded clients are not told.
+    package let logCountsRates: Bool
+
     /// The maximum number of rules of a cluster.
     public static let maximumRules = 4096
     /// The name under which limits of callers are hashed. No rule can have it.
@@ -59,8 +63,11 @@ public final class RuleDirectory: Sendable {
     /// The display name for all earlier versions of rules in statistics.
     public static let earlierVersionName = "(an earlier version)"
 
-    public init(rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil) {
-        ruleIndex = index
+    public init(
+        rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil,
+        logCountsRates: Bool = false
+    ) {
+        (ruleIndex, self.logCountsRates) = (index, logCountsRates)
         self.hash = hash
         self.drift = drift
         self.rules = rules.sorted { $0.rule.name < $1.rule.name }
@@ -85,7 +92,8 @@ public final class RuleDirectory: Sendable {
                 Compiled(
                     nameHash: RuleDirectory.nameHash(name.span.bytes), seed: seed,
                     nameStart: Int32(names.count), nameCount: Int32(name.count),
-                    prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty))
+                    prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty,
+                    isInLog: versioned.isInLog))
             if versioned.rule.hasAccounts {
                 compiled[i].account = Int32(templates.count)
                 templates.append(RuleDirectory.account(of: versioned.rule, policies[i], like: templates[i]))
@@ -126,7 +134,7 @@ public final class RuleDirectory: Sendable {
         (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
         (cells, mask, places, adHocPrefix) = (other.cells, other.mask, other.places, other.adHocPrefix)
-        (compiled, policies) = (other.compiled, other.policies)
+        (compiled, policies, logCountsRates) = (other.compiled, other.policies, other.logCountsRates)
         templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }
@@ -146,6 +154,7 @@ public final class RuleDirectory: Sendable {
         bucket.ruleIndex = Int32(index)
         bucket.ruleHash = hash.seed(ofRule: name.span.bytes)
         bucket.ruleVersion = versioned.version
+        bucket.isInLog = versioned.isInLog
         return bucket
     }
 
@@ -249,6 +258,7 @@ public final class RuleDirectory: Sendable {
     @inline(__always)
     func locate(ruleIndex index: Int, key: RawSpan) -> Location {
         guard compiled[index].account < 0 else { return locate(accountOfRule: index, key: key) }
+        guard !compiled[index].isInLog else { return locate(loggedRateOfRule: index, key: key) }
         return locate(ruleIndex: index, key: key, template: index, variant: 0)
     }
 
@@ -271,7 +281,7 @@ public final class RuleDirectory: Sendable {
     /// The same bucket with its rule's settings in this directory, since some of them change without a new version.
     /// Nil if the directory does not have that version.
     package func current(_ bucket: RequestedBucket, key: KeyBytes) -> RequestedBucket? {
-        guard let index = index(of: bucket) else { return nil }
+        guard let index = index(of: bucket), compiled[index].isInLog == bucket.isInLog else { return nil }
         let current = self.bucket(like: bucket, ofRule: index, key: key.array)
         return current.id == bucket.id ? current : nil
     }
@@ -325,10 +335,8 @@ public final class RuleDirectory: Sendable {
     }
 
     /// Whether nodes do without allowances for the bucket, so that every node can use all that is left (decision 18).
-    /// That is so if its refusals lock keys out, or if it is small and slow and may get tokens back. Its owner can then
-    /// cheaply admit each request itself.
+    /// That is so if it is small and slow, and may get tokens back. Its owner can then cheaply admit each request.
     package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
-        if locksOut(bucket) { return true }
         let terms = bucket.terms
         guard terms.emissionInterval > RuleDirectory.slowInterval,
             terms.tokens(in: terms.tolerance) <= RuleDirectory.smallBurst

@@ -30,7 +30,7 @@ extension AllowanceStore {
 
     @inline(__always)
     func decideFromTable(_ bucket: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime) -> Decision? {
-        if bucket.isAccount { return decide(account: bucket, cost: cost, drift: drift, now: now) }
+        if bucket.asksAccount { return decide(account: bucket, cost: cost, drift: drift, now: now) }
         return decideFromBucket(bucket, cost: cost, drift: drift, now: now)
     }
 

@@ -20,9 +20,6 @@ public struct HeldSpan: Hashable, Sendable, BitwiseCopyable {
 
     public var time: Int64 { end - start }
 
-    /// The receipt that it stands for, if any.
-    package var receipt: Receipt? { Receipt(start: start, end: end) }
-
     /// A span that ends further than this ahead of the axis is *long*: if it is not used, it does not expire soon
     /// enough, and must go back to its owner.
     @inlinable package static var longLife: Int64 { 2_000_000_000 }
@@ -110,10 +107,8 @@ extension AllowanceTable {
         return (span, bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis))
     }
 
-    /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room, and for
-    /// a receipt.
+    /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room.
     public mutating func putBack(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> Bool {
-        guard span.receipt == nil else { return false }
         guard span.end > span.start else { return true }
         guard span.generation == generation else { return false }
         guard let at = table.find(id) else {

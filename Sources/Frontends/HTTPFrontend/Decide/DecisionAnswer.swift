@@ -163,7 +163,7 @@ struct DecisionAnswer {
     /// The seconds until the bucket has one token more than an admitted request is told; 0 if it is full.
     private func secondsUntilMore(after decision: Decision) -> Int64 {
         guard let needed = bucket.time(of: (Amount(decision.remaining) + 1).value) else { return 0 }
-        let time = Amount(decision.usage) - (bucket.room - needed) + decision.idle.beforeNextToken
+        let time = Amount(decision.usage) - (bucket.room - needed)
         return DecisionAnswer.ceiling(time.value, 1_000_000_000)
     }
 

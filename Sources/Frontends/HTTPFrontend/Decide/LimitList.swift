@@ -77,7 +77,7 @@ struct LimitList {
         guard limit.kind == .rate else { return limit.resetAfter }
         guard limit.remaining < limit.limit else { return 0 }
         let others = Int128(limit.window) * Int128(limit.limit - limit.remaining - 1) / Int128(limit.limit)
-        return Int64(clamping: Int128(limit.usage) - others + Int128(limit.idle.beforeNextToken))
+        return Int64(clamping: Int128(limit.usage) - others)
     }
 
     private static func seconds(_ ns: Int64) -> Int64 { DecisionAnswer.ceiling(ns, second) }

@@ -47,6 +47,11 @@ extension PeerTransport {
         clients[id].map { $0.version >= ClientHello.versionWithAccounts } ?? false
     }
 
+    /// Whether a client knows that a rule may live in the log.
+    public func knowsHomes(client id: UInt64) -> Bool {
+        clients[id].map { $0.version >= ClientHello.versionWithHomes } ?? false
+    }
+
     /// Whether a client knows credits, the terms of keys, sliding quotas and idempotency keys.
     public func knowsBilling(client id: UInt64) -> Bool {
         clients[id].map { $0.version >= ClientHello.versionWithCalls } ?? false

@@ -8,6 +8,8 @@ struct EncodedRules {
     /// What a client knows, from the newest to the oldest. It would take anything else for a malformed message.
     enum Dialect: Int, CaseIterable {
         case current
+        /// All rates seem to be at the owners. The node brings those of moved rules to the log.
+        case withoutHomes
         /// No sliding quotas, quotas of 0, credits or terms of keys.
         case withoutBilling
         /// No quotas, plans or blocks. The node decides the requests of rules that have them.
@@ -18,8 +20,10 @@ struct EncodedRules {
         case firstRelease
 
         init(of client: UInt64, at transport: PeerTransport) {
-            if transport.knowsAccounts(client: client) {
-                self = transport.knowsBilling(client: client) ? .current : .withoutBilling
+            if transport.knowsHomes(client: client) {
+                self = .current
+            } else if transport.knowsAccounts(client: client) {
+                self = transport.knowsBilling(client: client) ? .withoutHomes : .withoutBilling
             } else if transport.isOfFirstRelease(client: client) {
                 self = .firstRelease
             } else {
@@ -31,6 +35,8 @@ struct EncodedRules {
         fileprivate func known(of rules: [VersionedRule]) -> [VersionedRule] {
             switch self {
             case .current: rules
+            case .withoutHomes:
+                rules.map { VersionedRule(rule: $0.rule.inFormat12, version: $0.version, previous: $0.previous) }
             case .withoutBilling:
                 rules.map { VersionedRule(rule: $0.rule.inFormat11, version: $0.version, previous: $0.previous) }
             case .withoutAccounts:

@@ -421,8 +421,9 @@ final class NodeDriver: @unchecked Sendable {
         let dialect = EncodedRules.Dialect(of: client, at: transport)
         let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
-            guard dialect == .current || dialect == .withoutBilling || !message.needsAccounts else { return }
-            guard let message: ClientMessage = dialect == .current ? message : message.inFormat11 else { return }
+            let knowsBilling: Bool = dialect == .current || dialect == .withoutHomes
+            guard knowsBilling || dialect == .withoutBilling || !message.needsAccounts else { return }
+            guard let message: ClientMessage = knowsBilling ? message : message.inFormat11 else { return }
             let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
             return transport.send(bytes, toClient: client)
         }
@@ -483,6 +484,8 @@ final class NodeDriver: @unchecked Sendable {
             logger.info("the cluster was formed", metadata: ["cluster": "\(String(cluster, radix: 16))"])
         case .rulesChanged(let count, let index):
             logger.info("rules in force", metadata: ["rules": "\(count)", "index": "\(index)"])
+        case .ruleMoved(let rule, let cause):
+            logger.info("the log counts a rule from now on", metadata: ["rule": "\(rule)", "cause": "\(cause.text)"])
         case .membersChanged(let members):
             logger.info(
                 "members", metadata: ["are": "\(members.map { "\($0.node)=\($0.address)" }.joined(separator: ","))"])

@@ -74,6 +74,7 @@ struct NodeObserver {
         case .lost(let ranges): note(.takeover, "node \(node) gave up \(ranges.count) of the key ranges")
         case .rulesChanged(let count, let index):
             note(.rules, "\(count) \(count == 1 ? "rule is" : "rules are") in force since entry \(index)")
+        case .ruleMoved(let rule, let cause): note(.rules, "rule \(rule) has moved to the log, after \(cause.text)")
         case .membersChanged(let members):
             note(.members, "the members are \(members.map { "\($0.node)" }.joined(separator: ", "))")
         case .removed: note(.members, "node \(node) was removed")

@@ -1,0 +1,108 @@
+package import MillraceAccounts
+package import MillraceBasics
+public import MillraceLimiterCore
+
+// A rule moves from the owners to the log (design, "A rule has one home"):
+//
+// 1. An entry flags it. From then on, no owner serves it.
+// 2. Each owner writes the exact bounds of its keys. Its next cover says that it has followed the log to that entry.
+// 3. With the next batch, which has a time, the log turns those bounds into buckets of its own.
+
+extension ReplicatedState {
+    /// The most keys that one batch takes over, apart from those of its first range. More would stall the node.
+    private static var keysPerBatch: Int { 65_536 }
+
+    /// The rules in force, each with its home.
+    public var housedRules: [VersionedRule] {
+        rules.map { rule in
+            var housed: VersionedRule = rule
+            housed.isInLog = home(ofRule: rule.rule.name) != nil
+            return housed
+        }
+    }
+
+    /// Why the log counts a rule's rates; nil if its owners do.
+    package func home(ofRule name: String) -> MoveCause? { accounts.homes[accounts.hash(ofRule: name)]?.cause }
+
+    /// The entries that have begun the moves in progress, and the last of them; 0 if there is none.
+    package var moves: [LogIndex] { accounts.homes.moving.map { accounts.homes[$0]!.since } }
+    package var latestMove: LogIndex { accounts.homes.moving.last.map { accounts.homes[$0]!.since } ?? 0 }
+
+    /// The rules whose keys a range's owner must still write down, by their hashes.
+    package func rulesLeaving(_ range: RangeID) -> [UInt64] {
+        accounts.homes.moving.filter { accounts.homes[$0]!.since > ranges[range].followed }
+    }
+
+    /// Whether the log needs a batch to take keys over, or to give them their rules' new rates.
+    package var awaitsBatch: Bool {
+        accounts.hasChangedRules
+            || !accounts.homes.moving.isEmpty
+                && RangeID.all.contains { !accounts.homes.due(in: $0, followed: ranges[$0].followed).isEmpty }
+    }
+
+    /// Moves the rules that need the log by what they say. Those that are not `known` have no keys at any owner.
+    mutating func moveRules(known: Set<String>) {
+        guard format >= .rates else { return }
+        let names: [String] = rules.map(\.rule.name) + deletedRules.entries.map(\.rule.rule.name)
+        accounts.homes.keep(only: Set(names.map { accounts.hash(ofRule: $0) }))
+        for rule in rules.map(\.rule) where rule.needsLog {
+            let hash: UInt64 = accounts.hash(ofRule: rule.name)
+            accounts.homes.move(hash, for: .rule, at: applied, isNew: !known.contains(rule.name))
+        }
+    }
+
+    /// The rules that are in force, or whose buckets may not have refilled since they were deleted.
+    var knownRules: Set<String> { Set(rules.map(\.rule.name) + deletedRules.entries.map(\.rule.rule.name)) }
+
+    /// Takes over the keys that their owners have written down. Call it right after a batch.
+    mutating func takeOverKeys() {
+        var taken: Int = 0
+        for range in RangeID.all where !accounts.homes.moving.isEmpty && taken < ReplicatedState.keysPerBatch {
+            let due: [UInt64] = accounts.homes.due(in: range, followed: ranges[range].followed)
+            guard !due.isEmpty else { continue }
+            taken += takeOverKeys(of: due, in: range)
+            accounts.tookOver(due, from: range, doubt: doubt(in: range))
+        }
+    }
+
+    private mutating func takeOverKeys(of rules: [UInt64], in range: RangeID) -> Int {
+        let byLimit = Dictionary(rules.map { (LimitTag.limit(ofRule: $0), $0) }) { first, _ in first }
+        func rule(of tag: LimitTag) -> UInt64? { byLimit[tag.isOfCaller ? LimitTag.limit(ofRule: 0) : tag.limit] }
+        let keys: [BucketID] = ranges[range].bounds.keys { rule(of: $0) != nil }
+        for id in keys {
+            let bound: Bound = ranges[range].bounds[id]!
+            // As at a new owner, the margin allows for the clocks of those that still have allowances.
+            guard case let time = bound.time + parameters.margin - ranges[range].stamp, time > 0 else { continue }
+            accounts.inherit(
+                .init(of: id, rule: rule(of: bound.tag)!, plan: bound.tag.plan, rate: bound.tag.tokenTime, time: time))
+        }
+        return keys.count
+    }
+
+    /// For how long ``usageWithoutBound(of:predecessors:axis:)`` may find any in a range.
+    private func doubt(in range: RangeID) -> Int64 {
+        let largest: Int64 = ranges[range].wideFloor == .never ? 0 : rules.map(\.rule.limit.tolerance).max() ?? 0
+        let ends: [AxisTime] = [
+            ranges[range].floor + ClusterParameters.quietTime,
+            ranges[range].wideFloor + parameters.wideSlack(tolerance: largest, exact: false),
+            ranges[range].bounds.tags.hasUntagged ? ranges[range].bounds.highest : .never,
+        ]
+        return ends.max()! + parameters.margin - ranges[range].stamp
+    }
+
+    /// The virtual time that a key may have used at its owners, although no bound of its rule says so: the slack of an
+    /// owner that has crashed, and the bounds from before log format 11. The range's axis has reached `axis`.
+    package func usageWithoutBound(
+        of bucket: RequestedBucket, predecessors: [RuleDirectory.Predecessor], axis: AxisTime
+    ) -> Int64 {
+        let (range, terms): (RangeID, BucketTerms) = (bucket.range, bucket.terms)
+        let ends: [AxisTime] = [
+            ranges[range].floor + parameters.slack(of: terms),
+            ranges[range].wideFloor + parameters.wideSlack(tolerance: terms.tolerance, exact: terms.isExact),
+            ranges[range].bounds.bound(bucket.id),
+        ]
+        return predecessors.reduce(max(0, ends.max()! + parameters.margin - axis)) { most, old in
+            max(most, terms.time(ofTokensIn: ranges[range].bounds.bound(old.id) - axis, of: old))
+        }
+    }
+}

@@ -1,0 +1,65 @@
+import MillraceLimiterCore
+
+// The log keeps a reservation, so any node can end it.
+
+extension AccountTable {
+    /// Stores a reservation whose tokens were counted. Returns false if too many are open.
+    mutating func keep(_ new: Reserved, paid: [(account: BucketID, credits: Int64)]) -> Bool {
+        var (reserved, paid) = (new, paid)
+        for (i, part) in new.parts.enumerated() {
+            if part.time == 0, let at = paid.firstIndex(where: { $0.account == part.account }) {
+                reserved.parts[i].credits = paid.remove(at: at).credits
+            }
+            if part.time == 0 { reserved.parts[i].time = clock.time }
+            guard var limits = part.limits else { continue }
+            if case .rule(let rule, let plan) = limits, let policy = policies[rule] {
+                limits = .rule(rule, plan: tier(of: part.account, in: policy, requested: plan).tier.id)
+            }
+            var all: ShortList<CounterTerms> = allCounters(of: part.account, by: limits)
+            guard all.first?.tokens != nil else { continue }
+            all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
+            (reserved.parts[i].limits, reserved.parts[i].counters) = (limits, all.map(\.id))
+        }
+        let deadline: Int64 = min(clock.steady + reserved.life, Period.latestTime)
+        return reservations.add(reserved.entry(until: deadline), as: reserved.id)
+    }
+
+    /// Ends a reservation, and puts its rest back into the windows that have counted it. Nil if it is not open.
+    mutating func end(reservation id: UInt64, actual: Int64) -> EndedReservation? {
+        guard let entry = reservations.take(id) else { return nil }
+        var ended = EndedReservation(reserved: entry.value, actual: actual)
+        var returned: Int64 = 0
+        for part in entry.value.parts where part.cost > 0 {
+            rates.update(part.account, at: clock.refill.time) { $0.takeBack(max(0, part.cost - actual), of: id) }
+        }
+        for part in entry.value.parts where actual < part.cost {
+            let (tokens, isLate) = putBack(part.cost - actual, of: part)
+            if isLate { ended.result.isAfterFinalBill = true }
+            returned = max(returned, tokens)
+        }
+        if ended.result.isAfterFinalBill { ended.result.tokens = actual + returned }
+        return ended
+    }
+
+    /// It is late if a quota of the plan that has admitted it keeps the tokens for its bill. Then only those count as
+    /// returned that the plan's other quotas or the key's credits get back.
+    private mutating func putBack(_ rest: Int64, of part: Reserved.Part) -> (returned: Int64, isLate: Bool) {
+        var (credits, isLate, isBack): (Int64, Bool, Bool) = (min(rest, part.credits), false, false)
+        let present: ShortList<CounterTerms> = part.limits.map { allCounters(of: part.account, by: $0) } ?? []
+        for (i, id) in part.counters.enumerated() {
+            guard let id else { continue }
+            let terms: CounterTerms? = present.first { $0.id == id }
+            var isKept: Bool = terms?.period?.isSliding == false
+            if case .freed(let had) = putBack(
+                rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0))
+            {
+                // Other tokens that came back to the window may have freed these credits already.
+                if i == 0 { credits = had }
+                isKept = false
+            }
+            if terms?.tokens != nil { (isLate, isBack) = (isLate || isKept, isBack || !isKept) }
+        }
+        books.addCredits(credits, to: part.account)
+        return (isLate && !isBack ? credits : rest, isLate)
+    }
+}

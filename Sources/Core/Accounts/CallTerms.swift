@@ -1,0 +1,43 @@
+import MillraceBasics
+package import MillraceLimiterCore
+
+/// What a request says when the log decides it whole, with its rate. Requests of log formats 11 and 12 have none, and
+/// count only in quotas.
+package struct CallTerms: Hashable, Sendable, BitwiseCopyable {
+    /// The range of its key.
+    package var range: RangeID
+    package var priority: Priority = .normal
+    /// What its refusal means for its call. A shadow rule's is optional.
+    package var need: JointCall.Need = .required
+    /// The weight of its ``borrower``, from 1 up.
+    package var weight: UInt8 = 1
+    /// How long it may wait for its turn, in nanoseconds.
+    package var maximumWait: Int64 = 0
+    /// Names its holder if the key is busy there; else it is 0.
+    package var borrower: UInt64 = 0
+    /// The virtual time that its key may have used at an owner, beside what a bound of its rule says. The proposing
+    /// node fills it in shortly after a move.
+    package var inherited: Int64 = 0
+
+    package init(range: RangeID) { self.range = range }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(range.rawValue)
+        writer.write(need.rawValue << 2 | (priority == .critical ? 2 : 0) | (borrower == 0 ? 0 : 1))
+        writer.write(varying: maximumWait)
+        writer.write(varying: inherited)
+        guard borrower != 0 else { return }
+        writer.write(borrower)
+        writer.write(weight)
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingFailure) {
+        range = try reader.readRange()
+        let bits: UInt8 = try reader.read()
+        guard let known = JointCall.Need(rawValue: bits >> 2) else { throw DecodingFailure("an unknown need") }
+        (need, priority) = (known, bits & 2 == 0 ? .normal : .critical)
+        (maximumWait, inherited) = (try reader.readVarying(upTo: Rule.maximumDelay), try reader.readVarying())
+        guard bits & 1 == 1 else { return }
+        (borrower, weight) = (try reader.read(UInt64.self, otherThan: 0), try reader.read(UInt8.self, otherThan: 0))
+    }
+}

@@ -1,0 +1,143 @@
+import MillraceBasics
+package import MillraceLimiterCore
+
+// Finds the rate of a request, and keeps the keys at the rates that their rules and plans have now.
+
+extension AccountTable {
+    /// A key's rate under a plan; nil if it has none.
+    private func rate(of account: BucketID, in policy: AccountPolicy, tier: AccountPolicy.Tier) -> RateStanding? {
+        guard !tier.isUnlimited, let limit = overrides[account] ?? tier.limit else { return nil }
+        return policy.standing(under: limit)
+    }
+
+    /// What a request finds of its key's rate.
+    enum RateOpening {
+        case none
+        case open(RateRuling)
+        /// Its rule has not arrived in the log yet.
+        case atOwners
+    }
+
+    /// `plan` is the one that decides.
+    func openRate(for request: AccountRequest, _ call: CallTerms, plan: PlanID, at clock: ClusterClock) -> RateOpening {
+        let (now, rule): (Int64, UInt64) = (clock.refill.time, request.limits.rule ?? 0)
+        var standing: RateStanding?
+        var inheritedFrom: RuleHomes.Home?
+        switch request.limits {
+        case .window, .windowInRule: return .none
+        case .ownRate(_, let terms):
+            standing = RateStanding(terms: terms, burst: terms.tokens(in: terms.tolerance))
+            inheritedFrom = homes[RuleHomes.ownLimits]
+        case .rule, .rateOfPlan:
+            guard let policy = policies[rule], let tier = policy.index(of: plan) else { return .none }
+            standing = rate(of: request.account, in: policy, tier: policy.tiers[tier])
+        }
+        let home: RuleHomes.Home? = rule == 0 ? nil : homes[rule]
+        guard rule == 0 || home != nil else { return .atOwners }
+        guard let standing else { return .none }
+        guard ((home?.awaited ?? 0) | (inheritedFrom?.awaited ?? 0)) & call.range.bit == 0 else { return .atOwners }
+        let isOwn: Bool = if case .ownRate = request.limits { true } else { false }
+        let full = RateCell(tat: now, rate: TokenTime(standing.terms), rule: isOwn ? 0 : rule, plan: plan.number)
+        return .open(
+            RateRuling(
+                rates.bucket(of: request.account, at: now), or: full, under: standing,
+                inherited: now < home?.inheritsUntil ?? 0 ? call.inherited : 0, at: now))
+    }
+
+    /// Whether a rule's keys may have usage that the log could not take over with their bounds.
+    package func mayInherit(_ rule: UInt64) -> Bool {
+        homes[rule].map { $0.awaited != 0 || clock.refill.time < $0.inheritsUntil } ?? true
+    }
+
+    // MARK: Changes of rules and keys
+
+    /// Lets a key's usage drain at the rate of its stored plan, or else of `plan`. Without a rate, it drains as before.
+    private func follow(_ bucket: inout LoggedBucket, of account: BucketID, plan: UInt32) {
+        guard let policy = policies[bucket.cell.rule] else { return }
+        let stored: Int? = storedPlan(of: account).flatMap(policy.index)
+        let tier: AccountPolicy.Tier = policy.tiers[stored ?? policy.tiers.firstIndex { $0.id.number == plan } ?? 0]
+        guard let rate = rate(of: account, in: policy, tier: tier) else { return }
+        bucket.putInForce(TokenTime(rate.terms))
+        bucket.cell.plan = tier.id.number
+    }
+
+    /// Notes that these rules may have other rates.
+    package mutating func noteChange(ofRules names: [String]) {
+        rates.changedRules.formUnion(names.map { hash(ofRule: $0) }.filter { homes[$0] != nil })
+    }
+
+    /// Whether a batch is due, because keys wait for their rules' new rates.
+    package var hasChangedRules: Bool { !rates.changedRules.isEmpty }
+
+    mutating func followChangedRules() {
+        let (known, now): (RateTable, Int64) = (rates, clock.refill.time)
+        rates.changedRules = []
+        known.forEachKey(of: known.changedRules, at: now) { account, cell in
+            var bucket: LoggedBucket = known.bucket(of: account, at: now)!
+            follow(&bucket, of: account, plan: cell.plan)
+            if (bucket.cell.rate, bucket.cell.plan) != (cell.rate, cell.plan) { rates.store(bucket, as: account) }
+        }
+    }
+
+    /// Takes the plan that a key has after an operator has stored or removed one.
+    mutating func followPlan(_ plan: PlanID, of account: BucketID) {
+        guard var bucket = rates.bucket(of: account, at: clock.refill.time) else { return }
+        follow(&bucket, of: account, plan: plan.number)
+        bucket.cell.plan = plan.number
+        rates.store(bucket, as: account)
+    }
+
+    /// Fills a key's bucket. While usage may still come from the owners, a cell must say that it is void.
+    mutating func resetRate(of account: BucketID, rule: UInt64) {
+        guard let home = homes[rule], mayInherit(rule) else { return rates.store(nil, as: account) }
+        let now: Int64 = clock.refill.time
+        var bucket = LoggedBucket(
+            RateCell(tat: now, rate: TokenTime(interval: 1, unit: 1), rule: rule, plan: 0), at: now)
+        bucket.reset(rememberedUntil: max(home.inheritsUntil, home.awaited == 0 ? 0 : now + Rule.maximumDelay))
+        rates.store(bucket, as: account)
+    }
+
+    // MARK: The move
+
+    /// What a key has used at its owner, as virtual time from now on.
+    package struct Inheritance {
+        let account: BucketID
+        let rule: UInt64
+        let plan: UInt32
+        let rate: TokenTime
+        let time: Int64
+
+        package init(of account: BucketID, rule: UInt64, plan: UInt32, rate: TokenTime, time: Int64) {
+            (self.account, self.rule, self.plan, self.rate, self.time) = (account, rule, plan, rate, time)
+        }
+    }
+
+    /// Takes over a key. Call it right after a batch, whose time is later than all that its owner has handed out.
+    package mutating func inherit(_ key: Inheritance) {
+        let now: Int64 = clock.refill.time
+        let full = RateCell(tat: now, rate: key.rate, rule: key.rule, plan: key.plan)
+        var bucket: LoggedBucket = rates.bucket(of: key.account, at: now) ?? LoggedBucket(full, at: now)
+        guard !bucket.cell.wasReset else { return }
+        bucket.inherit(key.rate.convert(key.time, to: bucket.cell.rate))
+        // Before log format 12, bounds did not name their plans. Such keys are converted at their next use.
+        if key.plan != 0 { follow(&bucket, of: key.account, plan: key.plan) }
+        rates.store(bucket, as: key.account)
+    }
+
+    /// Notes that the log has these rules' keys of one range. For `doubt` nanoseconds, other usage may turn up.
+    package mutating func tookOver(_ rules: [UInt64], from range: RangeID, doubt: Int64) {
+        let until: Int64 = doubt > 0 ? clock.refill.time + min(doubt, Limit.maximumTolerance) : 0
+        for rule in rules { homes.arrived(rule, from: range, inheritsUntil: until) }
+    }
+
+    /// Moves a rule because a request needs the log.
+    mutating func move(for request: AccountRequest, reserves: Bool, at index: LogIndex) {
+        guard let rule = request.limits.rule else { return }
+        let cause: MoveCause =
+            switch request.limits {
+            case .ownRate: .ownLimit
+            default: reserves ? .reservation : request.id != nil ? .idempotencyKey : .severalPermits
+            }
+        if homes.move(rule, for: cause, at: index) { movedRules.append(rule) }
+    }
+}

@@ -1,0 +1,143 @@
+import MillraceBasics
+import MillraceLimiterCore
+
+/// What the log keeps of a key's rate while its bucket is not full. Times are those of the ``RefillClock``.
+struct RateCell: Hashable, Sendable, BitwiseCopyable {
+    /// When all that the key has used will have drained.
+    var tat: Int64
+    /// After this time, the key is as if it had never been used.
+    var keptUntil: Int64 = 0
+    /// The rate in force.
+    var rate: TokenTime
+    /// The hash of its rule; 0 if its callers bring the rate.
+    var rule: UInt64
+    /// The ``PlanID/number`` of the plan whose rate is in force; 0 if that is not known.
+    var plan: UInt32
+    /// Whether it was reset, so that no usage from its time at the owners comes back.
+    var wasReset: Bool = false
+}
+
+/// A key's token bucket in the log, at one moment (design, "In the log").
+///
+///     usage = tat - now + lent
+///
+/// A request passes if the usage and its cost fit the burst. Lent tokens do not drain. What their holder has spent
+/// joins the `tat` when the loan ends, which is later than it was spent, and counting late never admits more.
+struct LoggedBucket: Sendable {
+    var cell: RateCell
+    var pledges = Pledges()
+    private let now: Int64
+
+    /// A stored bucket, as it is at `now`.
+    init(_ cell: RateCell, _ pledges: Pledges = Pledges(), at now: Int64) {
+        (self.cell, self.pledges, self.now) = (cell, pledges, now)
+        // Nobody has said what became of these, so all their tokens were spent.
+        while let loan = self.pledges.loans.first, loan.until <= now {
+            add(cell.rate.time(of: self.pledges.loans.removeFirst().tokens), at: loan.until)
+        }
+        self.cell.tat = min(max(self.cell.tat, now), now + 2 * Limit.maximumTolerance)
+        self.pledges.dropPassed(at: now)
+    }
+
+    private mutating func add(_ time: Int64, at moment: Int64) {
+        cell.tat = min((Amount(max(cell.tat, moment)) + time).value, moment + 2 * Limit.maximumTolerance)
+    }
+
+    /// The virtual time of the tokens that are used and have not drained.
+    var used: Int64 { cell.tat - now }
+    var lent: Int64 { cell.rate.time(of: pledges.loans.reduce(0) { (Amount($0) + $1.tokens).value }) }
+    var hasTurns: Bool { !pledges.turns.isEmpty }
+
+    /// The cell to store. It stays until its loans would have drained.
+    var stored: RateCell {
+        var kept: RateCell = cell
+        kept.keptUntil = max(cell.keptUntil, (Amount(max(cell.tat, pledges.loans.last?.until ?? 0)) + lent).value)
+        return kept
+    }
+
+    /// Writes the same tokens down in another rate. Turns keep their times, and stay used from now on.
+    mutating func putInForce(_ rate: TokenTime) {
+        guard rate != cell.rate else { return }
+        let (old, now): (TokenTime, Int64) = (cell.rate, now)
+        let turns: Set<UInt64> = Set(pledges.turns.takeAll().map(\.id))
+        (cell.tat, cell.rate) = (now + old.convert(used, to: rate), rate)
+        pledges.places.removeAll { turns.contains($0.id) }
+        pledges.places = pledges.places.map { .init(id: $0.id, end: now + old.convert($0.end - now, to: rate)) }
+        pledges.shares = Shares()
+    }
+
+    /// Counts at least so much as used, because an owner may have handed it out.
+    mutating func inherit(_ time: Int64) { cell.tat = max(cell.tat, now + min(time, 2 * Limit.maximumTolerance)) }
+
+    /// Forgets what the key has used. The cell stays until `time`, to say so.
+    mutating func reset(rememberedUntil time: Int64) {
+        (cell.tat, cell.keptUntil, cell.wasReset, pledges) = (now, time, true, Pledges())
+    }
+
+    // MARK: Taking
+
+    mutating func take(_ time: Int64) { add(time, at: now) }
+
+    /// Notes that the tokens that were just taken may come back under this id.
+    mutating func keepPlace(as id: UInt64) {
+        if pledges.places.count < Pledges.maximumPlaces { pledges.places.append(.init(id: id, end: cell.tat)) }
+    }
+
+    /// Notes that the tokens that were just taken are due later.
+    mutating func addTurn(_ turn: Pledges.Turn) {
+        guard pledges.places.count < Pledges.maximumPlaces else { return }
+        keepPlace(as: turn.id)
+        pledges.turns.append(turn)
+    }
+
+    /// The first turn whose caller has left that a request can have. It goes unchanged, so no later turn moves.
+    func deadTurn(for time: Int64, tolerance: Int64, within wait: Int64) -> Int? {
+        pledges.turns.firstIndex { $0.isDead && time <= $0.time && $0.tolerance == tolerance && $0.due - now <= wait }
+    }
+
+    mutating func revive(turn: Int, as id: UInt64) {
+        if let at = pledges.places.firstIndex(where: { $0.id == pledges.turns[turn].id }) { pledges.places[at].id = id }
+        (pledges.turns[turn].id, pledges.turns[turn].isDead) = (id, false)
+    }
+
+    mutating func lend(_ loan: Pledges.Loan) {
+        precondition(!hasTurns, "a loan could be spent ahead of a turn")
+        pledges.loans.append(loan)
+    }
+
+    // MARK: Tokens that come back
+
+    /// Ends a loan of which so many tokens were not spent. Returns false if there is no such loan.
+    mutating func endLoan(_ id: Int64, unspent: Int64) -> Bool {
+        guard let at = pledges.loans.firstIndex(where: { $0.id == id }) else { return false }
+        let loan: Pledges.Loan = pledges.loans.remove(at: at)
+        take(cell.rate.time(of: loan.tokens - unspent))
+        pledges.shares.count(-cell.rate.time(of: min(unspent, loan.tokens)), for: loan.borrower)
+        return true
+    }
+
+    /// Takes back a turn, or as much of a reservation's rest as has not drained, unless a later turn waits.
+    mutating func takeBack(_ tokens: Int64, of id: UInt64) {
+        guard let at = pledges.turns.firstIndex(where: { $0.id == id }) else {
+            return free(hasTurns ? 0 : cell.rate.time(ofReturned: tokens), of: id)
+        }
+        pledges.turns[at].isDead = true
+        while let last = pledges.turns.last, last.isDead { free(pledges.turns.removeLast().time, of: last.id) }
+    }
+
+    /// Takes back tokens that a caller returns by their number alone.
+    mutating func takeBack(_ tokens: Int64) {
+        guard !hasTurns else { return }
+        cell.tat -= min(used, cell.rate.time(ofReturned: tokens))
+        for i in pledges.places.indices { pledges.places[i].end = min(pledges.places[i].end, cell.tat) }
+    }
+
+    /// Tokens drain in the order in which they were taken. So those behind the freed ones move up.
+    private mutating func free(_ time: Int64, of id: UInt64) {
+        guard let at = pledges.places.firstIndex(where: { $0.id == id }) else { return }
+        let back: Int64 = max(0, min(time, pledges.places.remove(at: at).end - now, used))
+        cell.tat -= back
+        for i in at..<pledges.places.count { pledges.places[i].end -= back }
+        assert(cell.tat >= now, "more came back than was used")
+    }
+}

@@ -1,0 +1,101 @@
+import MillraceBasics
+import MillraceLimiterCore
+
+/// What a key's rate has promised beside its `tat`. Most keys have nothing of it. Times are those of the
+/// ``RefillClock``.
+struct Pledges: Sendable {
+    /// The tokens of a reservation or a turn, until they have drained.
+    struct Place: Sendable {
+        var id: UInt64
+        var end: Int64
+    }
+
+    /// A call that waits. Its tokens are used already, and its time is final.
+    struct Turn: Sendable {
+        var id: UInt64
+        /// The virtual time of its tokens, and of the burst that it has waited for.
+        var time: Int64
+        var tolerance: Int64
+        var due: Int64
+        /// Whether its caller has left while a later turn waits.
+        var isDead: Bool = false
+    }
+
+    /// Tokens that a holder may spend without asking.
+    struct Loan: Sendable {
+        /// The ``AccountAnswer/time`` at which they were lent.
+        var id: Int64
+        var tokens: Int64
+        /// By when its holder has ended it, unless that has crashed.
+        var until: Int64
+        var borrower: UInt64
+    }
+
+    /// Each list is in the order in which its entries were made.
+    var places: [Place] = []
+    var turns: [Turn] = []
+    var loans: [Loan] = []
+    var shares = Shares()
+
+    /// The tokens of a key's further reservations and turns stay used.
+    static let maximumPlaces: Int = 16_384
+    static let maximumLoans: Int = 1_024
+
+    var count: Int { places.count + loans.count + shares.members.count }
+
+    mutating func dropPassed(at now: Int64) {
+        guard count > 0 else { return }
+        if places.first?.end ?? .max <= now { places.removeFirst(places.prefix { $0.end <= now }.count) }
+        if turns.contains(where: { $0.due <= now }) { turns.removeAll { $0.due <= now } }
+        shares.dropSatisfied(at: now)
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(each: places) { writer, place in
+            writer.write(place.id)
+            writer.write(place.end)
+        }
+        writer.write(each: turns) { writer, turn in
+            writer.write(turn.id)
+            for time in [turn.time, turn.tolerance, turn.due] { writer.write(varying: time) }
+            writer.write(turn.isDead)
+        }
+        writer.write(each: loans) { writer, loan in
+            for number in [loan.id, loan.tokens, loan.until] { writer.write(varying: number) }
+            writer.write(loan.borrower)
+        }
+        shares.encode(into: &writer)
+    }
+}
+
+extension Pledges {
+    init(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(limit: Pledges.maximumPlaces, bytesEach: 16)) {
+            places.append(try Place(id: reader.read(), end: reader.readRefillTime()))
+        }
+        for _ in 0..<(try reader.readCount(limit: Pledges.maximumPlaces, bytesEach: 12)) {
+            turns.append(
+                try Turn(
+                    id: reader.read(), time: reader.readVarying(), tolerance: reader.readVarying(),
+                    due: reader.readVarying(), isDead: reader.readBool()))
+        }
+        for _ in 0..<(try reader.readCount(limit: Pledges.maximumLoans, bytesEach: 11)) {
+            loans.append(
+                try Loan(
+                    id: reader.readVarying(), tokens: reader.readVarying(upTo: Quota.maximumTokens),
+                    until: reader.readVarying(upTo: ByteReader.latestEnd), borrower: reader.read()))
+        }
+        shares = try Shares(from: &reader)
+    }
+}
+
+extension ByteReader {
+    /// A time at which tokens will have drained.
+    mutating func readRefillTime() throws(DecodingFailure) -> Int64 {
+        let time: Int64 = try read()
+        guard time >= 0 else { throw DecodingFailure("no bucket refills at \(time)") }
+        return time
+    }
+}

@@ -1,0 +1,116 @@
+import MillraceLimiterCore
+
+/// What a key's rate says to a group of equal requests. It has two steps, since quotas may admit fewer of them.
+struct RateRuling: Sendable {
+    /// The bucket under the requests' rate.
+    private(set) var bucket: LoggedBucket
+    /// The figures for the answer.
+    private(set) var standing: RateStanding
+    /// How many of the requests the rate admits.
+    private(set) var fitting: UInt32 = 0
+    /// Whether they cost more than the bucket can ever hold.
+    private(set) var neverPasses: Bool = false
+    /// Whether the bucket must be stored.
+    private(set) var isChanged: Bool = false
+    /// Whether the key has no cell yet.
+    let isNew: Bool
+    /// Whether the key's usage was written down under another rate or plan.
+    private let isOtherRate: Bool
+    /// The virtual time of one request.
+    private var time: Int64 = 0
+    private var deadTurn: Int?
+    private let now: Int64
+
+    /// A loan is at most what is left divided by this, so that other holders do not go short.
+    private static let lendingDivisor: Int64 = 4
+
+    /// Opens a key's bucket under a rate. `full` is its cell if it has used nothing.
+    init(_ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at now: Int64) {
+        bucket = known ?? LoggedBucket(full, at: now)
+        (standing, isNew, self.now) = (rate, known == nil, now)
+        isOtherRate = (bucket.cell.rate, bucket.cell.rule, bucket.cell.plan) != (full.rate, full.rule, full.plan)
+        bucket.putInForce(full.rate)
+        (bucket.cell.rule, bucket.cell.plan) = (full.rule, full.plan)
+        if !bucket.cell.wasReset { bucket.inherit(inherited) }
+        standing.lent = bucket.lent
+        standing.usage = min(bucket.used + standing.lent, 2 * Limit.maximumTolerance)
+    }
+
+    /// Finds out how many requests fit. Each asks for `cost` tokens, on top of `earlier` ones of its call.
+    mutating func judge(_ request: AccountRequest, _ call: CallTerms, cost: Int64, earlier: Int64) {
+        let (terms, total): (BucketTerms, Int64) = (standing.terms, (Amount(cost) + earlier).value)
+        (fitting, standing.earlier) = (request.count, earlier)
+        guard cost > 0, request.purpose == .take || request.purpose == .charge else { return }
+        let isCharge: Bool = request.purpose == .charge
+        guard let needed = isCharge ? terms.time(ofCharge: total) : terms.time(of: total, for: call.priority) else {
+            (fitting, neverPasses, standing.isShort) = (0, true, true)
+            return
+        }
+        time = needed
+        let room: Int64 = isCharge ? terms.tolerance : terms.room(for: call.priority)
+        // A full bucket stores no more tokens, so it must not keep any from a request.
+        if !isCharge { standing.closed = min(bucket.pledges.shares.closed(to: call.borrower, room: room), room - time) }
+        // A turn would use up a reserve. And a loan may be spent just before the turn, so both must fit the burst.
+        let mayWait: Bool = room == terms.tolerance && request.count == 1 && standing.lent + time <= room
+        let wait: Int64 = isCharge ? terms.maximumDebt : mayWait ? call.maximumWait : 0
+        let lacking: Int64 = standing.usage + time - room
+        if lacking > 0, !isCharge, wait > 0 { deadTurn = bucket.deadTurn(for: time, tolerance: room, within: wait) }
+        if deadTurn == nil {
+            let free: Int64 = room + wait - standing.closed - standing.usage
+            fitting = UInt32(min(Int64(request.count), max(0, free) / time))
+        }
+        standing.isShort = fitting < request.count
+    }
+
+    /// How many tokens the key can lend after so many requests have passed.
+    func lendable(to call: CallTerms, after admitted: UInt32) -> Int64 {
+        guard !bucket.hasTurns, bucket.pledges.loans.count < Pledges.maximumLoans else { return 0 }
+        let room: Int64 = standing.terms.room(for: .normal)
+        let closed: Int64 = bucket.pledges.shares.closed(to: call.borrower, room: room)
+        let left: Int64 = room - closed - standing.usage - Int64(admitted) * time
+        return standing.terms.tokens(in: left / RateRuling.lendingDivisor)
+    }
+
+    /// Makes the changes that follow from the answer. `keepsPlaces` says whether there is memory for pledges.
+    mutating func carryOut(
+        _ answer: AccountAnswer, to request: AccountRequest, _ call: CallTerms, keepsPlaces: Bool, drift: DriftBound
+    ) {
+        switch request.purpose {
+        case .reset: bucket.reset(rememberedUntil: bucket.cell.keptUntil)
+        case .giveBack:
+            bucket.takeBack((Amount(request.cost) * Int64(request.count)).value)
+            standing.usage = min(bucket.used + standing.lent, standing.usage)
+        case .take, .charge:
+            if answer.admitted > 0, time > 0 { spend(answer, to: request, keepsPlaces: keepsPlaces) }
+        }
+        if answer.lent > 0 {
+            let until: Int64 = now + drift.longest(AccountAnswer.maximumLife) + AccountAnswer.returningTime
+            bucket.lend(.init(id: answer.time, tokens: answer.lent, until: until, borrower: call.borrower))
+        }
+        let granted: Int64 = Int64(answer.admitted) * time + bucket.cell.rate.time(of: answer.lent)
+        if granted > 0 { bucket.pledges.shares.count(granted, for: call.borrower) }
+        // A refused request puts its rate in force too, unless it is blocked or can never pass.
+        let reachesRate: Bool = time > 0 && answer.refusal != .blocked
+        let gives: Bool = request.purpose == .reset || request.purpose == .giveBack
+        isChanged = granted > 0 || !isNew && (gives || reachesRate && isOtherRate)
+        if reachesRate, !isNew, fitting == answer.admitted, standing.isShort, call.borrower != 0, keepsPlaces,
+            bucket.pledges.shares.noteShort(call.borrower, weight: Int64(call.weight), at: now)
+        {
+            isChanged = true
+        }
+    }
+
+    private mutating func spend(_ answer: AccountAnswer, to request: AccountRequest, keepsPlaces: Bool) {
+        let id = UInt64(answer.time)
+        if let deadTurn {
+            bucket.revive(turn: deadTurn, as: id)
+            (standing.dueIn, standing.usage) = (bucket.pledges.turns[deadTurn].due - now, max(0, standing.usage - time))
+            return
+        }
+        bucket.take(Int64(answer.admitted) * time)
+        let tolerance: Int64 = standing.terms.tolerance
+        standing.dueIn = max(0, standing.usage + Int64(answer.admitted) * time - tolerance)
+        guard standing.dueIn > 0, request.purpose == .take, keepsPlaces else { return }
+        bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn))
+    }
+}

@@ -1,0 +1,113 @@
+package import MillraceBasics
+package import MillraceLimiterCore
+
+/// The time by which the log's buckets refill (design, "The clock of rates").
+///
+/// It never gains on real time, so no rate admits too much. It also loses none to an election or an outage.
+///
+/// A *run* is a stretch in which one leader reads one clock that it trusts. Within a run, this clock is a straight line
+/// of the leader's. So any node can work out a time that the line has reached, even long after the leader has died. The
+/// next run begins at that time. Time that was lost before a run is never made up, since calls were decided meanwhile.
+package struct RefillClock: Hashable, Sendable {
+    /// What a leader says with each batch.
+    package struct Reading: Hashable, Sendable {
+        /// A number that no other run has.
+        package var run: UInt64
+        /// The real time that has passed at least since the run began, in nanoseconds.
+        package var elapsed: Int64
+        /// How far earlier runs would have come by now. Only that of the log's last run counts, and only once.
+        package var estimates: [Estimate] = []
+
+        package static let maximumEstimates: Int = 2
+
+        package init(run: UInt64, elapsed: Int64) { (self.run, self.elapsed) = (run, elapsed) }
+    }
+
+    /// A time that a run has reached at least.
+    package struct Estimate: Hashable, Sendable {
+        package var run: UInt64
+        package var time: Int64
+        /// False if it rests on one machine's wall clock, because that has rebooted.
+        package var isCertain: Bool
+
+        package init(run: UInt64, time: Int64, isCertain: Bool) {
+            (self.run, self.time, self.isCertain) = (run, time, isCertain)
+        }
+
+        /// The same, after a clock of this process has counted so many nanoseconds. The leader's clock may be slower,
+        /// and the leader has allowed for drift too.
+        package func after(_ passed: Int64, drift: DriftBound) -> Estimate {
+            let gain: Int64 = max(0, drift.shortest(max(0, drift.shortest(max(0, passed)))))
+            return Estimate(run: run, time: min(Period.latestTime, (Amount(time) + gain).value), isCertain: isCertain)
+        }
+    }
+
+    /// In nanoseconds.
+    package internal(set) var time: Int64 = 0
+    /// 0 if the last batch had no reading.
+    package private(set) var run: UInt64 = 0
+    /// The ``time`` at which the run began.
+    private var origin: Int64 = 0
+
+    /// How far the wall clocks of a majority may gain during an outage, in nanoseconds.
+    package static let wallTolerance: Int64 = 1_000_000_000
+
+    /// Takes a batch's reading. `wallPassed` is how far a majority's wall clocks have come since the last batch.
+    mutating func advance(by batch: ClockReading, wallPassed: Int64) {
+        var start: Amount = Amount(time) + batch.passed
+        guard let reading = batch.refill else {
+            (time, run) = (min(Period.latestTime, start.value), 0)
+            return
+        }
+        if reading.run != run {
+            let byWall: Amount = Amount(time) + wallPassed - RefillClock.wallTolerance
+            for estimate in reading.estimates where estimate.run == run && run != 0 {
+                start = max(start, estimate.isCertain ? Amount(estimate.time) : min(Amount(estimate.time), byWall))
+            }
+            (run, origin) = (reading.run, min(Period.latestTime, start.value) - reading.elapsed)
+        }
+        time = max(time, min(Period.latestTime, origin + reading.elapsed))
+    }
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(time)
+        writer.write(run)
+        writer.write(origin)
+    }
+}
+
+extension RefillClock {
+    init(from reader: inout ByteReader) throws(DecodingFailure) {
+        (time, run, origin) = (try reader.readTime(), try reader.read(), try reader.read())
+        guard origin.magnitude <= ByteReader.latestEnd else { throw DecodingFailure("no run began at \(origin)") }
+    }
+}
+
+extension ByteWriter {
+    package mutating func write(_ estimate: RefillClock.Estimate) {
+        write(estimate.run)
+        write(estimate.time)
+        write(estimate.isCertain)
+    }
+
+    mutating func write(_ reading: RefillClock.Reading) {
+        write(reading.run)
+        write(varying: reading.elapsed)
+        write(UInt8(reading.estimates.count))
+        for estimate in reading.estimates { write(estimate) }
+    }
+}
+
+extension ByteReader {
+    package mutating func readRefillEstimate() throws(DecodingFailure) -> RefillClock.Estimate {
+        try RefillClock.Estimate(run: read(), time: readTime(), isCertain: readBool())
+    }
+
+    mutating func readRefillReading() throws(DecodingFailure) -> RefillClock.Reading {
+        var reading = try RefillClock.Reading(run: read(), elapsed: readVarying(upTo: Period.latestTime))
+        for _ in 0..<(try readVarying(upTo: Int64(RefillClock.Reading.maximumEstimates))) {
+            reading.estimates.append(try readRefillEstimate())
+        }
+        return reading
+    }
+}
