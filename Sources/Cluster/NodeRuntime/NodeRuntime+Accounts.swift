@@ -71,7 +71,8 @@ extension NodeRuntime {
     /// Whether a key of a rule without accounts must ask its account all the same.
     func mayBeBlocked(_ bucket: RequestedBucket, key: KeyBytes) -> Bool {
         guard state.accounts.hasBlocks, bucket.ruleHash != 0, !bucket.isInLog,
-            let id = holder.identity(of: bucket, key: key)?.id else {
+            let id = holder.identity(of: bucket, key: key)?.id
+        else {
             return false
         }
         return state.accounts.mayBeBlocked(id)

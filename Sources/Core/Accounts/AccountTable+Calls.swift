@@ -26,7 +26,9 @@ extension AccountTable {
         // What is said of the reservation.
         var word = AccountAnswer(.withheld)
 
-        let needs: [(JointCall.Need, Bool)] = zip(permits, answers).map { ($0.terms?.need ?? .required, $1.admitted > 0) }
+        let needs: [(JointCall.Need, Bool)] = zip(permits, answers).map {
+            ($0.terms?.need ?? .required, $1.admitted > 0)
+        }
         if let obstacle = answers.first(where: \.isRepeat) ?? answers.first(where: { !$0.isDecision }) {
             restore(before)
             answers = permits.map { answer(to: $0, stoppedBy: obstacle, drift: drift) }
@@ -82,7 +84,9 @@ extension AccountTable {
         }
         for i in permits.indices {
             // Under two plans, credits may pay for less than the sums say.
-            if answers[i].admitted > 0 { answers[i] = tried[i].admitted > 0 ? look(at: permits[i], drift: drift) : tried[i] }
+            if answers[i].admitted > 0 {
+                answers[i] = tried[i].admitted > 0 ? look(at: permits[i], drift: drift) : tried[i]
+            }
             answers[i].blockedUntil = blockedUntil(permits[i].account, at: clock) ?? 0
             answers[i].counted = min(answers[i].counted, permits[i].cost)
         }
@@ -97,7 +101,8 @@ extension AccountTable {
     }
 
     /// The answer to each permit of a call that the log knows already, or cannot decide.
-    private func answer(to permit: AccountRequest, stoppedBy obstacle: AccountAnswer, drift: DriftBound) -> AccountAnswer
+    private func answer(to permit: AccountRequest, stoppedBy obstacle: AccountAnswer, drift: DriftBound)
+        -> AccountAnswer
     {
         guard obstacle.isRepeat else { return AccountAnswer(obstacle.refusal) }
         var answer: AccountAnswer = look(at: permit, id: permit.id, drift: drift)

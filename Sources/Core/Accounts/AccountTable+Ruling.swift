@@ -94,7 +94,9 @@ extension AccountTable {
             policy.forEachCounter(
                 of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
             ) {
-                if case .rule = request.limits, $0.tokens != nil || !windows.isEmpty { windows.append(window($0, at: clock)) }
+                if case .rule = request.limits, $0.tokens != nil || !windows.isEmpty {
+                    windows.append(window($0, at: clock))
+                }
             }
             if request.cost > 0 || request.want > 0, !windows.isEmpty { answer.counters = policy.counters }
             (blockFor, mayLend) = (policy.blockFor, mayLend && (policy.lendsQuotas || !knowsCalls))
@@ -162,7 +164,8 @@ extension AccountTable {
                 answer.windows = ShortList(windows.lazy.compactMap(\.figures))
                 ruling.answer = answer
                 ruling.joinsTurn =
-                    known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0 && request.terms == nil
+                    known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0
+                    && request.terms == nil
                 return
             }
             if earlier != nil { spare(&windows, thatHave: call, in: &answer) }
@@ -184,7 +187,8 @@ extension AccountTable {
         {
             answer.lent = min(request.want, max(0, room - max(0, answer.counted)) / AccountTable.lendingDivisor)
             if let rate {
-                let most: Int64 = rates.hasRoomForPledges ? rate.lendable(to: request.terms!, after: answer.admitted) : 0
+                let most: Int64 =
+                    rates.hasRoomForPledges ? rate.lendable(to: request.terms!, after: answer.admitted) : 0
                 answer.lent = min(answer.lent, most, Quota.maximumTokens)
             }
         }

@@ -148,7 +148,9 @@ package struct AccountTable: ~Copyable {
     mutating func store(_ ruling: Ruling, about request: AccountRequest, reservation: UInt64? = nil) {
         if let rate = ruling.rate, rate.isChanged {
             var bucket: LoggedBucket = rate.bucket
-            if let reservation, ruling.answer.admitted > 0, rates.hasRoomForPledges { bucket.keepPlace(as: reservation) }
+            if let reservation, ruling.answer.admitted > 0, rates.hasRoomForPledges {
+                bucket.keepPlace(as: reservation)
+            }
             rates.store(bucket, as: request.account)
         }
         var customer: Customer? = request.limits.rule.map {

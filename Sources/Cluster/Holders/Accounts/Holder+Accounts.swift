@@ -136,7 +136,8 @@ extension Holder {
         let ids: [BucketID?] = steps.map { openAccount(for: $0, now: now) }
         // Allowances decide a call only if all its permits have one.
         let borrows: Bool = Set(ids).count == ids.count && ids.allSatisfy { $0.map { isBusy($0) } == true }
-        for case (let id?, let step) in zip(ids, steps) where !step.request.isDemand || !isLent(step.request, store, now) {
+        for case (let id?, let step) in zip(ids, steps)
+        where !step.request.isDemand || !isLent(step.request, store, now) {
             returnAll(of: id, store: store, now: now)
         }
         for case (let id?, let step) in zip(ids, steps) {
@@ -264,7 +265,8 @@ extension Holder {
         }
         decide(asked, by: view, now: now)
         // A call has left its permit's allowance alone if that had enough.
-        let keepsLoan: Bool = asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && accounts.hasLoan(of: account.id)
+        let keepsLoan: Bool =
+            asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && accounts.hasLoan(of: account.id)
         if bucket.mayBeLent, !keepsLoan { beginLoan(view, asked, store: store, now: now) }
         accounts.spareViews.add(view)
         for request in asked.requests { retire(request) }

@@ -23,7 +23,8 @@ extension Holder {
             return decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
         }
         let isOneStep: Bool =
-            request.bucket.isInLog || request.bucket.isAccount && directory?.policy(of: request.bucket)?.hasRates != true
+            request.bucket.isInLog
+            || request.bucket.isAccount && directory?.policy(of: request.bucket)?.hasRates != true
         if isOneStep, !request.bucket.isForRepeats { return submitToAccount(waiting, now: now) }
         calls.ready.append(OpenCall(waiting, permits: permits(of: request)))
     }
@@ -176,7 +177,8 @@ extension Holder {
         switch step.kind {
         case .read, .count, .remember: (call.permits[i].alone, call.permits[i].isCounted) = (decision, true)
         case .take where decision.outcome == .unavailable || decision.isIsolated: call.permits[i].alone = decision
-        case .take: (call.permits[i].rate, call.permits[i].admission) = (decision, step.admission.map { ($0, bucket.id) })
+        case .take:
+            (call.permits[i].rate, call.permits[i].admission) = (decision, step.admission.map { ($0, bucket.id) })
         case .look: call.permits[i].take(look: decision, at: call.permits[i].ownersBucket ?? bucket)
         case .reservation: call.verdict = decision
         case .refund: break

@@ -50,7 +50,9 @@ struct PermitProgress {
         rate = look
         let wait: Int64? = takes ? bucket.wait(for: request.cost, usage: look.usage) : 0
         guard wait ?? .max > (bucket.mayWait ? request.maximumWait : 0) else { return }
-        (rate!.outcome, rate!.retryAfter) = (.limited, wait.map { max(1, Loans.wait($0, borrowed: look.borrowed)) } ?? -1)
+        (rate!.outcome, rate!.retryAfter) = (
+            .limited, wait.map { max(1, Loans.wait($0, borrowed: look.borrowed)) } ?? -1
+        )
     }
 
     /// What its caller is told.

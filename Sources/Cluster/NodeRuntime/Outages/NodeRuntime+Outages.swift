@@ -44,7 +44,8 @@ extension NodeRuntime {
         let stamps: [Stamp] = owner.stamps(state: state, now: now.clock)
         var saved = SavedAxes(cluster: cluster, time: now, stamps: stamps, leftovers: leftovers.batches)
         guard state.format >= .rates else { return saved }
-        saved.refill = refillWatch.estimate(of: state.accounts.clock.refill, drift: state.parameters.drift, now: now.clock)
+        saved.refill = refillWatch.estimate(
+            of: state.accounts.clock.refill, drift: state.parameters.drift, now: now.clock)
         return saved
     }
 
@@ -79,7 +80,9 @@ extension NodeRuntime {
         guard outage == nil else { return reportOutage(now: now) }
         if owesStamps { propose(owner.stamps(state: state, now: now), isCertain: true) }
         owesStamps = false
-        let (age, changes): (Int64, UInt64) = (now - axesSaved.at, owner.anchorChanges &+ state.accounts.clock.refill.run)
+        let (age, changes): (Int64, UInt64) = (
+            now - axesSaved.at, owner.anchorChanges &+ state.accounts.clock.refill.run
+        )
         let isOld: Bool =
             axesSaved.hasFailed
             ? age > NodeRuntime.retryInterval : age > NodeRuntime.savingInterval && state.applied != axesSaved.applied

@@ -41,7 +41,7 @@ struct Shares: Sendable {
     mutating func noteShort(_ holder: UInt64, weight: Int64, at now: Int64) -> Bool {
         guard let at = members.firstIndex(where: { $0.holder == holder }) else {
             guard members.count < Shares.maximumMembers else { return false }
-            members.append(Member(holder: holder, weight: weight, score: 0, shortAt: now))
+            members.append(Member(holder: holder, weight: weight, score: lowest, shortAt: now))
             return true
         }
         guard now - members[at].shortAt > Shares.presence / 4 else { return false }

@@ -178,7 +178,8 @@ package final class AccountView: @unchecked Sendable {
             // A bucket that was not asked belongs to a key whose requests are refused. So it is full, or soon will be.
             let full = Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
             // The request's priority may be another than that of the request which brought the answer.
-            let priority: Priority = decided.map { $0.limit == rate.with(.critical).burst } == true ? .critical : .normal
+            let priority: Priority =
+                decided.map { $0.limit == rate.with(.critical).burst } == true ? .critical : .normal
             limits.append(LimitStanding(rate: answer.rate == nil ? rate : rate.with(priority), decided ?? full))
         }
         for window in answer.windows.indices { limits.append(standing(of: window, after: spent, now: now)) }
