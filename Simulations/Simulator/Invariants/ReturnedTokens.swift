@@ -13,8 +13,6 @@ final class ReturnedTokens: Invariant {
     init() { super.init("ReturnedTokens", admissions: true) }
 
     override func holderKeeps(_ span: HeldSpan, of id: BucketID, _ cluster: SimulatedCluster) {
-        // Only the owner knows the spans of a receipt. ``Promise`` judges them.
-        guard span.receipt == nil else { return }
         let common = kept[id, default: HandedOut()].add(span.start.ns, span.end.ns)
         if common > 0, !cluster.books.mayReturnToVersion(of: id) {
             violated(

@@ -258,10 +258,7 @@ extension SimulatedCluster {
 
     func finishClient(_ i: Int, _ process: SimulatedClient.Process) {
         let now = clients[i].clock.reading(at: time)
-        let (outputs, events) = bookSpending(of: process.store, at: nodes.count + i) {
-            (process.runtime.finish(now: now), beginBooking(process.runtime.takeCallEvents(), at: nodes.count + i))
-        }
-        finishBooking(events, at: nodes.count + i)
+        let outputs = bookSpending(of: process.store, at: nodes.count + i) { process.runtime.finish(now: now) }
         if let directory = outputs.directory { process.directory = directory }
         for decided in outputs.decided { answerClient(i, process, decided) }
         for (number, answer) in outputs.keyAnswers { self.answer(change: number, answer) }

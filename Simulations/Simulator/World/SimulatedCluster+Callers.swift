@@ -1,3 +1,4 @@
+import MillraceClusterState
 import MillraceLimiterCore
 import MillraceNodeRuntime
 
@@ -34,6 +35,21 @@ extension SimulatedCluster {
         } else if let client = caller.client {
             submit(requests, client: client)
         }
+    }
+
+    /// Submits a call on its caller's thread.
+    func submit(_ call: Call, to store: TableStore, now: ClockTime) -> Submission {
+        let submission: Submission = store.submit(call, drift: parameters.drift, now: now)
+        for (span, bucket) in store.spentSpans.takeAll() where call.request.joint != nil && isInBooks(bucket) {
+            for invariant in ofAdmissions { invariant.holderKeeps(span, of: bucket.id, self) }
+            guard store.table.isSettled(span, of: bucket.id) else { continue }
+            for invariant in ofAdmissions { invariant.holderSettled(span, used: span.time, of: bucket, self) }
+        }
+        return submission
+    }
+
+    private func isInBooks(_ bucket: RequestedBucket) -> Bool {
+        scriptAnswers == nil && !quotaCallers.buckets.contains(bucket.id)
     }
 
     /// Lets a runtime finish its events, and books the waiting requests that it has admitted from allowances.

@@ -43,11 +43,10 @@ extension SimulatedCluster {
             key: key.map { Array($0.key.utf8) } ?? [UInt8(draws.below(256, .forgery))])
         let (range, id) = bucket.map { ($0.range, $0.id) } ?? directory.bucket(terms: terms, key: name.key)
         let units = min(2, terms.tolerance / terms.emissionInterval)
-        var waiting = WaitingGroup(
+        let waiting = WaitingGroup(
             firstTicket: extreme() >> 1, count: UInt32(1 + draws.below(20, .forgery)),
             time: terms.emissionInterval * draws.within(0...units, .forgery),
             maximumWait: isReal ? 0 : draws.within(0...Rule.maximumDelay, .forgery))
-        waiting.gathers = draws.chance(permille: 300, .forgery)
         var item = ReportItem(range: range, id: id, terms: terms, used: Int64(extreme() >> 1))
         item.refused = UInt32(truncatingIfNeeded: extreme())
         item.want = Int64(extreme() >> 1)

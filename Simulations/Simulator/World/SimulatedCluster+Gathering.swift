@@ -24,8 +24,6 @@ extension SimulatedCluster {
         let places: [Int]
         var isAnswered: Bool = false
         var awaitsEnd: Bool = false
-        /// Whether each permit that was taken comes back as a number, and not as a span.
-        var isRefundable: [Int: Bool] = [:]
         /// The reserved tokens that it may have used.
         var mustStaySpent: Int64 = 0
         /// What the trace will say of each admitted permit, if it is not returned.
@@ -108,8 +106,6 @@ extension SimulatedCluster {
         for (i, permit) in gatherer.permits.enumerated() {
             let own: Decision = decided.decision.isAllowed ? decided.joint!.decisions[i] : decided.decision
             books.ledgers[gatherer.places[i]].settled(own, cost: permit.cost, node: gatherer.place, at: time)
-            if !own.isAllowed || own.isIsolated { gatherer.isRefundable[i] = false }
-            if gatherer.isRefundable[i] == true { allowRefund(-permit.cost, to: permit.bucket) }
         }
         finish(gatherer, number: decided.number, isAllowed: decided.decision.isAllowed)
         return true
@@ -137,7 +133,6 @@ extension SimulatedCluster {
     private func commit(_ id: UInt64, _ actual: Int64, _ gatherer: Gatherer) {
         let permit: JointCall.Permit = gatherer.permits[0]
         (gatherer.mustStaySpent, gatherer.awaitsEnd) = (min(actual, permit.cost), true)
-        if gatherer.isRefundable[0] == true { allowRefund(permit.cost - gatherer.mustStaySpent, to: permit.bucket) }
         trace.note("commit", at: time, [("cost", .int(permit.cost)), ("actual", .int(actual))])
         traceAdmission(permit, cost: gatherer.mustStaySpent, details: gatherer.details[0])
         submit([Call(ending: id, actual: actual, of: permit.bucket).numbered(id).request], by: gatherer.caller)

@@ -293,13 +293,8 @@ package final class SimulatedCluster {
         let result = body(&process.runtime, now)
         precondition(!process.isCarryingOut, "an event of node \(i + 1) within another one of its events")
         process.isCarryingOut = true
-        let events: [CallEvent] = bookSpending(of: process.store, at: i) {
-            process.runtime.finish(now: now, into: &process.outputs)
-            return beginBooking(process.runtime.takeCallEvents(), at: i) { id in
-                process.outputs.admissions.contains { $0.id == id }
-            }
-        }
-        carryOut(of: i, process, events)
+        bookSpending(of: process.store, at: i) { process.runtime.finish(now: now, into: &process.outputs) }
+        carryOut(of: i, process)
         process.isCarryingOut = false
         let vitals = process.runtime.vitals
         if vitals != process.vitals {
@@ -359,7 +354,7 @@ package final class SimulatedCluster {
     }
 
     /// Carries out the outputs of the process's last event.
-    private func carryOut(of i: Int, _ process: SimulatedNode.Process, _ callEvents: [CallEvent]) {
+    private func carryOut(of i: Int, _ process: SimulatedNode.Process) {
         scriptAnswers?.take(from: &process.outputs)
         for write in process.outputs.writes { enqueue(write, of: i, process) }
         if let image = process.outputs.image {
@@ -392,7 +387,6 @@ package final class SimulatedCluster {
             for invariant in ofMessages { invariant.said(message, by: i, to: target, self) }
         }
         for admission in process.outputs.admissions { record(admission, of: i, process) }
-        finishBooking(callEvents, at: i)
         carryOutForClients(of: i, process)
         if trace.keeps { noteTimesForClients(of: process) }
         answerPlainCallers(from: process)
