@@ -15,13 +15,18 @@ extension Holder {
         conversations[i].unansweredSince = nil
         conversations[i].lastHeard = now
         conversations[i].readings = answer.readings
-        for reading in answer.readings { bracket(reading, sent: conversations[i].firstSent, store: store, now: now) }
+        // An epoch that is not in this node's log cannot be checked. If it were wrong, it would block all later ones.
+        for reading in answer.readings where role.isClient || reading.epoch <= owners.epoch(of: reading.range) {
+            brackets.narrow(
+                by: reading, sent: conversations[i].firstSent, isClient: role.isClient, drift: drift, store: store,
+                now: now)
+        }
         // An owner reads the axes of the ranges that it serves.
         let served: UInt64 = answer.readings.reduce(0) { $0 | $1.range.bit }
         for item in asked where served & item.range.bit == 0 { keepUnheard(item.used, of: item.id, in: item.range) }
         var next: Int = 0
         for item in answer.items where !conversations[i].outdated.contains(item.id) {
-            let bracket = brackets[item.range.index]
+            let bracket = brackets[item.range]
             // Skip items from past epochs: the allowance would be spent against the wrong bracket.
             guard answer.readings.contains(where: { $0.range == item.range && $0.epoch == bracket.epoch }) else {
                 continue
@@ -72,39 +77,8 @@ extension Holder {
         for span in spent { settle(span, used: span.time, of: loan, now: now) }
         guard !isInstalled else { return }
         let whole = HeldSpan(
-            start: allowance.start, end: allowance.end, base: bracket.base, tag: bracket.tag, generation: generation)
+            start: allowance.start, end: allowance.end, base: bracket.base, tag: bracket.tag, generation: brackets.generation)
         settle(whole, used: 0, of: loan, now: now)
-    }
-
-    /// Narrows a range's bracket. When the report was first sent, the axis was at most the answer's reading.
-    private mutating func bracket(
-        _ reading: AxisReading, sent: ClockTime, store: some AllowanceStore, now: ClockTime
-    ) {
-        let base = reading.axis.ns - drift.longest(sent.ns) + 1
-        let index = reading.range.index
-        // An epoch that is not in this node's log cannot be checked. If it were wrong, it would block all later ones.
-        guard role.isClient || reading.epoch <= epochs[index] else { return }
-        // The axis is ahead of the bracket, so one of the clocks stopped or ran at the wrong rate. The old bracket
-        // would stay wrong until the owner changes, so a new one begins.
-        let known = AxisTime(ns: brackets[index].base + drift.longest(now.ns))
-        // A client hears only its node's bracket, which gains on its own if the node's clock is faster.
-        let age: Int64 = role.isClient ? drift.longest(max(0, now - brackets[index].since)) : 0
-        let isContradicted = reading.axis - known > Holder.maximumClockError + (drift.longest(age) - age)
-        if reading.epoch == brackets[index].epoch, !isContradicted {
-            if base < brackets[index].base { (brackets[index].base, brackets[index].since) = (base, sent) }
-            brackets[index].isFromEarlierNode = false
-        } else if reading.epoch >= brackets[index].epoch || brackets[index].isFromEarlierNode {
-            // A client cannot check epochs, so it believes only the node that it is connected to. Otherwise one wrong
-            // epoch from one node would shut out what all other nodes say.
-            if brackets[index].tag == .max {
-                // The tags wrap around, so discard everything stored under an old tag.
-                store.withEachTable { $0.discardAll() }
-                generation &+= 1
-            }
-            brackets[index] = Bracket(epoch: reading.epoch, base: base, tag: brackets[index].tag &+ 1, since: sent)
-        }
-        brackets[index].width = AxisTime(ns: brackets[index].base &+ drift.longest(now.ns)) - reading.axis
-        brackets[index].readAt = now
     }
 
     /// Takes verdicts that came between two answers.
@@ -128,8 +102,8 @@ extension Holder {
         expectDecisions(batch.verdicts.count)
         for verdict in batch.verdicts {
             // A message may name any number of tickets. Skip those that were never given out.
-            guard verdict.firstTicket < nextTicket else { continue }
-            for k in 0..<min(UInt64(verdict.count), nextTicket - verdict.firstTicket) {
+            guard verdict.firstTicket < tickets.next else { continue }
+            for k in 0..<min(UInt64(verdict.count), tickets.next - verdict.firstTicket) {
                 // Each request takes its first verdict. A repeated one finds no ticket.
                 guard let waiting = takeTicket(verdict.firstTicket + k) else { continue }
                 switch verdict.outcome {

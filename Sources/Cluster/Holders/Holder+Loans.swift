@@ -27,7 +27,7 @@ extension Holder {
     /// remainder, and the loan ends.
     mutating func settleSpent(of id: BucketID, returnsRest: Bool = false, store: some AllowanceStore, now: ClockTime) {
         guard var loan = loans[id] else { return }
-        let (tag, scaled) = (brackets[loan.bucket.range.index].tag, drift.longest(now.ns))
+        let (tag, scaled) = (brackets[loan.bucket.range].tag, drift.longest(now.ns))
         var ended: [(span: HeldSpan, used: Int64)] = []
         store.withTable(for: id) { table in
             for span in table.spentSpans(of: id, since: &loan.spans) { ended.append((span, span.time)) }

@@ -33,7 +33,7 @@ extension Holder {
 
     /// Whether the request only takes tokens, and a report would tell the owner nothing more.
     private mutating func needsNoReport(_ request: PendingRequest, to owner: NodeProcessID, now: ClockTime) -> Bool {
-        guard owners[request.bucket.range.index] == owner, request.purpose == .take, request.cost > 0,
+        guard owners[request.bucket.range] == owner, request.purpose == .take, request.cost > 0,
             request.closed == 0
         else { return false }
         // The table may be refusing normal requests, and must hear that they now wait longer.

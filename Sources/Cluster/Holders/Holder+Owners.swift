@@ -9,33 +9,30 @@ extension Holder {
 
     /// Sets the process that answers for a range. Call ``follow(_:now:)`` afterwards.
     package mutating func setOwner(_ owner: NodeProcessID?, epoch: UInt64, of range: RangeID) {
-        owners[range.index] = owner
-        epochs[range.index] = epoch
+        owners.set(owner, epoch: epoch, of: range)
     }
 
     /// Sends requests to the new owners of these ranges (one bit each), and ends conversations with processes that own
     /// nothing any more.
     package mutating func follow(_ moved: UInt64, now: ClockTime) {
-        for range in RangeMask(moved) {
-            ownerlessSince[range.index] = owners[range.index] == nil ? ownerlessSince[range.index] ?? now : nil
-        }
+        owners.changed(moved, now: now)
         // Resend the former owner's requests to the new one. If the old one admitted them, those tokens are lost, which
         // is safe. A former owner may still answer until there is a new one, since returns cannot be repeated.
-        let stranded = tickets.keys { waiting in
+        let stranded = tickets.all { waiting in
             let range = waiting.request.bucket.range
-            return moved & range.bit != 0 && waiting.askedOf != owners[range.index]
-                && (role.isClient || owners[range.index] != nil)
+            return moved & range.bit != 0 && waiting.askedOf != owners[range]
+                && (role.isClient || owners[range] != nil)
         }
         for ticket in stranded.sorted() {
             unrouted.append(takeTicket(ticket)!.repeated())
         }
         for i in conversations.indices {
             let staying = conversations[i].queue.filter {
-                owners[$0.request.bucket.range.index] == conversations[i].processID
+                owners[$0.request.bucket.range] == conversations[i].processID
             }
             if staying.count < conversations[i].queue.count {
                 unrouted += conversations[i].queue.filter {
-                    owners[$0.request.bucket.range.index] != conversations[i].processID
+                    owners[$0.request.bucket.range] != conversations[i].processID
                 }
                 conversations[i].queue = staying
             }
@@ -50,7 +47,7 @@ extension Holder {
 
     /// Removes a ticket and returns its request; nil if it was already removed.
     mutating func takeTicket(_ ticket: UInt64) -> Waiting? {
-        guard let waiting = tickets.removeValue(forKey: ticket) else { return nil }
+        guard let waiting = tickets.take(ticket) else { return nil }
         if let i = conversations.firstIndex(where: { $0.processID == waiting.askedOf }) {
             conversations[i].waiting -= 1
         }
@@ -81,10 +78,10 @@ extension Holder {
         precondition(role.isClient, "only clients let a node answer for all ranges")
         generator = SplitMix64(seed: generator.next() ^ entropy)
         borrows = true
-        for i in brackets.indices { brackets[i].isFromEarlierNode = true }
+        brackets.changeNode()
         // Clear the owners first. That ends the earlier conversation, even one with the same process.
         for owner in [nil, processID] {
-            for range in RangeID.all { owners[range.index] = owner }
+            for range in RangeID.all { owners.set(owner, epoch: 0, of: range) }
             follow(.max, now: now)
         }
     }
@@ -99,7 +96,7 @@ extension Holder {
 
     /// The bracket of a range's newest known epoch; nil if none is known.
     package func bracket(of range: RangeID) -> Bracket? {
-        let bracket = brackets[range.index]
+        let bracket = brackets[range]
         return bracket.epoch == 0 ? nil : bracket
     }
 }

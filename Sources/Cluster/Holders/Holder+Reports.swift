@@ -83,17 +83,13 @@ extension Holder {
         for k in conversations[i].queue.placesByBucket(ofFirst: taken) {
             let waiting: Waiting = conversations[i].queue[k]
             keys.prefetchIdentities(near: waiting.request.bucket.id)
-            let ticket = nextTicket
-            nextTicket += 1
             waiting.askedOf = conversations[i].processID
-            waiting.sent = now
-            tickets.insert(waiting, as: ticket)
+            let ticket: UInt64 = tickets.add(waiting)
             conversations[i].waiting += 1
-            deadlines.insert(ticket, at: waiting.deadline)
             let place = place(of: waiting.request, in: &items, now: now)
             items[place].add(WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls))
             guard var refund = waiting.step?.refund else { continue }
-            refund.epoch = epochs[waiting.request.bucket.range.index]
+            refund.epoch = owners.epoch(of: waiting.request.bucket.range)
             items[place].refunds.append(refund)
         }
         return items

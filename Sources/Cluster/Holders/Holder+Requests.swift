@@ -65,7 +65,7 @@ extension Holder {
 
     /// The owner to ask for this request; nil if none is available.
     func owner(for waiting: Waiting) -> NodeProcessID? {
-        owners[waiting.request.bucket.range.index]
+        owners[waiting.request.bucket.range]
     }
 
     /// The conversation with an owner. A new process of the same node begins a new one.
@@ -77,10 +77,7 @@ extension Holder {
 
     /// Whether this node has been cut off from the range's owner for longer than a failover takes.
     public func isIsolated(_ range: RangeID, now: ClockTime) -> Bool {
-        guard let owner = owners[range.index] else {
-            guard let since = ownerlessSince[range.index] else { return false }
-            return now - since > isolationAfter
-        }
+        guard let owner = owners[range] else { return owners.timeWithoutOwner(of: range, now: now) > isolationAfter }
         guard let i = conversations.firstIndex(where: { $0.processID == owner }),
             let since = conversations[i].unansweredSince
         else {

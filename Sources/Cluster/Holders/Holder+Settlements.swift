@@ -10,7 +10,7 @@ extension Holder {
     }
 
     mutating func settle(_ reservation: SettledReservation, now: ClockTime) {
-        guard let owner = owners[reservation.bucket.range.index] else { return }
+        guard let owner = owners[reservation.bucket.range] else { return }
         let i = conversation(with: owner, now: now)
         // Spans that were used up leave room for those that bring tokens back.
         let limit = reservation.rest.time > 0 ? Holder.maximumSettled : Holder.maximumSettled / 2
@@ -43,17 +43,17 @@ extension Holder {
 
     /// The reading for a range's current epoch in the conversation's last answer.
     private func reading(of range: RangeID, in i: Int) -> AxisReading? {
-        conversations[i].readings.first { $0.range == range && $0.epoch == brackets[range.index].epoch }
+        conversations[i].readings.first { $0.range == range && $0.epoch == brackets[range].epoch }
     }
 
     /// Passes a client's settlement on to the owner.
     package mutating func takeBack(
         _ span: SettledSpan, of bucket: RequestedBucket, key: [UInt8], epoch: UInt64, now: ClockTime
     ) {
-        let bracket = brackets[bucket.range.index]
+        let bracket = brackets[bucket.range]
         guard bracket.epoch == epoch else { return }
         let held = HeldSpan(
-            start: span.start, end: span.end, base: bracket.base, tag: bracket.tag, generation: generation)
+            start: span.start, end: span.end, base: bracket.base, tag: bracket.tag, generation: brackets.generation)
         settle(SettledReservation(bucket: bucket, key: key, span: held, used: span.used), now: now)
     }
 
@@ -66,8 +66,8 @@ extension Holder {
         for settled in conversations[i].settled.takeAll().sorted(by: { $0.span.start < $1.span.start }) {
             let (bucket, range) = (settled.bucket, settled.bucket.range)
             // Only the owner that has handed out a span can take it back.
-            guard settled.span.tag == brackets[range.index].tag, settled.span.generation == generation,
-                owners[range.index] == conversations[i].processID
+            guard settled.span.tag == brackets[range].tag, settled.span.generation == brackets.generation,
+                owners[range] == conversations[i].processID
             else { continue }
             let known = places[bucket.id].flatMap { items[$0].terms == bucket.terms ? $0 : nil }
             guard known != nil || items.count < role.maximumUsage else {

@@ -22,17 +22,8 @@ extension Holder {
         for waiting in unrouted where waiting.notBefore > now { nextLook = min(nextLook, waiting.notBefore) }
     }
 
-    /// Nearly all requests are decided in time. A new heap is cheaper than taking their deadlines out one by one.
-    private mutating func dropDecidedDeadlines() {
-        guard deadlines.count > 4 * tickets.count + 64 else { return }
-        deadlines.removeAll()
-        for ticket in tickets.keys() { deadlines.insert(ticket, at: tickets[known: ticket].deadline) }
-    }
-
     mutating func expire(now: ClockTime) {
-        dropDecidedDeadlines()
-        while let ticket = deadlines.takeDue(at: now) {
-            // Others were decided in time, or resent under another ticket.
+        while let ticket = tickets.nextOverdue(at: now) {
             if let late = takeTicket(ticket) { decideAlone(late, cause: .timeout, now: now) }
         }
         // Give up reports whose requests have all timed out. An owner that refuses a report would refuse it every time,
@@ -47,10 +38,8 @@ extension Holder {
 
     /// The clock may have stopped or jumped. This drops all brackets, and everything that depends on them.
     public mutating func distrustClock(store: some AllowanceStore) {
-        store.withEachTable { $0.discardAll() }
-        generation &+= 1
+        brackets.distrustClock(store: store)
         for number in accounts.asked.keys() { accounts.asked[known: number].mayLend = false }
-        for i in brackets.indices { brackets[i] = Bracket(epoch: 0, base: 0, tag: brackets[i].tag &+ 1) }
         // Their answers would be bracketed by a clock reading from before the jump.
         for i in conversations.indices where conversations[i].outstanding != nil { abandon(i) }
     }

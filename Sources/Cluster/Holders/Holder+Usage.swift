@@ -38,7 +38,7 @@ extension Holder {
 
     /// Puts usage into the next report to its range's owner.
     private mutating func report(_ use: AllowanceTable.Usage, in range: RangeID, now: ClockTime) {
-        guard let owner = owners[range.index] else { return keepUnheard(use.used, of: use.id, in: range) }
+        guard let owner = owners[range] else { return keepUnheard(use.used, of: use.id, in: range) }
         let i = conversation(with: owner, now: now)
         // If an owner stays silent for a long time, the rest is dropped. No promise depends on usage.
         if conversations[i].usage.count < Holder.maximumUsage { conversations[i].usage.append(use) }
@@ -76,7 +76,7 @@ extension Holder {
             if !table.accounts.returned.isEmpty { returned += table.accounts.returned.takeAll() }
         }
         sendReturned(returned, now: now)
-        if unheardUsage.contains(where: { owners[$0.range.index] != nil }) {
+        if unheardUsage.contains(where: { owners[$0.range] != nil }) {
             for (range, use) in unheardUsage.takeAll() { report(use, in: range, now: now) }
         }
         for use in usage {

@@ -12,8 +12,6 @@ extension Holder {
         @exclusivity(unchecked) var notBefore = ClockTime(ns: 0)
         /// The owner that was asked; nil before that.
         @exclusivity(unchecked) var askedOf: NodeProcessID?
-        /// When the report with this request was first sent.
-        @exclusivity(unchecked) var sent = ClockTime(ns: 0)
         /// Whether it has skipped a report in order to travel with its bucket's settlement.
         @exclusivity(unchecked) var wasHeldBack: Bool = false
         /// Whether it is asked again, after this holder has returned its bucket's loan.

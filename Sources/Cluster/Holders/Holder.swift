@@ -85,11 +85,7 @@ public struct Holder: ~Copyable {
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
     var probesNode: Bool = false
     var conversations: [Conversation] = []
-    /// Requests that have been sent and wait for a verdict, by ticket.
-    var tickets = WorkTable<UInt64, Waiting>()
-    var nextTicket: UInt64 = 1
-    /// The deadlines of tickets. Those of decided requests stay until there are many of them.
-    var deadlines = Deadlines()
+    var tickets = Tickets()
     /// Requests whose range has no known owner.
     var unrouted: [Waiting] = []
     /// Spent tokens that no owner has taken note of, because their range was changing hands.
@@ -99,14 +95,8 @@ public struct Holder: ~Copyable {
     var turns = Turns()
     /// When to retry ``unrouted`` next.
     var nextLook = ClockTime(ns: .min)
-    /// The process that answers for each range, as far as is known: for a node the range's owner, for a client the node
-    /// that it is connected to.
-    var owners: [NodeProcessID?]
-    /// When each range lost its owner; nil while it has one.
-    var ownerlessSince: [ClockTime?]
-    /// The newest epoch of each range in this node's own log; a client has none.
-    var epochs = [UInt64](repeating: 0, count: RangeID.count)
-    var brackets = Array(repeating: Bracket(), count: RangeID.count)
+    var owners = RangeOwners()
+    var brackets = Brackets()
     /// Whether owners keep one record for each key, and so need to know its ``KeyIdentity``.
     package var namesKeys = false
     /// Whether the log counts a call at once and keeps reservations, and owners know plans and take turns back.
@@ -116,8 +106,6 @@ public struct Holder: ~Copyable {
     var loans: Loans
     /// Whether it asks for allowances. It stops before it leaves.
     var borrows = true
-    /// How many times the tables have been emptied, as in ``HeldSpan/generation``.
-    var generation: UInt32 = 0
     var keys: HotKeys
     var shares: IsolationShares
     var decided: [Decided] = []
@@ -170,8 +158,6 @@ public struct Holder: ~Copyable {
     static let lookInterval: Int64 = 50_000_000
     /// How long a request waits after the answer "not mine" before it is resent.
     static let notOwnerPause: Int64 = 20_000_000
-    /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds.
-    static let maximumClockError: Int64 = 10_000_000
     /// Once a range's bracket is this old, the next request goes into a report to renew it. In nanoseconds.
     static let bracketRenewal: Int64 = 10_000_000_000
     /// How far ahead an allowance should cover demand, in nanoseconds.
@@ -191,8 +177,6 @@ public struct Holder: ~Copyable {
         shares = role.shares
         self.requestTimeout = requestTimeout
         self.isolationAfter = isolationAfter
-        owners = Array(repeating: nil, count: RangeID.count)
-        ownerlessSince = Array(repeating: nil, count: RangeID.count)
     }
 
     /// The identity of a bucket's key; nil if owners do not use it yet.

@@ -33,13 +33,13 @@ extension Holder {
     var hasOpenRefunds: Bool {
         let isRefund = { (waiting: Waiting) in waiting.step?.kind == .refund }
         return unrouted.contains(where: isRefund) || conversations.contains { $0.queue.contains(where: isRefund) }
-            || !tickets.keys(where: isRefund).isEmpty
+            || !tickets.all(where: isRefund).isEmpty
     }
 
     /// Repeats the refunds whose owners can be reached.
     mutating func sendLateRefunds(now: ClockTime) {
         guard !lateRefunds.isEmpty, waitingCount < Holder.maximumLateRefunds else { return }
-        let isReached: [Bool] = RangeID.all.map { owners[$0.index] != nil && !isIsolated($0, now: now) }
+        let isReached: [Bool] = RangeID.all.map { owners[$0] != nil && !isIsolated($0, now: now) }
         for (range, refund) in lateRefunds where isReached[range.index] { send(refund, in: range, now: now) }
         lateRefunds.removeAll { isReached[$0.range.index] }
     }

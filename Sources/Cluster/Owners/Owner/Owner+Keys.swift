@@ -57,7 +57,7 @@ extension Owner {
     }
 
     private mutating func noteConversions(in range: RangeID) {
-        if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
+        if tenures[range].proposed.hasPending { dueCovers.needLater(range) }
     }
 
     /// Whether the holder and this owner agree on the key's rule. Otherwise one of them lags behind the log, and the
@@ -75,11 +75,11 @@ extension Owner {
     ) -> Tenure.Opening? {
         guard let id = tenures[range].recordID(of: named) else { return nil }
         if !replanned[range.index].isEmpty { followMissedPlans(in: range, state: state, axis: axis) }
-        let proposed = tenures[range].proposedBounds
+        let proposed = tenures[range].proposed.count
         let opening = tenures[range].open(
             named, id: id, to: intent, budget: KeyBudget(state), log: state[range],
             axis: axis)
-        if tenures[range].proposedBounds > proposed { noteConversions(in: range) }
+        if tenures[range].proposed.count > proposed { noteConversions(in: range) }
         return opening
     }
 
@@ -132,10 +132,10 @@ extension Owner {
     /// The ranges in which this owner has no bounds on their way, and yet the log has others than it has proposed.
     package func rangesWithLostBounds(state: borrowing ReplicatedState, at now: ClockTime) -> [RangeID] {
         var ranges: [RangeID] = []
-        for range in RangeMask(served) where inFlight.isEmpty && !tenures[range].isLegacy {
-            guard tenures[range].pendingBounds.isEmpty else { continue }
+        for range in RangeMask(served) where batches.inFlight.isEmpty && !tenures[range].isLegacy {
+            guard !tenures[range].proposed.hasPending else { continue }
             let axis: AxisTime = tenures[range].axis(at: now)
-            var isLost: Bool = tenures[range].proposedBounds != state[range].appliedBounds
+            var isLost: Bool = tenures[range].proposed.count != state[range].appliedBounds
             tenures[range].buckets.forEach { id, record in
                 let logged: AxisTime = state[range].bounds[id]?.time ?? .never
                 if max(record.proposed, axis) != max(logged, axis) { isLost = true }

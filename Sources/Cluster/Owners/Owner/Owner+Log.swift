@@ -18,10 +18,10 @@ extension Owner {
             repeatLostProposals(state: state, now: now)
             giveUpWaiters(now: now)
             servePostponed(state: state, now: now)
-            flushDeferred(now: now)
+            dueCovers.tick(now: now)
         }
         if isTick || moveSeen.index < state.latestMove { handOverRules(state: state, now: now) }
-        if dirtyRanges != 0, mayPropose(isTick: isTick) { proposeCovers(state: state, now: now) }
+        if dueCovers.urgent != 0, mayPropose(isTick: isTick) { proposeCovers(state: state, now: now) }
         for (holder, conversation, batch) in conversations.takePending() {
             outbox.append((holder, .verdicts(conversation: conversation, batch)))
         }
@@ -47,7 +47,7 @@ extension Owner {
             tenures[range].expireReturns(axis: axis)
             let freed: [BucketID] = tenures[range].reviewActivities(log: state[range], axis: axis)
             if isTracing { returnedTo += freed }
-            if !tenures[range].pendingBounds.isEmpty { deferredRanges |= range.bit }
+            if tenures[range].proposed.hasPending { dueCovers.needLater(range) }
         }
     }
 
@@ -58,20 +58,11 @@ extension Owner {
             && state[range].bounds.count > min(Command.maximumBounds, state.maximumKeys / RangeID.count / 4)
     }
 
-    /// Lets bounds that are not urgent wait for a batch, but not for long.
-    private mutating func flushDeferred(now: ClockTime) {
-        let since = deferredSince ?? now
-        deferredSince = deferredRanges == 0 ? nil : since
-        if now - since >= Owner.batchingTime { dirtyRanges |= deferredRanges }
-    }
-
     /// An outgoing batch also carries the non-urgent bounds, and the ranges that would soon need their own batch. The
     /// cost is per batch, because every node writes and syncs each one.
     private mutating func piggyback(state: borrowing ReplicatedState, now: ClockTime) {
-        dirtyRanges |= deferredRanges
-        deferredRanges = 0
-        deferredSince = nil
-        for range in RangeMask(served & ~dirtyRanges) {
+        dueCovers.beginBatch()
+        for range in RangeMask(served & ~dueCovers.urgent) {
             renew(range, left: parameters.horizon / 8 * 7, state: state, axis: tenures[range].axis(at: now))
         }
     }
@@ -86,54 +77,47 @@ extension Owner {
     /// Between ticks, bounds wait for the batch in flight unless many requests need them. So batches grow with the
     /// load.
     private func mayPropose(isTick: Bool) -> Bool {
-        guard inFlight.count < Owner.maximumBatches else { return false }
-        return inFlight.isEmpty || isTick
+        guard batches.inFlight.count < CoverBatches.maximumCount else { return false }
+        return batches.inFlight.isEmpty || isTick
             || waitingCount >= GroupCommit.largeBatch
-                && RangeMask(dirtyRanges).reduce(0) { $0 + tenures[$1].pendingBounds.count } >= GroupCommit.largeBatch
+                && RangeMask(dueCovers.urgent).reduce(0) { $0 + tenures[$1].proposed.pendingCount } >= GroupCommit.largeBatch
     }
 
     private mutating func proposeCovers(state: borrowing ReplicatedState, now: ClockTime) {
         piggyback(state: state, now: now)
         var covers: [Cover] = []
-        covers.reserveCapacity(dirtyRanges.nonzeroBitCount)
+        covers.reserveCapacity(dueCovers.urgent.nonzeroBitCount)
         var room = maximumBounds
         var (bounds, ends): ([Bound], [Int]) = ([], [])
-        bounds.reserveCapacity(min(room, RangeMask(dirtyRanges).reduce(0) { $0 + tenures[$1].pendingBounds.count }))
-        ends.reserveCapacity(dirtyRanges.nonzeroBitCount)
+        bounds.reserveCapacity(min(room, RangeMask(dueCovers.urgent).reduce(0) { $0 + tenures[$1].proposed.pendingCount }))
+        ends.reserveCapacity(dueCovers.urgent.nonzeroBitCount)
         // If there is no room for all, the ranges take turns.
-        for range in RangeMask(dirtyRanges, from: nextRange) {
+        for range in dueCovers.inTurn {
             let epoch = tenures[range].epoch
             // One cover in flight is enough if there are no new bounds.
-            if tenures[range].pendingBounds.isEmpty,
-                inFlight.contains(where: { $0.covers.contains { $0.range == range && $0.epoch == epoch } })
-            {
-                dirtyRanges &= ~range.bit
+            if !tenures[range].proposed.hasPending, batches.hasCover(of: range, epoch: epoch) {
+                dueCovers.covered(range)
                 continue
             }
-            let taken = min(room, tenures[range].pendingBounds.count)
-            if taken > 0 { nextRange = RangeID((range.index + 1) % RangeID.count) }
-            guard taken > 0 || tenures[range].pendingBounds.isEmpty else { continue }
+            let taken = min(room, tenures[range].proposed.pendingCount)
+            if taken > 0 { dueCovers.hadTurn(range) }
+            guard taken > 0 || !tenures[range].proposed.hasPending else { continue }
             let axis = tenures[range].axis(at: now)
             covers.append(
                 Cover(
                     range: range, epoch: epoch, stamp: axis, horizon: axis + parameters.horizon,
                     bounds: [],
                     firstBound: tenures[range].isLegacy
-                        ? 0 : tenures[range].proposedBounds - UInt64(tenures[range].pendingBounds.count)))
+                        ? 0 : tenures[range].proposed.firstPending))
             if !tenures[range].isCovered {
                 covers[covers.count - 1].axisLag = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
             }
-            if !tenures[range].pendingQueues.isEmpty {
-                let end: UInt64 = covers[covers.count - 1].firstBound + UInt64(taken)
-                covers[covers.count - 1].queues = tenures[range].pendingQueues.take(before: end)
-            }
-            bounds += tenures[range].pendingBounds.prefix(taken)
+            covers[covers.count - 1].queues = tenures[range].proposed.take(taken, into: &bounds)
             ends.append(bounds.count)
-            tenures[range].pendingBounds.removeFirst(taken)
             count { $0.boundsProposed += UInt64(taken) }
             room -= taken
-            guard tenures[range].pendingBounds.isEmpty else { continue }
-            dirtyRanges &= ~range.bit
+            guard !tenures[range].proposed.hasPending else { continue }
+            dueCovers.covered(range)
             covers[covers.count - 1].followed = followed(in: range, state: state)
         }
         guard !covers.isEmpty else { return }
@@ -142,32 +126,25 @@ extension Owner {
     }
 
     private mutating func propose(_ covers: [Cover], now: ClockTime) {
-        if stalledSince == nil { stalledSince = now }
-        inFlight.append(CoverBatch(number: nextBatch, since: now, proposedAt: now, covers: covers))
-        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: nextBatch)))
-        nextBatch += 1
+        let number: UInt64 = batches.add(covers, now: now)
+        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: number)))
         count { $0.coverBatches += 1 }
     }
 
     mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
-        guard let at = inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
+        guard let at = batches.inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
         // The batches that it has overtaken are probably lost, and later bounds wait for theirs.
-        for i in 0..<at where inFlight[i].proposedAt <= inFlight[at].proposedAt { repeatBatch(at: i, now: now) }
-        if inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) {
+        for i in 0..<at where batches.inFlight[i].proposedAt <= batches.inFlight[at].proposedAt { repeatBatch(at: i, now: now) }
+        if batches.inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) {
             repeatBatch(at: at, now: now)
         } else {
-            commitTime = max(min(now - inFlight[at].since, Owner.maximumCommitTime), commitTime - commitTime / 16)
-            inFlight.remove(at: at)
-            stalledSince = now
+            batches.applied(at: at, now: now)
         }
         dropEmptyBatches()
     }
 
     /// Forgets the batches whose tenures have all ended.
-    private mutating func dropEmptyBatches() {
-        inFlight.removeAll { $0.covers.isEmpty }
-        if inFlight.isEmpty { stalledSince = nil }
-    }
+    private mutating func dropEmptyBatches() { batches.keep { !$0.covers.isEmpty } }
 
     private func isOfTenure(_ cover: Cover) -> Bool {
         tenures[cover.range].phase == .serving && tenures[cover.range].epoch == cover.epoch
@@ -182,84 +159,66 @@ extension Owner {
     /// Proposes again whatever a snapshot lacks, since it does not say which proposals it contains. Otherwise a node
     /// that gets several snapshots in a row would keep waiting for proposals that were applied long ago.
     mutating func askForMissing(state: borrowing ReplicatedState) {
-        for cover in inFlight.flatMap(\.covers) where isOfTenure(cover) {
+        for cover in batches.inFlight.flatMap(\.covers) where isOfTenure(cover) {
             let isThere = tenures[cover.range].isCovered && state.horizon(of: cover.range) >= cover.horizon
             if !isThere { needCover(cover.range) }
             guard tenures[cover.range].isLegacy else { continue }
             let stamp = state.stamp(of: cover.range)
             let missing = cover.bounds.filter { $0.time > stamp && state.bound(of: $0.id, in: cover.range) < $0.time }
-            tenures[cover.range].pendingBounds += missing
+            tenures[cover.range].proposed.addAgain(missing)
             if !missing.isEmpty { needCover(cover.range) }
         }
-        inFlight = inFlight.filter { $0.covers.contains { lacksBounds(of: $0, state: state) } }
-        for i in inFlight.indices { inFlight[i].proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
-        if inFlight.isEmpty { stalledSince = nil }
+        let needed: [UInt64] = batches.inFlight.filter { $0.covers.contains { lacksBounds(of: $0, state: state) } }.map(\.number)
+        batches.keep { needed.contains($0.number) }
+        batches.repeatSoon()
     }
 
     /// There is a new leader: proposals in flight are repeated with the next tick.
     public mutating func leaderChanged() {
-        for i in inFlight.indices { inFlight[i].proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
-        for range in releases.keys { releases[range]!.proposedAt = ClockTime(ns: -Owner.maximumProposalTimeout) }
+        batches.repeatSoon()
+        releases.repeatSoon()
     }
 
     /// Repeats proposals that may have been lost with their leader. The log takes the bounds of a cover only once, so
     /// proposing it twice is harmless.
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
-        let timeout = min(max(Owner.proposalTimeout, 4 * commitTime), Owner.maximumProposalTimeout)
-        for i in inFlight.indices where now - inFlight[i].proposedAt > timeout { repeatBatch(at: i, now: now) }
+        let timeout: Int64 = batches.timeout
+        for i in batches.inFlight.indices where now - batches.inFlight[i].proposedAt > timeout { repeatBatch(at: i, now: now) }
         dropEmptyBatches()
-        guard !releases.isEmpty else { return }
-        for range in releases.keys.sorted() where now - releases[range]!.proposedAt >= timeout {
-            releases[range]!.proposedAt = now
-            let known = state.releasedParts(of: range)
-            for chunk in releases[range]!.chunks where !known.contains(chunk.chunk) {
-                proposals.append(.release(chunk))
-            }
-        }
+        proposals += releases.takeOverdue(after: timeout, state: state, now: now).map { .release($0) }
     }
 
     /// Proposes the same bounds with fresh stamps, for those tenures that still exist.
     private mutating func repeatBatch(at i: Int, now: ClockTime) {
         var covers: [Cover] = []
-        for var cover in inFlight[i].covers where isOfTenure(cover) {
+        for var cover in batches.inFlight[i].covers where isOfTenure(cover) {
             cover.stamp = tenures[cover.range].axis(at: now)
             cover.horizon = cover.stamp + parameters.horizon
             covers.append(cover)
         }
-        (inFlight[i].covers, inFlight[i].proposedAt) = (covers, now)
+        batches.repeated(at: i, with: covers, now: now)
         guard !covers.isEmpty else { return }
         // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than the
         // timeout would never seem to answer.
-        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: inFlight[i].number)))
+        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: batches.inFlight[i].number)))
     }
 
     private mutating func giveUpWaiters(now: ClockTime) {
         guard waitingCount > 0 else { return }
         for range in RangeMask(served) where !tenures[range].waiting.isEmpty {
-            let late = tenures[range].waiting.filter { now - $0.since > Owner.logTimeout }
+            let late = tenures[range].waiting.filter { now - $0.since > CoverBatches.logTimeout }
             guard !late.isEmpty else { continue }
-            tenures[range].waiting.removeAll { now - $0.since > Owner.logTimeout }
+            tenures[range].waiting.removeAll { now - $0.since > CoverBatches.logTimeout }
             waitingCount -= late.count
             for waiter in late { dismiss(waiter, .unknown, in: range, now: now) }
         }
     }
 
-    /// Whether this owner has lost touch with the log: none of its proposals has been applied for a long time.
-    func hasLostTheLog(at now: ClockTime) -> Bool {
-        guard let stalledSince else { return false }
-        return now - stalledSince > Owner.logTimeout
-    }
-
     // MARK: Planned handover
-
-    /// The number of buckets in the releases in flight.
-    private var releasedBuckets: Int { releases.values.flatMap(\.chunks).reduce(0) { $0 + $1.tats.count } }
 
     /// Notes that this node has given up turns because it stops. Their callers will repeat their calls elsewhere, and
     /// only the tenure that has set a turn knows its time exactly enough to hand it out again.
-    package mutating func expectRepeats(now: ClockTime) {
-        if keepsTurnsUntil == .distantPast { keepsTurnsUntil = now + Owner.repeatTime }
-    }
+    package mutating func expectRepeats(now: ClockTime) { releases.expectRepeats(now: now) }
 
     /// Stops granting in a range for good, and proposes its exact state. Returns false if this process does not serve
     /// the range, if too much is in flight, or if it awaits allowances or repeats. The leader will ask again.
@@ -268,10 +227,8 @@ extension Owner {
         guard tenures[range].phase == .serving else { return false }
         let axis = tenures[range].axis(at: now)
         tenures[range].wantedAt = axis
-        guard releasedBuckets < Owner.maximumReleasedBuckets, !tenures[range].awaitsReturns(at: axis) else {
-            return false
-        }
-        guard now >= keepsTurnsUntil || tenures[range].turns.isEmpty else { return false }
+        guard releases.mayBegin(hasTurns: !tenures[range].turns.isEmpty, now: now), !tenures[range].awaitsReturns(at: axis)
+        else { return false }
         // A release has the exact bounds of all rules.
         (tenures[range].phase, tenures[range].movedUpTo) = (.releasing, state.applied)
         stopServing(range)
@@ -293,7 +250,7 @@ extension Owner {
         }
         waitingCount -= tenures[range].waiting.count
         tenures[range].waiting = []
-        releases[range] = Release(epoch: tenures[range].epoch, chunks: chunks, proposedAt: now)
+        releases.begin(chunks, of: range, now: now)
         proposals += chunks.map { .release($0) }
         return true
     }

@@ -56,7 +56,7 @@ extension Tenure {
         for bound in exactState(log: log, axis: axis).tats where limits.contains(bound.tag.limit) {
             guard var record = record(of: bound.id, log: log, axis: axis) else { continue }
             append(bound.time, of: bound.id, &record)
-            record.loweredAt = proposedBounds
+            record.loweredAt = proposed.count
             buckets[buckets.find(bound.id)!] = record
         }
     }

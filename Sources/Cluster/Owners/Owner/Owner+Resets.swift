@@ -16,15 +16,11 @@ extension Tenure {
         crashCosts.end(of: bucket.id, by: axis)
         passSlack(of: &bucket, log: log, axis: axis)
         returned.forget(bucket.id)
-        inheritedSpans[bucket.id] = nil
+        earlier.forget(bucket.id)
         _ = turns.take(of: bucket.id) { _ in true }
-        inherited[bucket.id] = nil
         unwatch(bucket.id)
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }
-        for id in legacy {
-            pendingBounds.append(Bound(id: id, time: axis))
-            proposedBounds += 1
-        }
+        for id in legacy { proposed.add(Bound(id: id, time: axis)) }
         if !legacy.isEmpty || max(old.proposed, bucket.bound) > axis {
             dropQueue(of: bucket.id, log: log)
             lowerBound(of: bucket.id, &bucket.record)

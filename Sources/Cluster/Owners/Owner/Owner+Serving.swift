@@ -245,21 +245,21 @@ extension Owner {
         let axis: AxisTime = tenures[range].axis(at: now)
         let isFirst: Bool =
             !tenures[range].isLegacy && !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
-        let proposed: UInt64 = tenures[range].proposedBounds
+        let proposed: UInt64 = tenures[range].proposed.count
         tenures[range].requestBound(
-            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: commitTime)
+            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: batches.commitTime)
         if waiter.group.mayWaitForTurn, state.format >= .calls {
-            let hasBound: Bool = tenures[range].proposedBounds > proposed
+            let hasBound: Bool = tenures[range].proposed.count > proposed
             tenures[range].requestQueue(upTo: end, of: &bucket, hasBound: hasBound, log: state[range], axis: axis)
         }
-        guard isFirst, tenures[range].proposedBounds > proposed, parameters.slack(of: bucket.terms) == 0 else { return }
-        tenures[range].waiting[tenures[range].waiting.count - 1].neededBounds = tenures[range].proposedBounds
+        guard isFirst, tenures[range].proposed.count > proposed, parameters.slack(of: bucket.terms) == 0 else { return }
+        tenures[range].waiting[tenures[range].waiting.count - 1].neededBounds = tenures[range].proposed.count
     }
 
     /// Lets requests wait for the range's next cover. Returns false if they had to be turned away.
     @discardableResult
     mutating func enqueue(_ waiter: Tenure.Waiter, in range: RangeID, now: ClockTime) -> Bool {
-        guard waitingCount < Owner.maximumWaiting, !hasLostTheLog(at: now) else {
+        guard waitingCount < Owner.maximumWaiting, !batches.hasLostTheLog(at: now) else {
             dismiss(waiter, .unknown, in: range, now: now)
             return false
         }
@@ -279,8 +279,8 @@ extension Owner {
     mutating func requestNextBound(
         _ bucket: inout OwnedBucket, in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime
     ) {
-        let need = tenures[range].requestNextBound(for: &bucket, log: state[range], axis: axis, commitTime: commitTime)
-        if need.contains(.deferred) { deferredRanges |= range.bit }
+        let need = tenures[range].requestNextBound(for: &bucket, log: state[range], axis: axis, commitTime: batches.commitTime)
+        if need.contains(.deferred) { dueCovers.needLater(range) }
         if need.contains(.now) { needCover(range) }
     }
 

@@ -29,13 +29,11 @@ public struct Owner: ~Copyable {
     var outbox: [(to: NodeID, message: CoordinationMessage)] = []
     /// Proposals besides covers.
     var proposals: [Command] = []
-    var releases: [RangeID: Release] = [:]
+    var releases = Releases()
     /// Those of the ranges that no owner has used since their release.
     private var handovers: [RangeID: Handover] = [:]
-    var inFlight: [CoverBatch] = []
-    var nextBatch: UInt64 = 1
-    /// How long a commit takes, in nanoseconds: a slowly falling maximum.
-    var commitTime: Int64 = 2_000_000
+    var batches = CoverBatches()
+    var dueCovers = DueCovers()
     var waitingCount = 0
     /// An empty list whose memory takes the place of the waiters that are being served.
     var spareWaiters: [Tenure.Waiter] = []
@@ -48,10 +46,6 @@ public struct Owner: ~Copyable {
     var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
     /// The last entry that has moved a rule to the log, and when this process applied it.
     var moveSeen: (index: LogIndex, at: ClockTime) = (0, .distantPast)
-    /// Until then, it releases no range in which requests wait for their turn.
-    var keepsTurnsUntil: ClockTime = .distantPast
-    /// When the current stall began: proposals have been in flight since then, and none has been applied.
-    var stalledSince: ClockTime?
     /// The maximum number of bounds in one command; smaller only in simulations.
     package var maximumBounds = Command.maximumBounds
     /// Whether admissions are noted in ``admissions``; only for the decision log of tests.
@@ -67,22 +61,6 @@ public struct Owner: ~Copyable {
     package var limitWithoutRoom: BudgetedLimit?
     public private(set) var counters = Counters()
     private let inPlace = InPlace()
-
-    struct CoverBatch {
-        var number: UInt64
-        /// When it was first proposed.
-        var since: ClockTime
-        /// When it was last proposed.
-        var proposedAt: ClockTime
-        var covers: [Cover]
-    }
-
-    /// A release in flight, with what to repeat until the log has it.
-    struct Release {
-        var epoch: UInt64
-        var chunks: [ReleaseChunk]
-        var proposedAt: ClockTime
-    }
 
     /// An admission, for the decision log.
     public struct Admission: Sendable {
@@ -145,26 +123,8 @@ public struct Owner: ~Copyable {
     /// report after 50 ms. Without this limit, a flood of small reports would make a node send a flood of large
     /// answers.
     static let minimumRepeatPause: Int64 = 25_000_000
-    /// No further release begins while those in flight have this many buckets. Releasing all full ranges at once would
-    /// stall the node for seconds, and none of them would serve meanwhile.
-    static let maximumReleasedBuckets = 65_536
-    /// How long a stopping node waits for the repeats of calls whose turns it has given up, in nanoseconds.
-    static let repeatTime: Int64 = 500_000_000
     /// For how long a holder may refuse requests by a `tat` without asking again, in nanoseconds.
     static let longestRefusal: Int64 = 1_000_000_000
-    /// The maximum number of cover batches in flight.
-    static let maximumBatches = 2
-    /// How long a bound that is not urgent may wait to be batched.
-    static let batchingTime: Int64 = 40_000_000
-    /// How long a proposal may take before it is repeated.
-    static let proposalTimeout: Int64 = 150_000_000
-    /// The maximum time before a proposal is repeated, however slow commits are.
-    static let maximumProposalTimeout: Int64 = 500_000_000
-    /// The longest time that counts as the duration of a commit. A longer one was an outage, which says nothing about
-    /// the next commit.
-    static let maximumCommitTime: Int64 = 250_000_000
-    /// The owner counts as cut off from the log if none of its proposals is applied for this long.
-    static let logTimeout: Int64 = 1_000_000_000
 
     public init(processID: NodeProcessID) {
         self.processID = processID
@@ -178,22 +138,12 @@ public struct Owner: ~Copyable {
     /// Whether a cover of this tenure has been applied. Before that it hands out nothing.
     public func isCovered(_ range: RangeID) -> Bool { tenures[range].phase == .serving && tenures[range].isCovered }
     /// The ranges that are being given back, one bit each.
-    public var releasing: UInt64 { releases.isEmpty ? 0 : releases.keys.reduce(0) { $0 | $1.bit } }
+    public var releasing: UInt64 { releases.ranges }
 
     /// The ranges that this process serves, one bit each.
     public private(set) var served: UInt64 = 0
     /// The ranges that it serves or is giving back: nobody else may take them yet.
     public var held: UInt64 { served | releasing }
-    /// Ranges that need a batch of covers now.
-    var dirtyRanges: UInt64 = 0
-    /// Ranges that have something for the next batch of covers, whenever that leaves.
-    var deferredRanges: UInt64 = 0
-    /// The first tick at which ``deferredRanges`` was not empty.
-    var deferredSince: ClockTime?
-
-    /// The range that comes first in the next batch.
-    var nextRange = RangeID(0)
-
     /// Whether the current tenure of a range, of any process, has had a cover. This process may have no anchor of it,
     /// after a snapshot or a jump of its clock. But only such a cover raises the horizon above the floor.
     package func hasBegun(_ range: RangeID, state: borrowing ReplicatedState) -> Bool {
@@ -206,7 +156,7 @@ public struct Owner: ~Copyable {
 
     public var waitingGroups: Int { waitingCount }
     /// The number of cover batches in flight.
-    public var coversInFlight: Int { inFlight.count }
+    public var coversInFlight: Int { batches.inFlight.count }
 
     // MARK: The log
 
@@ -229,7 +179,7 @@ public struct Owner: ~Copyable {
                 guard tenures[range].phase == .serving else { continue }
                 noteCover(of: range, now: now)
                 tenures[range].isCovered = true
-                tenures[range].boundsApplied(log: state[range])
+                tenures[range].proposed.applied(state[range].appliedBounds)
                 serveWaiting(range, state: state, now: now)
             case .stamped(let range):
                 let stamp = Stamp(range: range, epoch: state[range].coveredEpoch, axis: state.stamp(of: range))
@@ -269,7 +219,7 @@ public struct Owner: ~Copyable {
                 // An assignment raises the floor to the horizon, and only a cover of its own epoch raises the horizon
                 // again.
                 if state.horizon(of: range) > state.floor(of: range) { tenures[range].isCovered = true }
-                tenures[range].boundsApplied(log: state[range])
+                tenures[range].proposed.applied(state[range].appliedBounds)
                 serveWaiting(range, state: state, now: now)
             } else if tenures[range].phase == .none, isOurs(state.owner(of: range)),
                 state.epoch(of: range) > lastEpochs[range.index]
@@ -314,7 +264,7 @@ public struct Owner: ~Copyable {
     private mutating func end(_ range: RangeID) {
         guard tenures[range].phase != .none else { return }
         // The release was applied, or an assignment came first. Either way there is nothing left to give back.
-        releases[range] = nil
+        releases.end(range)
         for waiter in tenures[range].waiting {
             give(Verdict(waiter.isReturned ? .unknown : .notOwner, for: waiter.group), to: waiter.conversation)
         }
@@ -325,14 +275,11 @@ public struct Owner: ~Copyable {
 
     mutating func stopServing(_ range: RangeID) {
         served &= ~range.bit
-        dirtyRanges &= ~range.bit
-        deferredRanges &= ~range.bit
+        dueCovers.forget(range)
     }
 
     /// Asks for a new cover of the range at once.
-    mutating func needCover(_ range: RangeID) {
-        dirtyRanges |= range.bit
-    }
+    mutating func needCover(_ range: RangeID) { dueCovers.needNow(range) }
 
     /// Adds a verdict for a conversation. It is sent with the next answer, or with ``flush(state:now:isTick:)``.
     mutating func give(_ verdict: Verdict, to conversation: UInt64) { conversations.give(verdict, to: conversation) }

@@ -36,7 +36,7 @@ extension Tenure {
     static let maximumActivities = 16_384
     private static let reviewInterval: Int64 = 250_000_000
     /// Lowering and converting can wait while this many bounds are pending.
-    var hasRoomForBounds: Bool { pendingBounds.count < Command.maximumBounds }
+    var hasRoomForBounds: Bool { proposed.pendingCount < Command.maximumBounds }
 
     func spending(of id: BucketID, at axis: AxisTime) -> Int64 {
         activities.find(id).map { activities[$0].spending(at: axis) } ?? 0

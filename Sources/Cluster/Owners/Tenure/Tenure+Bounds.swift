@@ -50,7 +50,7 @@ extension Tenure {
         let covered = coveredEnd(of: bucket, log: log, axis: axis) - bucket.tat
         let from = min(bucket.tat, terms.emptyTat(at: axis))
         let ahead = lookAhead(bucket, from: from, axis: axis, commitTime: commitTime)
-        let minimumAhead = max(ahead / 2, min(ahead, commitTime + Owner.batchingTime))
+        let minimumAhead = max(ahead / 2, min(ahead, commitTime + DueCovers.batchingTime))
         if terms.hasOneToken(in: ahead), covered < terms.emissionInterval {
             return prepareNextToken(of: &bucket, bound: from + ahead, axis: axis)
         }
@@ -97,7 +97,7 @@ extension Tenure {
         // While a request waits for the log, the axis moves on. So does its span, if the bucket is nearly full or has
         // returned time.
         let isFixed =
-            quiet == 0 && bucket.tat > axis + Owner.logTimeout && shownTat(of: bucket, axis: axis) == bucket.tat
+            quiet == 0 && bucket.tat > axis + CoverBatches.logTimeout && shownTat(of: bucket, axis: axis) == bucket.tat
         let soon = isFixed ? 0 : min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
         // A part of a token would be of no use.
         let busy: Int64 =
@@ -120,28 +120,20 @@ extension Tenure {
     /// Gives up what the log covers beyond a key's `tat`. Until the log has that, the key can use only its slack.
     mutating func lowerBound(of id: BucketID, _ record: inout BucketRecord) {
         append(record.tat, of: id, &record)
-        record.loweredAt = proposedBounds
+        record.loweredAt = proposed.count
     }
 
     /// Proposes a key's last bound again, for the sake of its plan or its queue.
     mutating func repeatBound(of id: BucketID, _ record: inout BucketRecord) {
-        repeatedBounds[id] = proposedBounds
+        proposed.expectRepeat(of: id)
         append(record.proposed, of: id, &record)
     }
 
-    /// Notes that the log has taken further bounds.
-    mutating func boundsApplied(log: borrowing RangeState) {
-        let applied = log.appliedBounds
-        firstBounds.removeFirst(firstBounds.prefix { $0 < applied }.count)
-        if !repeatedBounds.isEmpty { repeatedBounds = repeatedBounds.filter { $0.value >= applied } }
-    }
-
     mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
-        if !isLegacy, record.proposed == .never { firstBounds.append(proposedBounds) }
+        proposed.add(
+            Bound(id: id, time: bound, tag: isLegacy ? .none : tags[record.tag]),
+            isFirst: !isLegacy && record.proposed == .never)
         record.proposed = bound
-        if pendingBounds.isEmpty { pendingBounds.reserveCapacity(8) }
-        pendingBounds.append(Bound(id: id, time: bound, tag: isLegacy ? .none : tags[record.tag]))
-        proposedBounds += 1
     }
 }
 

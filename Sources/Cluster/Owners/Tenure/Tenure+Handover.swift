@@ -9,7 +9,7 @@ extension Tenure {
     func isAboutToMove(at axis: AxisTime) -> Bool { axis - wantedAt <= Loans.returningTime }
 
     func handover(axis: AxisTime) -> Handover {
-        var handover = Handover(reservations: [], lentUntil: max(lentUntil, inheritedUntil, inheritsAt))
+        var handover = Handover(reservations: [], lentUntil: max(lentUntil, earlier.spendableUntil))
         guard !isLegacy else { return handover }
         var (first, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
         buckets.forEach { id, record in
@@ -18,7 +18,7 @@ extension Tenure {
             let holdsTokens: Bool = pieces.contains { $0.kind == .free } || !turns[id].isEmpty
             if holdsTokens { first.append(pieces) } else { others.append(pieces) }
         }
-        handover.hasAllPieces = axis >= inheritsAt
+        handover.hasAllPieces = axis >= earlier.spentAt
         var named: [BucketID] = []
         if !handover.hasAllPieces { others.removeAll { !$0.contains { $0.kind == .crashCost } } }
         for pieces in first + others {
@@ -62,11 +62,8 @@ extension Tenure {
     /// Takes what is known of earlier tenures. Only a crash raises the floor.
     mutating func inherit(_ handover: Handover?, log: borrowing RangeState) {
         let axis: AxisTime = axis(at: since)
-        crashedUntil = log.floor + parameters.grace + Loans.longestLife
-        // A release has waited for the long allowances of all holders that run.
+        earlier = EarlierTenures(handover, crashedUntil: log.floor + parameters.grace + Loans.longestLife, axis: axis)
         turns.incompleteUntil = handover?.otherTurnsUntil ?? .never
-        inheritedUntil = max(crashedUntil, handover?.lentUntil ?? axis + HeldSpan.longLife, turns.incompleteUntil)
-        inheritsAt = handover?.hasAllPieces == true ? crashedUntil : inheritedUntil
         unopenedKeys = log.bounds.count
         let byKey: [BucketID: [Handover.Piece]] = Dictionary(grouping: handover?.pieces ?? [], by: \.key)
         for id in byKey.keys.sorted() { inherit(byKey[id]!, of: id, log: log, axis: axis) }
@@ -82,7 +79,7 @@ extension Tenure {
             if piece.kind == .free {
                 bucket.record.mayFall = true
             } else {
-                inheritedSpans[id, default: []].append(AxisSpan(start: start, end: piece.end))
+                earlier.add(AxisSpan(start: start, end: piece.end), of: id)
             }
             if piece.kind == .crashCost { crashCosts.add(piece.end - start, to: id, at: axis) }
             if piece.kind == .lent {
@@ -98,11 +95,11 @@ extension Tenure {
     /// Counts the spans of earlier tenures as spent if `time` cannot come back without them, and if nobody can spend them any more.
     /// Their holders settle nothing with a later tenure.
     mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
-        guard axis >= inheritedUntil, spentTime(of: bucket, axis: axis) < time,
+        guard axis >= earlier.spendableUntil, spentTime(of: bucket, axis: axis) < time,
             turns[bucket.id].allSatisfy({ $0.lag == 0 || $0.due <= axis })
         else { return }
         _ = turns.take(of: bucket.id) { $0.lag > 0 }
-        for span in inheritedSpans.removeValue(forKey: bucket.id) ?? [] {
+        for span in earlier.takeSpans(of: bucket.id, axis: axis) {
             takeBack(SettledSpan(start: span.start, end: span.end, used: span.length), to: &bucket, axis: axis)
         }
     }

@@ -93,7 +93,7 @@ extension Tenure {
             && record.spentStart <= axis && record.spentEnd == record.tat
         let bits: UInt64? = isAsLogged ? 0 : RecordNote(record, interval: tag.emissionInterval, axis: axis)?.bits
         guard bits != nil, activities.find(id) == nil, returned.parts(of: id, at: axis).isEmpty,
-            inheritedSpans[id] == nil, turns[id].isEmpty, repeatedBounds[id] == nil, reported.find(id) == nil,
+            !earlier.hasSpans(of: id), turns[id].isEmpty, !proposed.isRepeating(id), reported.find(id) == nil,
             log.bounds[id] == Bound(id: id, time: record.proposed, tag: tag)
         else { return nil }
         return bits

@@ -5,22 +5,6 @@ import MillraceLimiterCore
 // After a crash, the next owner counts a key's usage as spent, and would let a refund move it. Turns must not move. So
 // the log marks the keys that have a queue, and says where the queue may end (docs/internals/proof.md, "Waiting").
 
-/// The marks that a tenure has yet to propose. Each goes to the log with a bound of its key.
-struct PendingQueues {
-    private var list: [(bound: UInt64, queue: LoggedQueue)] = []
-
-    var isEmpty: Bool { list.isEmpty }
-
-    mutating func add(_ queue: LoggedQueue, withBound number: UInt64) { list.append((number, queue)) }
-
-    /// Takes out what goes with the bounds before this number.
-    mutating func take(before bound: UInt64) -> [LoggedQueue] {
-        let due: [LoggedQueue] = list.prefix { $0.bound < bound }.map(\.queue)
-        list.removeFirst(due.count)
-        return due
-    }
-}
-
 extension Tenure {
     /// The latest end of a turn that the log need not know of. A new owner counts nothing as spent for that long.
     private func shortWaitEnd(of bucket: OwnedBucket, axis: AxisTime) -> AxisTime {
@@ -47,18 +31,18 @@ extension Tenure {
     ) {
         guard !isLegacy, end > shortWaitEnd(of: bucket, axis: axis) else { return }
         if !hasBound {
-            guard queueEnd(of: bucket.id, log: log) < end, repeatedBounds[bucket.id] == nil,
+            guard queueEnd(of: bucket.id, log: log) < end, !proposed.isRepeating(bucket.id),
                 !awaitsBound(bucket, log: log, axis: axis)
             else { return }
             repeatBound(of: bucket.id, &bucket.record)
         }
         let queue = LoggedQueue(of: bucket.id, unlistedEnd: max(bucket.record.proposed, bucket.tat))
-        pendingQueues.add(queue, withBound: proposedBounds - 1)
+        proposed.add(queue, withBound: proposed.count - 1)
     }
 
     /// Ends a key's queue with the next bound, which must lower its own. Its turns now count as spent, or are gone.
     mutating func dropQueue(of id: BucketID, log: borrowing RangeState) {
-        if log.queues[id] != nil { pendingQueues.add(LoggedQueue(of: id), withBound: proposedBounds) }
+        if log.queues[id] != nil { proposed.add(LoggedQueue(of: id), withBound: proposed.count) }
     }
 
     /// After a crash, all the usage of a key with a queue counts as one turn that nobody can give up.
@@ -73,6 +57,6 @@ extension Tenure {
             let turn = Handover.Turn(key: queue.key, id: Handover.Turn.unknown, start: axis, end: bucket.tat, due: due)
             inherit(turns: [turn], lag: nil)
         }
-        inheritedUntil = max(inheritedUntil, turns.incompleteUntil)
+        earlier.expectTurns(until: turns.incompleteUntil)
     }
 }

@@ -88,16 +88,14 @@ extension Tenure {
         let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
         // Turns count as spent from now on, whatever is known of the usage before them.
         let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag == 0 && $1.due > axis ? $1.end - $1.start : 0) }
-        let earlier: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0) }
+        let inherited: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0) }
         let spent: AxisTime =
-            start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting + earlier, to: tag)
+            start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting + inherited, to: tag)
         let isKnown: Bool = !old.isEstimate || loans.short.until > .never
         (new.spentStart, new.spentEnd) = (start, isKnown ? lent.start : min(spent, lent.start))
-        new.isEstimate = old.isEstimate && axis < crashedUntil && !old.hasLent
-        if inherited[bucket.id] != nil {
-            let own: Int64 = ownSpentTime(of: bucket, axis: axis) + waiting
-            inherited[bucket.id] = new.spentEnd - tags[old.tag].convert(own, to: tag)
-        }
+        new.isEstimate = old.isEstimate && axis < earlier.crashedUntil && !old.hasLent
+        let own: Int64 = ownSpentTime(of: bucket, axis: axis) + waiting
+        earlier.convert(bucket.id, endingAt: new.spentEnd - tags[old.tag].convert(own, to: tag))
         crashCosts.end(of: bucket.id, by: start)
         _ = turns.take(of: bucket.id) { _ in true }
         awaitLoans(loans, of: bucket.id, axis: axis)
@@ -105,7 +103,6 @@ extension Tenure {
         tags.remove(old.tag)
         bucket.record = new
         returned.forget(bucket.id)
-        inheritedSpans[bucket.id] = nil
         let hasBound = max(old.proposed, bucket.bound) > axis - parameters.margin
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }

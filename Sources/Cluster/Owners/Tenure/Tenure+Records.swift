@@ -73,8 +73,7 @@ extension Tenure {
     @inline(__always)
     func prefetch(_ id: BucketID) {
         buckets.prefetch(id)
-        pendingBounds.prefetchCount()
-        firstBounds.prefetchCount()
+        proposed.prefetch()
     }
 
     /// Stores a bucket that was changed after ``open(_:id:to:budget:log:axis:)``.
@@ -119,7 +118,7 @@ extension Tenure {
         _ = buckets.insert(id, record)
         addedRecords += 1
         if logged.isNoted { revived.append(id) } else { unopenedKeys = max(0, unopenedKeys - 1) }
-        if !logged.isNoted, axis < inheritsAt { inherited[id] = record.tat }
+        if !logged.isNoted { earlier.open(id, at: record.tat, axis: axis) }
         return record
     }
 
@@ -175,7 +174,7 @@ extension Tenure {
 
     /// The number of live keys, as far as the budget is concerned.
     func liveKeys(log: borrowing RangeState) -> Int {
-        max(buckets.count + notedKeys(log: log), log.bounds.count + firstBounds.count)
+        max(buckets.count + notedKeys(log: log), log.bounds.count + proposed.newKeys)
     }
 
     func memoryUse(log: borrowing RangeState) -> KeyBudget.Use {

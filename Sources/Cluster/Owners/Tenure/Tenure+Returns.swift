@@ -52,8 +52,7 @@ extension Tenure {
 
     /// The same without the usage from earlier tenures, while that may include allowances.
     func ownSpentTime(of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
-        let end: AxisTime = axis < inheritsAt ? inherited[bucket.id] ?? axis : axis
-        return max(0, spentTime(of: bucket, axis: axis) - max(0, end - axis))
+        max(0, spentTime(of: bucket, axis: axis) - earlier.doubtfulTime(of: bucket.id, axis: axis))
     }
 
     /// Forgets returned time that the axis has passed, once a second.
@@ -63,9 +62,8 @@ extension Tenure {
         returned.expire(at: axis)
         spendPassedTurns(axis: axis)
         expireReportedUsage(axis: axis)
-        if axis >= inheritsAt { inherited = [:] }
+        earlier.expire(at: axis)
         crashCosts.expire(at: axis)
-        if !inheritedSpans.isEmpty { inheritedSpans = inheritedSpans.filter { $0.value.contains { $0.end > axis } } }
     }
 
     /// Takes back unused tokens and returns the amount. The caller does not say which spans they came from. So the

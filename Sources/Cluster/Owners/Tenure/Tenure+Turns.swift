@@ -50,7 +50,7 @@ extension Tenure {
     {
         guard let (time, freed) = turns.giveUp(id, of: bucket.id, axis: axis) else { return nil }
         for place in freed {
-            disinherit(place, of: bucket.id)
+            earlier.remove(place, of: bucket.id)
             settle(place, used: 0, of: &bucket, axis: axis)
             noteSpent(-place.length, of: bucket.id, bucket.record, axis: axis)
         }
@@ -85,16 +85,6 @@ extension Tenure {
 
     private mutating func settle(_ place: AxisSpan, used: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
         takeBack(SettledSpan(start: place.start, end: place.end, used: used), to: &bucket, axis: axis)
-    }
-
-    /// Takes a place out of the inherited spans, or it would be settled a second time with them.
-    private mutating func disinherit(_ place: AxisSpan, of id: BucketID) {
-        inheritedSpans[id] = inheritedSpans[id]?.flatMap { span in
-            [
-                AxisSpan(start: span.start, end: min(span.end, place.start)),
-                AxisSpan(start: max(span.start, place.end), end: span.end),
-            ].filter { $0.start < $0.end }
-        }
     }
 
 }

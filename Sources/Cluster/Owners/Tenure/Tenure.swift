@@ -83,18 +83,8 @@ struct Tenure: ~Copyable {
     var shares = FairShare()
     var returned = ReturnedSpans()
     var turns = Turns()
-    var pendingQueues = PendingQueues()
-    /// Until this axis time, a key's usage may include what a crash has cost.
-    var crashedUntil: AxisTime = .never
+    var earlier = EarlierTenures()
     var crashCosts = CrashCosts()
-    /// From this axis time on, nobody can spend a span of an earlier tenure.
-    var inheritedUntil: AxisTime = .never
-    /// The spans that were with holders, as far as the last release has named them.
-    var inheritedSpans: [BucketID: [AxisSpan]] = [:]
-    /// From this axis time on, all other usage from earlier tenures counts as spent.
-    var inheritsAt: AxisTime = .never
-    /// Until then: where the usage from earlier tenures ends, for each live key that was asked for.
-    var inherited: [BucketID: AxisTime] = [:]
     /// From this axis time on, nobody can spend a span of this tenure.
     var lentUntil: AxisTime = .never
     /// It has written down the keys of the rules that have moved to the log up to this entry.
@@ -117,14 +107,7 @@ struct Tenure: ~Copyable {
 
     /// Whether something was granted since the last cover was proposed.
     var wasUsed = false
-    /// Bounds for the next batch of covers.
-    var pendingBounds: [Bound] = []
-    /// The number of bounds that it has proposed, including the pending ones.
-    var proposedBounds: UInt64 = 0
-    /// The numbers of those that are their keys' first, and are not applied yet. They will take places in the log.
-    var firstBounds: [UInt64] = []
-    /// The number of each key's last bound that may equal the log's, until it is applied.
-    var repeatedBounds: [BucketID: UInt64] = [:]
+    var proposed = ProposedBounds()
     /// Until this axis time, slow buckets request the bound for their next token in advance.
     var preparesUntil = AxisTime.never
     var waiting: [Waiter] = []
@@ -179,7 +162,7 @@ struct Tenure: ~Copyable {
 
     /// The bound of a quiet, slow key is at most this far ahead, in nanoseconds. A large table does not correct that in
     /// its release, which would otherwise list millions of keys and not end in time.
-    static let negligibleLookAhead: Int64 = 2 * Owner.maximumCommitTime
+    static let negligibleLookAhead: Int64 = 2 * CoverBatches.maximumCommitTime
 
     /// Most keys of a large table are quiet, and the log has their `tat` already.
     private func hasExactBound(
