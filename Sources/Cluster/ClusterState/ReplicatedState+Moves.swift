@@ -85,7 +85,8 @@ extension ReplicatedState {
         let ends: [AxisTime] = [
             ranges[range].floor + ClusterParameters.quietTime,
             ranges[range].wideFloor + parameters.wideSlack(tolerance: largest, exact: false),
-            ranges[range].bounds.tags.hasUntagged ? ranges[range].bounds.highest : .never,
+            ranges[range].bounds.keys { $0 == .none }.reduce(.never) { max($0, ranges[range].bounds.bound($1)) },
+            ranges[range].bounds.floors.max()!,
         ]
         return ends.max()! + parameters.margin - ranges[range].stamp
     }

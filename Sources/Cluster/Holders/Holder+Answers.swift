@@ -77,7 +77,8 @@ extension Holder {
         for span in spent { settle(span, used: span.time, of: loan, now: now) }
         guard !isInstalled else { return }
         let whole = HeldSpan(
-            start: allowance.start, end: allowance.end, base: bracket.base, tag: bracket.tag, generation: brackets.generation)
+            start: allowance.start, end: allowance.end, base: bracket.base, tag: bracket.tag,
+            generation: brackets.generation)
         settle(whole, used: 0, of: loan, now: now)
     }
 

@@ -150,6 +150,7 @@ extension Holder {
         case .unavailable: counters.unavailable += 1
         }
         count(decision.outcome, about: request)
+        decision.omitAccount(ifUnusedBy: request.bucket)
         if request.bucket.isWatched, tells {
             watched.append(WatchedRequest(request, decision, arrived: arrived))
         }

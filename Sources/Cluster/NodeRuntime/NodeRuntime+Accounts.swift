@@ -134,8 +134,10 @@ extension NodeRuntime {
     }
 
     mutating func submit(_ asked: consuming AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
-        guard state.format >= .keys else { return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now) }
         var operation: AccountOperation = asked
+        guard state.format >= .rates || state.format >= .keys && !operation.concernsRate else {
+            return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now)
+        }
         if case .request(var request) = operation, request.terms != nil {
             addInheritance(to: &request, now: now)
             operation = .request(request)

@@ -25,6 +25,10 @@ extension NodeRuntime {
         guard let rule = request.limits.rule, state.accounts.mayInherit(rule), let directory, let key = request.key,
             let place = directory.ruleHashes.firstIndex(of: rule)
         else { return }
+        guard (state.accounts.homes[rule]?.awaited ?? .max) & request.terms!.range.bit == 0 else {
+            request.terms!.inherited = nil
+            return
+        }
         var requested: PlanID = .none
         switch request.limits {
         case .rule(_, let plan), .rateOfPlan(_, let plan): requested = plan

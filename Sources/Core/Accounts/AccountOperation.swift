@@ -136,6 +136,16 @@ public enum AccountOperation: Hashable, Sendable {
         }
     }
 
+    /// Whether only log format 13 has it.
+    package var concernsRate: Bool {
+        switch self {
+        case .request(let request): request.terms != nil || request.limits.isRate
+        case .putBack(let returned): returned.limits.isRate
+        case .giveUp(let turn): turn.tokens?.quotas?.limits.isRate == true
+        default: false
+        }
+    }
+
     /// Whether log format 11 has it.
     var isOfFormat11: Bool {
         switch self {

@@ -174,10 +174,14 @@ extension AccountTable {
         let quotasMayPass: Bool =
             answer.admitted == request.count || windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: 0) }
         if let terms = request.terms, rate != nil {
-            rate!.judge(request, terms, cost: rateCost?.own ?? request.cost, earlier: rateCost?.earlier ?? 0)
+            rate!.judge(
+                request, terms, cost: rateCost?.own ?? request.cost, earlier: rateCost?.earlier ?? 0,
+                keepsPlaces: rates.hasRoomForPledges)
             // What only the rate refuses counts in no quota.
             if rate!.fitting < answer.admitted || rate!.neverPasses && quotasMayPass {
-                (answer.admitted, answer.counted) = (rate!.fitting, Int64(rate!.fitting) * request.cost)
+                (answer.admitted, answer.counted) = (
+                    rate!.fitting, min(answer.counted, (Amount(request.cost) * Int64(rate!.fitting)).value)
+                )
             }
         }
         ruling.neverPasses = !quotasMayPass || rate?.neverPasses == true

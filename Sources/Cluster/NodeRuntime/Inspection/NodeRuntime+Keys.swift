@@ -80,7 +80,7 @@ extension NodeRuntime {
     public mutating func key(_ key: String, ofRule rule: String, now: ClockTime) -> HotKey? {
         let (name, bytes) = (Array(rule.utf8), KeyText.key(of: key))
         guard var bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
-        if bucket.isAccount {
+        if bucket.isAccount, !bucket.isInLog {
             bucket =
                 directory?.rate(of: bucket, key: bytes, plan: look(at: bucket, key: bytes, now: now).plan) ?? bucket
         }
@@ -119,13 +119,16 @@ extension NodeRuntime {
     private func nearestLimit(
         of bucket: RequestedBucket, key: [UInt8], known: Int64, now: ClockTime
     ) -> (tokens: Int64, limit: Int64, holders: Int) {
-        let (tokens, holders) = bucket.isAccount ? (nil, 0) : standing(of: bucket, key: key, now: now)
+        let (tokens, holders) = bucket.asksAccount ? (nil, 0) : standing(of: bucket, key: key, now: now)
         var nearest = (tokens: tokens ?? known, limit: bucket.with(.critical).burst, holders: holders)
         guard bucket.isAccount || bucket.ruleHash != 0 else { return nearest }
         let answer: AccountAnswer = look(at: bucket, key: key, now: now)
+        if let rate = answer.rate {
+            (nearest.tokens, nearest.limit) = (rate.terms.tokens(in: rate.terms.tolerance - rate.usage), rate.burst)
+        }
         for (i, window) in answer.windows.enumerated() {
             let quota = LimitStanding(quota: window, answer.particulars?[i], after: 0, at: answer.time)
-            guard bucket.isAccount && i == 0 || quota.remaining < nearest.tokens else { continue }
+            guard bucket.isAccount && i == 0 && answer.rate == nil || quota.remaining < nearest.tokens else { continue }
             (nearest.tokens, nearest.limit) = (quota.remaining, quota.limitWithCredits)
         }
         if answer.blockedUntil > 0 { nearest.tokens = 0 }
@@ -137,7 +140,12 @@ extension NodeRuntime {
         guard let id = directory?.account(of: bucket, key: key).id else { return AccountAnswer() }
         var clock: ClusterClock = state.accounts.clock
         clock.time = max(clock.time, min(Period.latestTime, (wallClock(at: now) ?? 0) + min(0, clock.offset)))
-        let request = AccountRequest(account: id, limits: bucket.accountLimits, cost: 0, count: 0)
+        var request = AccountRequest(account: id, limits: bucket.accountLimits, cost: 0, count: 0)
+        if bucket.isInLog, let refill = refillWatch.estimate(of: clock.refill, drift: state.parameters.drift, now: now)
+        {
+            clock.refill.time = max(clock.refill.time, refill.time)
+        }
+        if bucket.isInLog { request.terms = CallTerms(range: bucket.range) }
         return state.accounts.ruling(on: request, at: clock, drift: state.parameters.drift).answer
     }
 

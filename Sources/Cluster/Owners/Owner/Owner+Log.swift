@@ -80,7 +80,8 @@ extension Owner {
         guard batches.inFlight.count < CoverBatches.maximumCount else { return false }
         return batches.inFlight.isEmpty || isTick
             || waitingCount >= GroupCommit.largeBatch
-                && RangeMask(dueCovers.urgent).reduce(0) { $0 + tenures[$1].proposed.pendingCount } >= GroupCommit.largeBatch
+                && RangeMask(dueCovers.urgent).reduce(0) { $0 + tenures[$1].proposed.pendingCount }
+                    >= GroupCommit.largeBatch
     }
 
     private mutating func proposeCovers(state: borrowing ReplicatedState, now: ClockTime) {
@@ -89,7 +90,8 @@ extension Owner {
         covers.reserveCapacity(dueCovers.urgent.nonzeroBitCount)
         var room = maximumBounds
         var (bounds, ends): ([Bound], [Int]) = ([], [])
-        bounds.reserveCapacity(min(room, RangeMask(dueCovers.urgent).reduce(0) { $0 + tenures[$1].proposed.pendingCount }))
+        bounds.reserveCapacity(
+            min(room, RangeMask(dueCovers.urgent).reduce(0) { $0 + tenures[$1].proposed.pendingCount }))
         ends.reserveCapacity(dueCovers.urgent.nonzeroBitCount)
         // If there is no room for all, the ranges take turns.
         for range in dueCovers.inTurn {
@@ -134,7 +136,9 @@ extension Owner {
     mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
         guard let at = batches.inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
         // The batches that it has overtaken are probably lost, and later bounds wait for theirs.
-        for i in 0..<at where batches.inFlight[i].proposedAt <= batches.inFlight[at].proposedAt { repeatBatch(at: i, now: now) }
+        for i in 0..<at where batches.inFlight[i].proposedAt <= batches.inFlight[at].proposedAt {
+            repeatBatch(at: i, now: now)
+        }
         if batches.inFlight[at].covers.contains(where: { lacksBounds(of: $0, state: state) }) {
             repeatBatch(at: at, now: now)
         } else {
@@ -168,7 +172,8 @@ extension Owner {
             tenures[cover.range].proposed.addAgain(missing)
             if !missing.isEmpty { needCover(cover.range) }
         }
-        let needed: [UInt64] = batches.inFlight.filter { $0.covers.contains { lacksBounds(of: $0, state: state) } }.map(\.number)
+        let needed: [UInt64] = batches.inFlight.filter { $0.covers.contains { lacksBounds(of: $0, state: state) } }.map(
+            \.number)
         batches.keep { needed.contains($0.number) }
         batches.repeatSoon()
     }
@@ -183,7 +188,9 @@ extension Owner {
     /// proposing it twice is harmless.
     private mutating func repeatLostProposals(state: borrowing ReplicatedState, now: ClockTime) {
         let timeout: Int64 = batches.timeout
-        for i in batches.inFlight.indices where now - batches.inFlight[i].proposedAt > timeout { repeatBatch(at: i, now: now) }
+        for i in batches.inFlight.indices where now - batches.inFlight[i].proposedAt > timeout {
+            repeatBatch(at: i, now: now)
+        }
         dropEmptyBatches()
         proposals += releases.takeOverdue(after: timeout, state: state, now: now).map { .release($0) }
     }
@@ -200,7 +207,8 @@ extension Owner {
         guard !covers.isEmpty else { return }
         // The number stays the same, so the first copy that is applied counts. Otherwise a log that is slower than the
         // timeout would never seem to answer.
-        proposals.append(.covers(covers, RequestID(incarnation: processID.incarnation, number: batches.inFlight[i].number)))
+        proposals.append(
+            .covers(covers, RequestID(incarnation: processID.incarnation, number: batches.inFlight[i].number)))
     }
 
     private mutating func giveUpWaiters(now: ClockTime) {
@@ -227,7 +235,8 @@ extension Owner {
         guard tenures[range].phase == .serving else { return false }
         let axis = tenures[range].axis(at: now)
         tenures[range].wantedAt = axis
-        guard releases.mayBegin(hasTurns: !tenures[range].turns.isEmpty, now: now), !tenures[range].awaitsReturns(at: axis)
+        guard releases.mayBegin(hasTurns: !tenures[range].turns.isEmpty, now: now),
+            !tenures[range].awaitsReturns(at: axis)
         else { return false }
         // A release has the exact bounds of all rules.
         (tenures[range].phase, tenures[range].movedUpTo) = (.releasing, state.applied)

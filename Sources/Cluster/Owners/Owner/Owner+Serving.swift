@@ -247,7 +247,8 @@ extension Owner {
             !tenures[range].isLegacy && !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
         let proposed: UInt64 = tenures[range].proposed.count
         tenures[range].requestBound(
-            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis, commitTime: batches.commitTime)
+            upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis,
+            commitTime: batches.commitTime)
         if waiter.group.mayWaitForTurn, state.format >= .calls {
             let hasBound: Bool = tenures[range].proposed.count > proposed
             tenures[range].requestQueue(upTo: end, of: &bucket, hasBound: hasBound, log: state[range], axis: axis)
@@ -279,7 +280,8 @@ extension Owner {
     mutating func requestNextBound(
         _ bucket: inout OwnedBucket, in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime
     ) {
-        let need = tenures[range].requestNextBound(for: &bucket, log: state[range], axis: axis, commitTime: batches.commitTime)
+        let need = tenures[range].requestNextBound(
+            for: &bucket, log: state[range], axis: axis, commitTime: batches.commitTime)
         if need.contains(.deferred) { dueCovers.needLater(range) }
         if need.contains(.now) { needCover(range) }
     }

@@ -39,7 +39,8 @@ struct Releases {
     }
 
     /// The parts that the log still lacks after `timeout` nanoseconds. They must be proposed again.
-    mutating func takeOverdue(after timeout: Int64, state: borrowing ReplicatedState, now: ClockTime) -> [ReleaseChunk] {
+    mutating func takeOverdue(after timeout: Int64, state: borrowing ReplicatedState, now: ClockTime) -> [ReleaseChunk]
+    {
         guard !inFlight.isEmpty else { return [] }
         var overdue: [ReleaseChunk] = []
         for range in inFlight.keys.sorted() where now - inFlight[range]!.proposedAt >= timeout {

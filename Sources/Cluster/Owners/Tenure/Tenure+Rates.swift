@@ -88,7 +88,9 @@ extension Tenure {
         let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
         // Turns count as spent from now on, whatever is known of the usage before them.
         let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag == 0 && $1.due > axis ? $1.end - $1.start : 0) }
-        let inherited: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0) }
+        let inherited: Int64 = turns[bucket.id].reduce(0) {
+            $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0)
+        }
         let spent: AxisTime =
             start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting + inherited, to: tag)
         let isKnown: Bool = !old.isEstimate || loans.short.until > .never

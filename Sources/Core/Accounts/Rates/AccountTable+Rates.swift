@@ -36,12 +36,13 @@ extension AccountTable {
         guard rule == 0 || home != nil else { return .atOwners }
         guard let standing else { return .none }
         guard ((home?.awaited ?? 0) | (inheritedFrom?.awaited ?? 0)) & call.range.bit == 0 else { return .atOwners }
+        guard let inherited = now < home?.inheritsUntil ?? 0 ? call.inherited : 0 else { return .atOwners }
         let isOwn: Bool = if case .ownRate = request.limits { true } else { false }
         let full = RateCell(tat: now, rate: TokenTime(standing.terms), rule: isOwn ? 0 : rule, plan: plan.number)
         return .open(
             RateRuling(
                 rates.bucket(of: request.account, at: now), or: full, under: standing,
-                inherited: now < home?.inheritsUntil ?? 0 ? call.inherited : 0, at: now))
+                inherited: inherited, at: now))
     }
 
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.

@@ -47,6 +47,7 @@ struct LoggedBucket: Sendable {
     var used: Int64 { cell.tat - now }
     var lent: Int64 { cell.rate.time(of: pledges.loans.reduce(0) { (Amount($0) + $1.tokens).value }) }
     var hasTurns: Bool { !pledges.turns.isEmpty }
+    var hasRoomForPlace: Bool { pledges.places.count < Pledges.maximumPlaces }
 
     /// The cell to store. It stays until its loans would have drained.
     var stored: RateCell {
@@ -80,12 +81,12 @@ struct LoggedBucket: Sendable {
 
     /// Notes that the tokens that were just taken may come back under this id.
     mutating func keepPlace(as id: UInt64) {
-        if pledges.places.count < Pledges.maximumPlaces { pledges.places.append(.init(id: id, end: cell.tat)) }
+        if hasRoomForPlace { pledges.places.append(.init(id: id, end: cell.tat)) }
     }
 
     /// Notes that the tokens that were just taken are due later.
     mutating func addTurn(_ turn: Pledges.Turn) {
-        guard pledges.places.count < Pledges.maximumPlaces else { return }
+        precondition(hasRoomForPlace, "tokens could come back ahead of a turn that nobody knows")
         keepPlace(as: turn.id)
         pledges.turns.append(turn)
     }

@@ -37,7 +37,7 @@ struct Pledges: Sendable {
     var loans: [Loan] = []
     var shares = Shares()
 
-    /// The tokens of a key's further reservations and turns stay used.
+    /// With so many, a key gives no turn, and the tokens of its further reservations stay used.
     static let maximumPlaces: Int = 16_384
     static let maximumLoans: Int = 1_024
 

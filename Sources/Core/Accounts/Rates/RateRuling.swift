@@ -37,7 +37,7 @@ struct RateRuling: Sendable {
     }
 
     /// Finds out how many requests fit. Each asks for `cost` tokens, on top of `earlier` ones of its call.
-    mutating func judge(_ request: AccountRequest, _ call: CallTerms, cost: Int64, earlier: Int64) {
+    mutating func judge(_ request: AccountRequest, _ call: CallTerms, cost: Int64, earlier: Int64, keepsPlaces: Bool) {
         let (terms, total): (BucketTerms, Int64) = (standing.terms, (Amount(cost) + earlier).value)
         (fitting, standing.earlier) = (request.count, earlier)
         guard cost > 0, request.purpose == .take || request.purpose == .charge else { return }
@@ -51,7 +51,9 @@ struct RateRuling: Sendable {
         // A full bucket stores no more tokens, so it must not keep any from a request.
         if !isCharge { standing.closed = min(bucket.pledges.shares.closed(to: call.borrower, room: room), room - time) }
         // A turn would use up a reserve. And a loan may be spent just before the turn, so both must fit the burst.
-        let mayWait: Bool = room == terms.tolerance && request.count == 1 && standing.lent + time <= room
+        let mayWait: Bool =
+            room == terms.tolerance && request.count == 1 && standing.lent + time <= room
+            && keepsPlaces && bucket.hasRoomForPlace
         let wait: Int64 = isCharge ? terms.maximumDebt : mayWait ? call.maximumWait : 0
         let lacking: Int64 = standing.usage + time - room
         if lacking > 0, !isCharge, wait > 0 { deadTurn = bucket.deadTurn(for: time, tolerance: room, within: wait) }
@@ -81,7 +83,7 @@ struct RateRuling: Sendable {
             bucket.takeBack((Amount(request.cost) * Int64(request.count)).value)
             standing.usage = min(bucket.used + standing.lent, standing.usage)
         case .take, .charge:
-            if answer.admitted > 0, time > 0 { spend(answer, to: request, keepsPlaces: keepsPlaces) }
+            if answer.admitted > 0, time > 0 { spend(answer, to: request) }
         }
         if answer.lent > 0 {
             let until: Int64 = now + drift.longest(AccountAnswer.maximumLife) + AccountAnswer.returningTime
@@ -100,7 +102,7 @@ struct RateRuling: Sendable {
         }
     }
 
-    private mutating func spend(_ answer: AccountAnswer, to request: AccountRequest, keepsPlaces: Bool) {
+    private mutating func spend(_ answer: AccountAnswer, to request: AccountRequest) {
         let id = UInt64(answer.time)
         if let deadTurn {
             bucket.revive(turn: deadTurn, as: id)
@@ -110,7 +112,7 @@ struct RateRuling: Sendable {
         bucket.take(Int64(answer.admitted) * time)
         let tolerance: Int64 = standing.terms.tolerance
         standing.dueIn = max(0, standing.usage + Int64(answer.admitted) * time - tolerance)
-        guard standing.dueIn > 0, request.purpose == .take, keepsPlaces else { return }
+        guard standing.dueIn > 0, request.purpose == .take else { return }
         bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn))
     }
 }

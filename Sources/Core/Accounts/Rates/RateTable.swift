@@ -15,7 +15,7 @@ struct RateTable: Sendable {
     /// only a batch has a time.
     var changedRules: Set<UInt64> = []
 
-    /// With so many pledges, no key lends, and the tokens of further reservations and turns stay used.
+    /// With so many pledges, no key lends or gives a turn, and the tokens of further reservations stay used.
     private static let maximumPledges: Int = 1 << 19
 
     var count: Int { cells.count }

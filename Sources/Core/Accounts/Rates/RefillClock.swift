@@ -43,7 +43,7 @@ package struct RefillClock: Hashable, Sendable {
     }
 
     /// In nanoseconds.
-    package internal(set) var time: Int64 = 0
+    package var time: Int64 = 0
     /// 0 if the last batch had no reading.
     package private(set) var run: UInt64 = 0
     /// The ``time`` at which the run began.
@@ -66,7 +66,7 @@ package struct RefillClock: Hashable, Sendable {
             }
             (run, origin) = (reading.run, min(Period.latestTime, start.value) - reading.elapsed)
         }
-        time = max(time, min(Period.latestTime, origin + reading.elapsed))
+        time = max(time, min(Period.latestTime, (Amount(origin) + reading.elapsed).value))
     }
 
     func encode(into writer: inout ByteWriter) {

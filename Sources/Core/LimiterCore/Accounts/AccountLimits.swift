@@ -10,6 +10,14 @@ package enum AccountLimits: Hashable, Sendable, BitwiseCopyable {
     /// A caller's rate in place of the limits of this rule, or of none if that is 0.
     case ownRate(UInt64, BucketTerms)
 
+    /// Whether it names a rate and no quota.
+    package var isRate: Bool {
+        switch self {
+        case .rateOfPlan, .ownRate: true
+        case .rule, .window, .windowInRule: false
+        }
+    }
+
     /// The hash of the rule whose key it is.
     package var rule: UInt64? {
         switch self {

@@ -17,9 +17,8 @@ extension AllowanceStore {
         guard let rate = view.rate(for: account) else {
             let logged: Decision? = view.loggedRate(admitting: cost, as: account, after: spent, now: now)
             onAdmission(view, spent, logged)
-            return view.decision(
-                after: spent, tokens: cost, rate: logged, listsLimits: account.listsLimits || account.isWatched,
-                now: now)
+            let listsLimits: Bool = account.isAccount && (account.listsLimits || account.isWatched)
+            return view.decision(after: spent, tokens: cost, rate: logged, listsLimits: listsLimits, now: now)
         }
         if let decided = decideFromAllowance(rate, cost: cost, drift: drift, now: now) {
             onAdmission(view, spent, decided)
@@ -97,6 +96,7 @@ extension AllowanceStore {
             table.decisions.noteLimited(account.ruleIndex, account.ruleHash, isShadowed: account.isShadow)
             if case .short = finding { table.accounts.byAccount[account.id]?.refused += 1 }
         }
+        decision.omitAccount(ifUnusedBy: account)
         if account.isShadow { (decision.outcome, decision.isShadowed) = (.allowed, true) }
         return decision
     }

@@ -24,7 +24,9 @@ extension AllowanceStore {
             let mayRefuse: Bool = !describesAll && held.count + 1 == joint.permits.count
             return mayRefuse ? refusal(of: joint, by: missing, drift: drift, now: now) : nil
         }
-        let answer = JointAnswer(held.map { $0.decision! }, refusing: [])
+        var decisions: [Decision] = held.map { $0.decision! }
+        for i in held.indices { decisions[i].omitAccount(ifUnusedBy: held[i].bucket) }
+        let answer = JointAnswer(decisions, refusing: [])
         return (answer.decisions[answer.deciding], answer)
     }
 

@@ -104,6 +104,11 @@ public struct Decision: Equatable, Sendable {
         return later
     }
 
+    /// Lets a rule with only a rate answer the same in both homes: it shows an account only if the key is blocked.
+    package mutating func omitAccount(ifUnusedBy bucket: borrowing RequestedBucket) {
+        if !bucket.isAccount, account?.blockedUntil == nil { account = nil }
+    }
+
     /// Lets a refusal wait at least so long, unless it can never pass.
     package mutating func wait(atLeast time: Int64) {
         guard retryAfter >= 0, time > retryAfter else { return }
