@@ -124,7 +124,7 @@ extension ScriptGenerator {
     }
 
     /// Callers that disconnect in the middle of a queue, and new ones that may not wait until its end.
-    mutating func freeTurns() -> [ScriptStep] {
+    mutating func deadTurns() -> [ScriptStep] {
         var rule: Model.Rule = rules[pick(["r", "s"])]!
         (rule.rate, rule.delay) = (Model.Rate(1, per: 60, burst: pick([3, 5, 10])), 3_600)
         (rule.criticalPercent, rule.isShadow, rule.blockFor) = (0, false, pick([nil, 3_600]))

@@ -13,6 +13,8 @@ package struct ScriptGenerator {
     var repeatable: [(id: String, call: Model.Call)] = []
     /// Most of a script's quotas have this unit, so that their calendars meet.
     private var unit: Model.Unit = .month
+    /// Whether the steps that it draws now leave all rules at their owners.
+    private var staysAtOwners: Bool = false
 
     package init(seed: UInt64, isInRealTime: Bool = false) {
         (random, self.isInRealTime) = (SplitMix64(seed: seed), isInRealTime)
@@ -25,30 +27,41 @@ package struct ScriptGenerator {
         let kinds: [Kind] = Kind.allCases.flatMap {
             Array(repeating: $0, count: $0 == .acquire || chance(65) ? $0.weight : 0)
         }
+        // A rule moves to the log for good, so owners would get few calls by chance.
+        let stepsAtOwners: Int = chance(30) ? pick([steps / 4, steps / 2, steps]) : 0
+        staysAtOwners = stepsAtOwners > 0
         let first: [ScriptStep] = ["r", "s"].map { .call(.put(rule($0))) }
-        let looks: [ScriptStep] = ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) }
-        let middle: [ScriptStep] = (0..<steps).flatMap { _ in
-            if hasRaces {
-                guard chance(12) else { return [step(pick(kinds))] }
-                return (chance(20) ? contest() : chance(10) ? lastOfQuota() : chance(12) ? lastTurns() : [race()])
-                    + looks
+        let middle: [ScriptStep] = (0..<steps).flatMap { number in
+            staysAtOwners = number < stepsAtOwners
+            return (hasRaces ? stepsWithRaces(of: kinds) : calmSteps(of: kinds)).filter { step in
+                !staysAtOwners || !step.calls.contains(where: \.needsLog)
             }
-            guard chance(18), !isInRealTime else {
-                let next: ScriptStep = step(pick(kinds))
-                if !isInRealTime, case .call(let call, _, let times) = next, call.isOfClients, chance(20) {
-                    return [.call(call.lengthened, node: ScriptStep.client, times: times)]
-                }
-                guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
-                return [perhapsInHandover(call, at: node)]
-            }
-            if chance(8) { return queue() }
-            return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
         }
         guard !isInRealTime else { return first + middle + looks }
         guard chance(50) else {
-            return first + middle + looks + (chance(40) ? returnBelowQueue() : chance(60) ? freeTurns() : lateCommit())
+            return first + middle + looks + (chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit())
         }
         return first + middle + looks + (chance(75) ? lastWord() : lastTokens()) + looks
+    }
+
+    private var looks: [ScriptStep] { ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) } }
+
+    private mutating func stepsWithRaces(of kinds: [Kind]) -> [ScriptStep] {
+        guard chance(12) else { return [step(pick(kinds))] }
+        return (chance(20) ? contest() : chance(10) ? lastOfQuota() : chance(12) ? lastTurns() : [race()]) + looks
+    }
+
+    private mutating func calmSteps(of kinds: [Kind]) -> [ScriptStep] {
+        guard chance(18), !isInRealTime else {
+            let next: ScriptStep = step(pick(kinds))
+            if !isInRealTime, case .call(let call, _, let times) = next, call.isOfClients, chance(20) {
+                return [.call(call.lengthened, node: ScriptStep.client, times: times)]
+            }
+            guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
+            return [perhapsInHandover(call, at: node)]
+        }
+        if chance(8) { return queue() }
+        return chance(18) ? rush() : chance(6) ? slowDown() : echo(around: pick(kinds))
     }
 
     private mutating func race() -> ScriptStep {
@@ -62,7 +75,7 @@ package struct ScriptGenerator {
             else { continue }
             if case .key = call.plain { continue }
             if case .commit(let id, _) = call.plain, id > confirmed { continue }
-            if !mayChangeRate(within: call) { calls.append(call) }
+            if !staysAtOwners || !call.needsLog { calls.append(call) }
         }
         if chance(25), let copied = calls.first(where: \.mayRaceItself) {
             repeatable.append(("id\(repeatable.count)", copied))
@@ -73,16 +86,6 @@ package struct ScriptGenerator {
             kind: pick(ScriptStep.Fault.Kind.allCases), node: pick([0, 1, 2]),
             microseconds: Int(random.next(below: 8_000)))
         return .race(calls, chance(65) ? fault : nil)
-    }
-
-    /// Another call's permit may come between those of such a call. Each stays within its own rate, but then the calls
-    /// have no order.
-    private func mayChangeRate(within call: Model.Call) -> Bool {
-        guard case .acquire(let permits, _) = call, permits.count == 2, permits[0].name == permits[1].name else {
-            return false
-        }
-        return permits[0].plan != permits[1].plan
-            && rules[permits[0].rule]?.plans.values.contains { $0.rate != nil } == true
     }
 
     enum Kind: CaseIterable {
@@ -206,6 +209,7 @@ package struct ScriptGenerator {
             if chance(anew) { rule.criticalPercent = chance(15) ? 20 : 0 }
             if chance(anew) { rule.rememberIdsFor = pick([300, 3_600, 3_600, 30 * 86_400]) }
             if chance(anew) { rule.otherFields = ScriptGenerator.otherFields.filter { _ in chance(15) } }
+            if staysAtOwners { rule.dropWhatNeedsLog() }
         } while !rule.isValid
         rules[name] = rule
         return rule
@@ -213,7 +217,7 @@ package struct ScriptGenerator {
 
     private static let otherFields: [String] = [
         "exact: true", "onIsolation: allow", "key: {header: X-Key}", "planFrom: {header: X-Plan}", "concurrency: 2",
-        "methods: [POST]",
+        "methods: [POST]", "countedBy: log",
     ]
 
     private mutating func plan() -> Model.Plan {
@@ -276,6 +280,12 @@ extension Model.Call {
 }
 
 extension Model.Rule {
+    fileprivate mutating func dropWhatNeedsLog() {
+        (quotas, blockFor) = ([], nil)
+        for plan in plans.keys { plans[plan]!.quotas = nil }
+        otherFields.removeAll { $0.hasPrefix("countedBy") }
+    }
+
     /// Whether a rules file may have it.
     var isValid: Bool {
         func has(_ field: String) -> Bool { otherFields.contains { $0.hasPrefix(field) } }

@@ -25,6 +25,15 @@ package enum ScriptStep: Hashable, Sendable {
     /// In place of a node, an embedded client can ask for tokens, and cancel its waits.
     package static let client: Int = 3
 
+    var calls: [Model.Call] {
+        switch self {
+        case .call(let call, _, _), .hurriedCall(let call, _, _), .crashAfter(let call, _, _): [call]
+        case .handover(_, _, let call, _): [call]
+        case .race(let calls, _): calls
+        case .wait, .restart, .shutDown, .hangUp, .crash, .wrongClocks: []
+        }
+    }
+
     /// It lasts for a second and a half.
     package struct Fault: Hashable, Sendable {
         package enum Kind: String, CaseIterable, Sendable {

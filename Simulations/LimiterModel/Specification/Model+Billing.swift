@@ -44,7 +44,8 @@ extension Model {
         }
         // A commit of too many tokens has ended its reservation all the same.
         let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
-        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn]!.hasID = true }
+        // It never gives its turn up.
+        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn] = nil }
         self = trial
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
@@ -56,7 +57,7 @@ extension Model {
     }
 
     /// Whether the rules have all that a call names, and room for its cost.
-    private func isValid(_ call: Call) -> Bool {
+    func isValid(_ call: Call) -> Bool {
         func rule(of permit: Permit) -> Rule? {
             limits(of: permit.name, plan: permit.plan) == nil ? nil : rules[permit.rule]
         }

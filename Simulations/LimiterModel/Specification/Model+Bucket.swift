@@ -3,28 +3,40 @@ extension Model {
     struct Bucket: Equatable {
         /// A call that waits. Its tokens are used already.
         struct Turn: Equatable {
-            fileprivate var id: Int?
-            fileprivate var tokens: Int
-            fileprivate var burst: Int
-            fileprivate(set) var dueIn: Double
+            var id: Int?
+            var tokens: Int
+            var burst: Int
+            var dueIn: Double
             /// Whether its caller has left while a later turn waits.
-            fileprivate(set) var isDead: Bool = false
+            var isDead: Bool = false
         }
 
-        private(set) var used: Double = 0
-        private(set) var turns: [Turn] = []
+        var used: Double = 0
+        var turns: [Turn] = []
         /// The rate in force, and the plan that it belongs to.
         private(set) var perSecond: Double = 0
         private(set) var burst: Int = 0
         var plan: String?
         /// For each reservation, how many tokens must still drain until its own are gone.
-        private var ends: [Int: Double] = [:]
+        var ends: [Int: Double] = [:]
 
-        /// Under another rate, the tokens of all turns count as spent.
+        /// Puts a rate in force. Turns that were given under another rate can no longer be taken back.
         mutating func follow(_ limits: Limits) {
             guard let rate = limits.rate else { return }
-            if rate.perSecond != perSecond { turns = [] }
+            if rate.perSecond != perSecond { spendTurns() }
             (perSecond, burst, plan) = (rate.perSecond, rate.burst, limits.plan)
+        }
+
+        mutating func spendTurns() {
+            for case let id? in turns.map(\.id) { ends[id] = nil }
+            turns = []
+        }
+
+        func left(of burst: Int) -> Int { max(0, burst - Int(used.rounded(.up))) }
+
+        /// How long it takes at this rate until `cost` more tokens fit into `burst`.
+        func wait(for cost: Int, within burst: Int, at rate: Rate) -> Double {
+            max(0, (used + Double(cost - burst)) / rate.perSecond)
         }
 
         mutating func drain(for seconds: Double) {

@@ -93,8 +93,7 @@ extension Model {
 
         /// The quotas that have windows, and the one after which credits are spent.
         var fixedQuotas: [Quota] { quotas.filter { !$0.period.slides } }
-        var longestQuota: Quota? { fixedQuotas.max { $0.period.length < $1.period.length } }
-        var longest: Period? { longestQuota?.period }
+        var longest: Period? { fixedQuotas.map(\.period).max { $0.length < $1.length } }
     }
 
     /// What a key has of its own, under any plan.

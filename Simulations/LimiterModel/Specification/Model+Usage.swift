@@ -6,8 +6,6 @@ extension Model {
         /// For a sliding quota, the tokens by the time at which they were taken.
         private(set) var taken: [Double: Int]?
         var granted: Int = 0
-        /// The quota of the last call that it has counted.
-        var lastQuota: Int?
         private(set) var previousUsed: Int = 0
         /// When it and the one before it were opened, which names them.
         private(set) var opened: Double
@@ -66,17 +64,6 @@ extension Model {
             if time == opened { (used, fromCredits) = (used - tokens, fromCredits - credits) }
             if time == previousOpened { previousUsed -= tokens }
         }
-
-        /// The credits that come back if a call is undone, which found it as `before` under a quota of `tokens`. The
-        /// call's tokens make up for what was overdrawn since, and then for what credits have paid.
-        func credits(undoing turn: Reservation, after before: Window, _ tokens: Int, hasCredits: Bool) -> Int {
-            let overdrawn: Int = max(0, overdraft(tokens) - before.overdraft(tokens))
-            let freed: Int = (room(tokens) > 0 ? turn.credits : turn.permit.cost) - overdrawn
-            let paid: Int = fromCredits - (before.room(tokens) > 0 ? before.fromCredits : 0)
-            return max(0, min(max(freed, hasCredits ? turn.credits : 0), paid))
-        }
-
-        func overdraft(_ tokens: Int) -> Int { max(0, used - fromCredits - limit(tokens)) }
 
         /// What was reserved before does not come back to it.
         mutating func set(used tokens: Int, at now: Double) {

@@ -32,11 +32,8 @@ package struct Model {
         /// The credits that it has taken, and the period whose quota was used up.
         var credits: Int
         var paidIn: Period.Counter?
-        /// That period's window before it was counted, and the plan that has decided.
-        var found: Window?
+        /// The plan that has admitted it, and the time of its turn.
         var plan: String?
-        /// Whether it is the turn of a call with an idempotency key, which is never undone.
-        var hasID: Bool = false
         var dueAt: Double
         /// When the bill of each window becomes final. Tokens that come back later stay on it.
         var finalAt: [Period.Counter: Double]
@@ -44,21 +41,10 @@ package struct Model {
 
     private(set) var rules: [String: Rule] = [:]
     var keys: [Name: Key] = [:]
-    /// The calls that may wait are here too, under numbers below 0.
+    /// A call that may wait is here too, under a number below 0. Its caller cancels that by giving up.
     var reservations: [Int: Reservation] = [:]
     var lastTurn: Int = 0
     private(set) var now: Double = 0
-    /// A judge knows neither the exact time of a call nor what a crash has cost. So it tries out more or fewer used
-    /// tokens of a rate, dead turns that a new owner cannot offer, and refusals that block nobody.
-    var extraUsage: (Name, Rate) -> Double = { _, _ in 0 }
-    var keysWithoutDeadTurns: Set<Name> = []
-    /// How long the call may take. Turns that come meanwhile no longer wait.
-    var callTime: Double = 0
-    var sparedKeys: Set<Name> = []
-    /// The turn that the present call's caller was told.
-    var toldTurn: Double?
-    /// Whether the present call asks no rate for tokens, because its node knows that one of them has too few.
-    var onlyLooks: Bool = false
 
     package init() {}
 
@@ -167,11 +153,9 @@ package struct Model {
         }
         var state = State(
             plan: limits.plan, blockedUntil: self[name].blockedUntil > now ? self[name].blockedUntil : nil,
-            rateRemaining: limits.rate.map { max(0, Int((Double($0.burst) - usage(of: name, $0)).rounded(.down))) },
+            rateRemaining: limits.rate.map { self[name].bucket.left(of: $0.burst) },
             quotas: quotas)
         state.credits = self[name].credits
         return state
     }
-
-    func usage(of name: Name, _ rate: Rate) -> Double { max(0, self[name].bucket.used + extraUsage(name, rate)) }
 }

@@ -1,15 +1,6 @@
 import MillraceLimiterModel
 
 extension Model.Call {
-    var permits: [Model.Permit] {
-        switch self {
-        case .acquire(let permits, _): permits
-        case .reserve(_, let permit, _), .charge(let permit): [permit]
-        case .once(_, let call): call.permits
-        case .put, .delete, .commit, .key, .throttle, .count, .usage: []
-        }
-    }
-
     var idempotencyKey: String? { if case .once(let id, _) = self { id } else { nil } }
 
     /// The same call with names that only the script of this seed uses. Its rules are those of a domain of Envoy.

@@ -27,36 +27,24 @@ struct BlockTests {
         #expect(hasBlocks)
     }
 
-    /// The refusal is the first that its node hears from the new owner.
     @Test(arguments: 0..<3)
-    func theFirstCallAfterACrashIsNotBlockedForItsCost(node: Int) {
+    func aKeyGetsTheRestOfItsBurstRightAfterACrash(node: Int) {
         let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 1, burst: 20), blockFor: hour))
         let calls = (0..<8).map { Model.Call.acquire([Model.Permit("r", "\($0)", cost: 10)]) }
         for call in calls { _ = run.answers(to: call, at: node) }
         run.perform(.crash([0, 1, 2]))
-        #expect(calls.allSatisfy { !run.answers(to: $0, at: node)[0].blocked.contains(true) })
+        #expect(calls.allSatisfy { run.answers(to: $0, at: node)[0].status == .ok })
     }
 
     @Test(arguments: [1, 5])
-    func theTokensThatACrashCostsABusyKeyBlockNobody(cost: Int) {
+    func aCrashCostsABusyKeyNothingUnderARuleThatBlocks(cost: Int) {
         let run = ModelRun(Model.Rule("r", rate: daily(50), blockFor: hour))
         let call = Model.Call.acquire([Model.Permit("r", "k", cost: cost)])
         run.perform(.hurriedCall(call, node: 0, times: 25 / cost))
         for step in [.crash([0, 1, 2]), ScriptStep.wait(seconds: 20)] { run.perform(step) }
         let answers = run.perform(.hurriedCall(call, node: 0, times: 25 / cost))
-        #expect(answers.last?.status == .refused && !answers.contains { $0.blocked.contains(true) })
-        #expect(run.disagreement == nil)
-        #expect(run.take(10).blocked == [true])
-    }
-
-    @Test func theyBlockNobodyAfterAFasterPlanEither() {
-        let plans = ["b": Model.Plan(rate: daily(500))]
-        let run = ModelRun(Model.Rule("r", rate: daily(50), plans: plans, blockFor: hour))
-        run.perform(.hurriedCall(one, node: 0, times: 25))
-        for step in [.crash([0, 1, 2]), ScriptStep.wait(seconds: 60)] { run.perform(step) }
-        run.call(.acquire([Model.Permit("r", "k", plan: "b")]))
-        let answer = run.take(24)
-        #expect(answer.status == .refused && !answer.blocked.contains(true) && run.disagreement == nil)
+        #expect(answers.allSatisfy { $0.status == .ok })
+        #expect(run.take(1).blocked == [true] && run.disagreement == nil)
     }
 
     @Test func requestsThatTheRateRefusesNeverFillTheQuota() {
@@ -99,14 +87,6 @@ struct BlockTests {
         #expect(answers.count { $0.status == .ok } == 100 && answers.suffix(10).allSatisfy { $0.blocked == [true] })
     }
 
-    @Test(arguments: 0..<3)
-    func aCrashSparesOnlyTheKeysThatItMayHaveCostTokens(node: Int) {
-        let run = ModelRun(Model.Rule("r", rate: .init(10, per: 60), blockFor: hour))
-        run.perform(.crash([node]))
-        run.perform(.wait(seconds: 7))
-        #expect(run.perform(.hurriedCall(one, node: 0, times: 11)).last?.blocked == [true])
-    }
-
     @Test func aRefusalByTheRateDoesNotHideAQuotaThatWasJustUsedUp() {
         let run = ModelRun(Model.Rule("r", rate: .init(1, per: 1), quotas: quota(1, in: hour)))
         #expect(run.perform(.call(one, times: 3)).map { $0.retryAfter > 3_590 } == [false, true, true])
@@ -126,7 +106,7 @@ struct BlockTests {
     }
 
     /// The fourteenth call would wait for half a second, and the later ones for longer.
-    @Test func callsThatLoseAtTheQuotaReturnTheirShortTurnsToo() {
+    @Test func callsThatTheQuotaRefusesTakeNoShortTurns() {
         var rule = Model.Rule("r", rate: .init(40, per: 10), quotas: monthly(4))
         rule.delay = 3_600
         let run = ModelRun(rule)
@@ -160,59 +140,13 @@ struct BlockTests {
         #expect((190...200).contains(run.call(call, at: ScriptStep.client).retryAfter) && run.disagreement == nil)
     }
 
-    @Test func aClientsFloodIsBlockedIfACrashHasCostItsKeyNothing() {
+    @Test func aClientsFloodIsBlockedRightAfterACrash() {
         let run = ModelRun(Model.Rule("r", rate: .init(20, per: 10, burst: 100), blockFor: hour))
         run.perform(.crash([0, 1, 2]))
-        run.perform(.wait(seconds: 8))
         let call = Model.Call.acquire([Model.Permit("r", "k", cost: 8)])
         #expect(run.perform(.call(call, node: ScriptStep.client, times: 30)).contains { $0.blocked == [true] })
     }
 
-    /// The request lacks less than one token, which the crash may have cost.
-    @Test func aCrashBlocksNobodyWhoseBucketHasNearlyFilledSince() throws {
-        let run = ModelRun(Model.Rule("r", rate: .init(1, per: 5, burst: 10), blockFor: hour))
-        for _ in 0..<10 { _ = run.answers(to: one, at: 0) }
-        run.perform(.crash([try run.owner()]))
-        run.perform(.wait(seconds: 35))
-        let left = try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining)
-        let answer = run.answers(to: .acquire([Model.Permit("r", "k", cost: left + 1)]), at: 0)[0]
-        #expect(answer.status == .refused && answer.blocked == [false])
-    }
-
-    /// The bucket takes 20 seconds to fill, but its caller never lets it.
-    @Test(arguments: [0, ScriptStep.client], [false, true])
-    func aCrashLongAgoBlocksNobodyUntilTheRefusalsAddUpToMore(node: Int, hasOtherPermit: Bool) throws {
-        let run = ModelRun(
-            Model.Rule("r", rate: .init(1, per: 1, burst: 20), blockFor: hour), Model.Rule("s", rate: daily(1_000)))
-        func take(_ cost: Int) -> Model.Answer {
-            let other = hasOtherPermit ? [Model.Permit("s", "k")] : []
-            return run.answers(to: .acquire([Model.Permit("r", "k", cost: cost)] + other), at: node)[0]
-        }
-        _ = take(15)
-        run.perform(.crash([try run.owner()]))
-        for _ in 0..<20 {
-            run.cluster.run(for: 3_000_000_000)
-            let left = try #require(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining)
-            #expect(take(left).status == .ok)
-        }
-        // No crash can explain this one, so it uses up no excuse.
-        #expect(take(20).blocked.first == true)
-        _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: nil)), at: 0)
-        let answers = (0..<6).map { _ in take(3) }
-        #expect(answers.allSatisfy { $0.status == .refused })
-        #expect(answers.first?.blocked.first == false && answers.last?.blocked.first == true)
-    }
-
-    @Test func theNextOwnerKnowsThatACrashHasCostAKeyNothing() throws {
-        let run = ModelRun(Model.Rule("r", rate: daily(100), blockFor: hour))
-        run.perform(.crash([0, 1, 2]))
-        run.perform(.wait(seconds: 8))
-        run.take(100)
-        run.perform(.restart([try run.owner()]))
-        #expect(run.take(1).blocked == [true] && run.disagreement == nil)
-    }
-
-    /// The call without an id would read its node's replica before the winner's count is there.
     @Test func allLosersOfARaceSeeTheQuotaThatTheWinnerHasUsed() {
         let run = ModelRun(seed: 39)
         run.call(.put(Model.Rule("r", rate: .init(100, per: 86_400, burst: 20), quotas: quota(40, in: 200))))
@@ -223,20 +157,7 @@ struct BlockTests {
         #expect(run.disagreement == nil)
     }
 
-    /// The key has another plan's rate by the time that the refusal is checked.
-    @Test(arguments: 0..<3) func aCrashBeforeAKeysFirstCallExcusesNothingUnderAnyPlan(node: Int) throws {
-        let plans = ["a": Model.Plan(rate: Model.Rate(10, per: 60, burst: 20))]
-        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 5, burst: 10), plans: plans, blockFor: hour))
-        run.perform(.crash([0, 1, 2]))
-        run.cluster.run(for: 20_000_000_000)
-        run.take(16, plan: "a")
-        try run.begin(.acquire([Model.Permit("r", "k", cost: 5, plan: "a")]), as: 0, at: node)
-        run.cluster.run(for: 15_000_000)
-        try run.begin(.charge(Model.Permit("r", "k")), as: 1, at: node)
-        #expect(run.decisions(2).first?.account?.blockedUntil != nil)
-    }
-
-    /// All three calls read the credits that the first one spends.
+    /// The first call spends the credits that the others need.
     @Test func aCallThatARaceHasMadeImpossibleBlocksNobody() {
         let run = ModelRun(Model.Rule("r", quotas: monthly(10)), Model.Rule("s", quotas: monthly(8), blockFor: hour))
         run.change(.credit(20))

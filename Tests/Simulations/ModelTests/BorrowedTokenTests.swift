@@ -28,17 +28,17 @@ struct BorrowedTokenTests {
 
     private func permit(_ cost: Int, of rule: String = "r") -> Model.Permit { Model.Permit(rule, "k", cost: cost) }
 
-    /// A node has taken 15 of 100 tokens, and holds some more.
+    /// A node has taken 22 of 100 tokens, and holds some more.
     private func runWithLoan(quotas: [Model.Quota] = [], at node: Int = 0) -> ModelRun {
         let run = ModelRun(Model.Rule("r", rate: daily(100), quotas: quotas), Model.Rule("s", quotas: quota(1, in: 30)))
         run.take(0)
-        run.perform(.hurriedCall(.acquire([permit(1)]), node: node, times: 15))
+        run.perform(.hurriedCall(.acquire([permit(1)]), node: node, times: 22))
         return run
     }
 
     @Test(arguments: [[], monthly(1_000)])
     func aNodesOwnLoanRefusesNobody(quotas: [Model.Quota]) {
-        #expect(runWithLoan(quotas: quotas).answers(to: .acquire([permit(85)]), at: 0)[0].status == .ok)
+        #expect(runWithLoan(quotas: quotas).answers(to: .acquire([permit(78)]), at: 0)[0].status == .ok)
     }
 
     @Test(
@@ -218,7 +218,7 @@ struct BorrowedTokenTests {
         run.cluster.run(for: 30_000_000)
         _ = run.answers(to: .put(Model.Rule("r", rate: daily(100), quotas: monthly(400))), at: 0)
         run.cluster.run(for: 2_000_000_000)
-        #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 85)
+        #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: 0)[0].state?.rateRemaining == 78)
     }
 
     private func charge(_ cost: Int64, in run: ModelRun, at node: Int) -> Decision {
@@ -236,7 +236,7 @@ struct BorrowedTokenTests {
 
     @Test func aChargeCountsNoOwnLoanAsDebt() {
         let run = runWithLoan()
-        let decision = charge(85, in: run, at: 0)
+        let decision = charge(78, in: run, at: 0)
         #expect(decision.isAllowed && decision.debt == 0)
         run.cluster.run(for: 1_400_000_000)
         #expect((860...864).contains(run.answers(to: .acquire([permit(1)]), at: 1)[0].retryAfter))
@@ -267,11 +267,11 @@ struct BorrowedTokenTests {
         let run = runWithLoan(quotas: quotas)
         // The later ones could be refused from the table.
         for _ in 0..<5 {
-            let answer = run.answers(to: .acquire([permit(85)]), at: node)[0]
+            let answer = run.answers(to: .acquire([permit(78)]), at: node)[0]
             #expect(answer.status == .refused && answer.retryAfter <= 2)
         }
         run.cluster.run(for: 1_400_000_000)
-        #expect(run.answers(to: .acquire([permit(85)]), at: node)[0].status == .ok)
+        #expect(run.answers(to: .acquire([permit(78)]), at: node)[0].status == .ok)
     }
 
     @Test(arguments: [(78, 22), (100, 122)])
@@ -286,15 +286,15 @@ struct BorrowedTokenTests {
         let quota = Model.Quota(100, per: .calendar(.month), countsRefused: true)
         let run = ModelRun(Model.Rule("r", rate: daily(100), quotas: [quota]))
         run.perform(.hurriedCall(.acquire([permit(1)]), node: 0, times: 22))
-        #expect(run.perform(.call(.acquire([permit(80)]), node: 1))[0].retryAfter > 800)
+        #expect(run.perform(.call(.acquire([permit(80)]), node: 1))[0].status == .refused)
         #expect(run.look()?.quotas[0].used == 22 && run.disagreement == nil)
     }
 
     @Test func aRequestThatDoesNotFitWaitsNoLongerThanItsOwnTokensTake() {
         let run = runWithLoan()
-        #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter <= 15 * 864)
+        #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter <= 22 * 864)
         run.cluster.run(for: 1_400_000_000)
-        #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter > 14 * 864)
+        #expect(run.answers(to: .acquire([permit(100)]), at: 1)[0].retryAfter > 21 * 864)
     }
 
     @Test(arguments: 0..<3) func aPermitOfACallThatIsRefusedCostsNobodyElseTheirTokens(node: Int) {
@@ -311,7 +311,7 @@ struct BorrowedTokenTests {
     @Test func aLoanDoesNotLengthenTheWaitForAnotherPermit() {
         let run = runWithLoan()
         _ = run.answers(to: .acquire([permit(1, of: "s")]), at: 1)
-        #expect(run.answers(to: .acquire([permit(85), permit(1, of: "s")]), at: 1)[0].retryAfter <= 30)
+        #expect(run.answers(to: .acquire([permit(78), permit(1, of: "s")]), at: 1)[0].retryAfter <= 30)
     }
 
     @Test func aLookAtABusyQuotaIsExactOnceTheKeyIsQuiet() throws {

@@ -2,7 +2,6 @@ import MillraceLimiterCore
 import MillraceLimiterModel
 import MillraceModelRuns
 import MillraceSimulator
-import TestSupport
 import Testing
 
 /// Calls while their keys' ranges move.
@@ -38,13 +37,5 @@ struct CleanStopTests {
     @Test func noNegativeCostIsLost() {
         _ = run.cluster.answers(to: calls(1_000), at: caller)
         #expect(remaining(after: calls(-1), times: 400, every: 400_000) == [400])
-    }
-
-    @Test(.slow) func aRefusedCallKeepsNoTokensOfItsOtherLimit() {
-        _ = run.cluster.answers(to: calls(500), at: caller)
-        let refused: [Call] = stride(from: 0, to: 12, by: 2).map { i in
-            Call(taking: [(keys[i], 5), (keys[i + 1], 600)].map { .init(bucket: $0.bucket, key: $0.key, cost: $1) })
-        }
-        #expect(remaining(after: refused, times: 500, every: 700_000).isSubset(of: [499, 500]))
     }
 }

@@ -84,7 +84,7 @@ struct ClientReturnTests {
         }
     }
 
-    /// Each call gets its first permit, and returns it when the second is refused.
+    /// Each call's first permit fits, and its second does not.
     @Test(.slow) func refusedPermitsWhileAnOwnerStops() throws {
         let run = ModelRun(Model.Rule("r", rate: daily(10)), Model.Rule("s", rate: daily(1)))
         let directory = run.connectClient()

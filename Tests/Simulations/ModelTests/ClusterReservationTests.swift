@@ -20,7 +20,6 @@ struct ClusterReservationTests {
         #expect(run.look()?.rateRemaining == 8 && run.disagreement == nil)
     }
 
-    /// The permit's token would drain within two seconds. So its node does not report that it was spent.
     @Test(arguments: [1, 0])
     func anEarlierPermitDrainsFirst(otherTokensLeft: Int) {
         let run = ModelRun(Model.Rule("r", rate: Model.Rate(40, per: 60)), Model.Rule("s", quotas: monthly(1)))
@@ -65,8 +64,8 @@ struct ClusterReservationTests {
         #expect(run.look()?.quotas.first?.used == 10 && run.look()?.rateRemaining == 9_990)
     }
 
-    /// The quota refuses most of the calls after they have taken their rate.
-    @Test func tokensThatComeBackBehindItDoNotMoveIt() {
+    /// The quota refuses most of the calls.
+    @Test func refusedCallsBehindItDoNotMoveIt() {
         let run = ModelRun(Model.Rule("r", rate: daily(500), quotas: monthly(20)))
         run.take(3)
         run.reserve(1, as: 1)

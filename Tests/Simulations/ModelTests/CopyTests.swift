@@ -25,48 +25,34 @@ struct CopyTests {
         }
         let decisions = run.decisions(18)
         #expect(decisions.map(\.hundredsOfSeconds).sorted() == (0..<18).map { $0 / 3 })
-        #expect(decisions.count(where: \.isReplayed) == 12 && run.admissions == 6)
+        #expect(decisions.count(where: \.isReplayed) == 12)
+        #expect(run.answers(to: take, at: 0)[0].dueIn.map { ($0 / 100).rounded() } == 6)
     }
 
     @Test(arguments: [
-        (Model.Call.acquire([permit]), 1), (.charge(permit), 1), (.reserve(id: 1, permit), 1),
-        (.acquire([permit, Model.Permit("r", "other")]), 2),
+        Model.Call.acquire([permit]), .charge(permit), .reserve(id: 1, permit),
+        .acquire([permit, Model.Permit("r", "other")]),
     ])
-    func eachRateIsTakenOnce(call: Model.Call, rates: Int) throws {
+    func eachRateIsTakenOnce(call: Model.Call) throws {
         let run = ModelRun(Model.Rule("r", rate: daily(9)))
         for node in 0..<3 { try run.begin(.once(id: "a", call), as: node, at: node) }
-        #expect(run.decisions(3).count(where: \.isAllowed) == 3 && run.admissions == rates)
+        #expect(run.decisions(3).count(where: \.isAllowed) == 3 && run.look()?.rateRemaining == 8)
     }
 
     @Test func aCallerBesideThemGetsTheLastToken() throws {
         let run = ModelRun(Model.Rule("r", rate: daily(2)))
         for node in 0..<3 { try run.begin(.once(id: "a", take), as: node, at: node) }
-        run.waitForAdmission()
+        run.cluster.run(for: 1_000_000)
         try run.begin(take, as: 3, at: run.owner())
         #expect(run.decisions(4).count(where: \.isAllowed) == 4)
     }
 
     @Test func aCopyPassesIfTheFirstOnesNodeCrashes() throws {
-        let run = ModelRun(Model.Rule("r", rate: daily(9)))
-        let owner = try run.owner()
-        let other = try #require((0..<3).first { $0 != owner && $0 != run.cluster.leader })
-        try run.begin(.once(id: "a", take), as: 1, at: other)
-        run.waitForAdmission()
-        run.cluster.crash(other, parts: 3)
-        let answer = run.answers(to: .once(id: "a", take), at: owner)[0]
-        #expect(answer.status == .ok && !answer.isReplayed)
-    }
-
-    /// Either key may be the one that is claimed.
-    @Test(arguments: ["r", "s"])
-    func theRepeatOfARefusedCallWaitsForNobody(empty: String) throws {
-        let run = ModelRun(Model.Rule("r", rate: daily(1)), Model.Rule("s", rate: daily(1)))
-        run.call(.acquire([Model.Permit(empty, "k")]))
-        let call = Model.Call.once(id: "a", .acquire([Self.permit, Model.Permit("s", "k")]))
-        #expect(run.answers(to: call, at: 1)[0].status == .refused && run.admissions == 2)
-        try run.begin(call, as: 0, at: 2)
-        run.cluster.run(for: 100_000_000)
-        #expect(run.admissions == 3)
+        let run = ModelRun(Model.Rule("r", rate: daily(9)).counted(by: .log))
+        let node = try run.beginUntilLogged(.once(id: "a", take), after: take)
+        run.cluster.crash(node, parts: 3)
+        #expect(run.answers(to: .once(id: "a", take), at: (node + 1) % 3)[0].status == .ok)
+        #expect(run.answers(to: .key(rule: "r", key: "k", .look), at: (node + 1) % 3)[0].state?.rateRemaining == 7)
     }
 
     @Test func theJudgeFindsATurnThatIsEarlyOrLate() {
@@ -83,13 +69,10 @@ struct CopyTests {
         }
     }
 
-    @Test func aCallThatLosesItsIDPutsNoPlanInForce() throws {
+    @Test func aCallThatLosesItsIDPutsNoPlanInForce() {
         let run = ModelRun(Model.Rule("r", rate: daily(40), plans: ["b": Model.Plan(rate: Model.Rate(20, per: 1))]))
-        for node in run.cluster.nodes { node.stall = 5_000_000 }
-        try run.begin(.once(id: "a", .acquire([Model.Permit("r", "k", cost: 5)])), as: 0, at: 0)
-        run.waitForAdmission()
-        try run.begin(.once(id: "a", .charge(Model.Permit("r", "k", plan: "b"))), as: 1, at: 1)
-        #expect(run.decisions(2).map(\.isConflict) == [false, true])
+        run.call(.once(id: "a", .acquire([Model.Permit("r", "k", cost: 5)])))
+        #expect(run.call(.once(id: "a", .charge(Model.Permit("r", "k", plan: "b"))), at: 1).status == .neverPasses)
         run.perform(.wait(seconds: 5))
         #expect(run.look()?.rateRemaining == 35)
     }

@@ -55,17 +55,6 @@ struct CrashedQueueTests {
         #expect(turn(9, at: staying) == 0 && run.disagreement == nil)
     }
 
-    @Test func aRestThatAQueueKeepsBlocksNobody() {
-        var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), blockFor: 86_400)
-        rule.delay = 900
-        run.call(.put(rule))
-        run.call(.reserve(id: 1, Model.Permit("r", "k", cost: 10), life: 3_600))
-        run.perform(.crashAfter(call(8), node: staying, killed: [owner]))
-        cancel()
-        let answer = run.answers(to: call(8), at: staying)[0]
-        #expect(answer.status == .refused && answer.blocked == [false])
-    }
-
     @Test(arguments: [1, 2]) func turnsStayUsed(crashes: Int) throws {
         #expect(
             [turn(10, at: staying), turn(10, at: staying), turn(5, at: leaving), turn(5, at: leaving)] == [

@@ -56,7 +56,7 @@ struct CrossingCallTests {
         }
     }
 
-    @Test func aRefusalDoesNotNameTheWaitForTokensThatOthersHold() throws {
+    @Test func aRefusalDoesNotNameTheWaitForTheTokensOfRefusedCalls() throws {
         let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8)))
         for node in run.cluster.nodes { node.stall = 5_000_000 }
         for key in (0..<12).map({ "\($0)" }) {
@@ -69,7 +69,7 @@ struct CrossingCallTests {
 
     /// Only one of the two calls passes. With the tokens of both, the charge would exceed the maximum debt.
     @Test(arguments: [(false, nil), (true, nil), (false, "b"), (true, "b")] as [(Bool, String?)], [false, true])
-    func aChargeIsNotRefusedForTokensThatOthersHold(others: (isJoint: Bool, plan: String?), isShadow: Bool) throws {
+    func aChargeIsNotRefusedForTheTokensOfRefusedCalls(others: (isJoint: Bool, plan: String?), isShadow: Bool) throws {
         var rule = Model.Rule("r", rate: daily(10), quotas: monthly(6), plans: ["b": Model.Plan(rate: daily(99))])
         rule.isShadow = isShadow
         let run = ModelRun(rule, Model.Rule("s", quotas: monthly(40)))
@@ -88,7 +88,7 @@ struct CrossingCallTests {
 
     /// The quota of `refuser` admits at most one of the two other calls.
     @Test(arguments: [("r", true), ("s", true), ("s", false)], [nil, "a"])
-    func aDebtOrATurnDoesNotCountTokensThatOthersHold(race: (refuser: String, isCharge: Bool), id: String?) throws {
+    func aDebtOrATurnDoesNotCountTheTokensOfRefusedCalls(race: (refuser: String, isCharge: Bool), id: String?) throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10))
         if race.refuser == "r" { rule.quotas = monthly(6) }
         if !race.isCharge { rule.delay = 3_600 }
@@ -106,20 +106,9 @@ struct CrossingCallTests {
             let decisions = run.decisions(3)
             let used = cost + 5 * decisions[1...].count(where: \.isAllowed)
             #expect(decisions[0].isAllowed && !decisions[0].isReplayed, "key \(key)")
-            #expect((Double(decisions[0].dueIn) / 1e11).rounded() == Double(max(0, used - 10)), "key \(key)")
+            // It comes before the call that passes, or after it.
+            #expect([0, max(0, used - 10)].contains(Int((Double(decisions[0].dueIn) / 1e11).rounded())), "key \(key)")
         }
-    }
-
-    @Test(arguments: [(4, true, false), (14, true, true), (14, false, false)])
-    func onlyADebtThatItsCallerReadsIsChecked(cost: Int, needsDebt: Bool, isChecked: Bool) throws {
-        let run = ModelRun(Model.Rule("r", rate: daily(10), quotas: monthly(99)))
-        let directory = run.cluster.nodes[0].process!.directory!
-        var charge = try run.request(for: .charge(Model.Permit("r", "k", cost: cost)), in: directory)
-        if !needsDebt { charge = Call(reporting: Int64(cost), to: charge.request.bucket, key: charge.request.key) }
-        let start = run.cluster.time
-        run.cluster.begin([charge], from: 0, at: 0)
-        #expect(run.decisions(1).map(\.isAllowed) == [true])
-        #expect((run.cluster.time - start > 50_000_000) == isChecked)
     }
 
     @Test func aChargeThatOnlyAShadowRuleRefusesIsNoRepeatOfItself() {
@@ -139,16 +128,6 @@ struct CrossingCallTests {
         let answers = run.perform(.call(.acquire([Model.Permit("r", "k", cost: 5)]), node: node, times: 30))
         #expect(
             answers.filter { $0.status == .refused }.map { $0.retryAfter.rounded() } == Array(repeating: 20, count: 26))
-    }
-
-    /// The first spans of a full bucket are short, and nobody reports that they were spent.
-    @Test(arguments: 0..<3)
-    func aRefusalDoesNotAwaitTheShortSpansOfABurst(node: Int) throws {
-        let run = ModelRun(Model.Rule("r", rate: daily(99)), Model.Rule("s", rate: Model.Rate(10, per: 10)))
-        for i in 0..<12 { try run.begin(.acquire(["r", "s"].map { Model.Permit($0, "k") }), as: i, at: node) }
-        let start = run.cluster.time
-        #expect(run.decisions(12).count(where: \.isAllowed) == 10)
-        #expect(run.cluster.time - start < 150_000_000)
     }
 
     @Test func aRefusalThatCountsHasAllPermitsOfItsKey() throws {

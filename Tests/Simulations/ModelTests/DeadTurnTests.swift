@@ -12,16 +12,16 @@ import Testing
 struct DeadTurnTests {
     private let run = ModelRun(seed: 1, start: february20, rho: DriftBound.standard.partsPerBillion)
 
-    init() {
-        put(delay: 3_600)
+    private func queue(at home: Home) {
+        put(delay: 3_600, at: home)
         for (cost, node) in [(5, 0), (1, 0), (2, 1), (1, 2)] { run.take(cost, at: node) }
         run.perform(.hangUp(node: 1))
     }
 
-    private func put(delay: Double, burst: Int = 5) {
+    private func put(delay: Double, burst: Int = 5, at home: Home) {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: burst))
         rule.delay = delay
-        run.call(.put(rule))
+        run.call(.put(rule.counted(by: home)))
     }
 
     /// When a new call's turn comes, in hundreds of seconds from now.
@@ -30,39 +30,47 @@ struct DeadTurnTests {
         return answer.status == .ok ? answer.dueIn.map { Int(($0 / 100).rounded()) } : nil
     }
 
-    @Test(arguments: [1, 2], [0, ScriptStep.client])
-    func theNextCallGetsItUnchangedAndTheOneAfterItQueuesUp(cost: Int, node: Int) {
-        #expect([turn(cost, at: node), turn(at: node)] == [3, 5] && run.disagreement == nil)
+    @Test(arguments: [(1, 0), (2, 0), (1, ScriptStep.client), (2, ScriptStep.client)], Home.allCases)
+    func theNextCallGetsItUnchangedAndTheOneAfterItQueuesUp(call: (cost: Int, node: Int), home: Home) {
+        queue(at: home)
+        #expect([turn(call.cost, at: call.node), turn(at: call.node)] == [3, 5] && run.disagreement == nil)
     }
 
-    @Test func aLargerCallQueuesUpAndLeavesItToTheNext() {
+    @Test(arguments: Home.allCases) func aLargerCallQueuesUpAndLeavesItToTheNext(home: Home) {
+        queue(at: home)
         #expect([turn(3), turn()] == [7, 3] && run.disagreement == nil)
     }
 
-    @Test(arguments: [(250, nil), (350, 3)] as [(Double, Int?)])
-    func aCallGetsItOnlyIfItMayWaitThatLong(delay: Double, expected: Int?) {
-        put(delay: delay)
-        #expect([turn(), turn()] == [expected, nil] && run.disagreement == nil)
+    @Test(arguments: [(250, nil), (350, 3)] as [(Double, Int?)], Home.allCases)
+    func aCallGetsItOnlyIfItMayWaitThatLong(call: (delay: Double, turn: Int?), home: Home) {
+        queue(at: home)
+        put(delay: call.delay, at: home)
+        #expect([turn(), turn()] == [call.turn, nil] && run.disagreement == nil)
     }
 
-    @Test func itsTokensStayUsedIfNobodyTakesIt() {
+    @Test(arguments: Home.allCases) func itsTokensStayUsedIfNobodyTakesIt(home: Home) {
+        queue(at: home)
         run.perform(.wait(seconds: 320))
         #expect(turn() == 2 && run.disagreement == nil)
     }
 
-    @Test(arguments: [false, true]) func itComesBackWithTheLastTurnBehindIt(wasTakenAgain: Bool) {
+    @Test(arguments: [false, true], Home.allCases)
+    func itComesBackWithTheLastTurnBehindIt(wasTakenAgain: Bool, home: Home) {
+        queue(at: home)
         if wasTakenAgain { #expect(turn(at: 2) == 3) }
         run.perform(.hangUp(node: 2))
         #expect(turn(3) == 4 && run.disagreement == nil)
     }
 
     /// The new caller would work out another time from the same place.
-    @Test func nobodyGetsItUnderAnotherBurst() {
-        put(delay: 3_600, burst: 4)
+    @Test(arguments: Home.allCases) func nobodyGetsItUnderAnotherBurst(home: Home) {
+        queue(at: home)
+        put(delay: 3_600, burst: 4, at: home)
         #expect(turn() == 6 && run.disagreement == nil)
     }
 
-    @Test func theNextOwnerOffersItAfterAHandoverButNotAfterACrash() throws {
+    @Test(arguments: Home.allCases) func itOutlivesAHandoverAndInTheLogACrashToo(home: Home) throws {
+        queue(at: home)
         let owner = try run.owner()
         for node in 0..<3 { run.perform(.hangUp(node: node)) }
         #expect([1, 2, 1].map { turn(at: (owner + $0) % 3) } == [1, 2, 3])
@@ -71,7 +79,8 @@ struct DeadTurnTests {
         #expect(turn(at: (owner + 2) % 3) == 2)
         run.perform(.hangUp(node: (owner + 2) % 3))
         run.perform(.crash([0, 1, 2]))
-        #expect(turn() == 4 && run.disagreement == nil)
+        #expect(turn() == (home == .log ? 2 : 4))
+        #expect(run.disagreement == nil)
     }
 
     @Test(arguments: [(0, 6), (220, 1)] as [(Double, Int)], [false, true])
@@ -88,10 +97,11 @@ struct DeadTurnTests {
     }
 
     /// Each of twenty callers may wait for five seconds, hangs up after one, and asks again at once.
-    @Test(.slow, arguments: [5, 10]) func impatientCallersGetNineTenthsOfTheRate(rate: Int) throws {
-        var rule = Model.Rule("r", rate: Model.Rate(rate, per: 1, burst: 1))
-        rule.delay = 5
-        let run = ModelRun(rule)
+    @Test(.slow, arguments: [5, 10], Home.allCases)
+    func impatientCallersGetNineTenthsOfTheRate(rate: Int, home: Home) throws {
+        run.call(.put(Model.Rule("r", rate: Model.Rate(rate, per: 1, burst: 1)).counted(by: home)))
+        let bucket = try #require(run.cluster.bucket(0, rule: "r", key: "k"))
+        let call = Call(taking: 1, from: bucket, key: Array("k".utf8), within: 5 * ModelRun.second)
         let (cluster, second, start) = (run.cluster, ModelRun.second, run.cluster.time)
         var callers: [(since: Int64, decision: Decision?)?] = Array(repeating: nil, count: 20)
         var served = 0
@@ -108,7 +118,7 @@ struct DeadTurnTests {
                     }
                 }
                 callers[i] = (cluster.time, nil)
-                try run.begin(.acquire([Model.Permit("r", "k")]), as: i, at: i % 3)
+                cluster.begin([call], from: i, at: i % 3)
             }
             cluster.run(for: second / 100)
         }

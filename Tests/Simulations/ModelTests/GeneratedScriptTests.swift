@@ -15,9 +15,9 @@ struct GeneratedScriptTests {
         #expect(report == nil, "\(report ?? "")")
     }
 
-    /// The charge leaves 500 s of debt. A refusal of the same key puts the fast rate in force, which pays that at once.
-    @Test(arguments: [("k", 500, true), ("k", 0, true), ("k", 900, false), ("other", 0, false)])
-    func aRacingChargeNamesADebtThatItsKeyHasHad(refused: String, debt: Double, isRight: Bool) {
+    /// The charge leaves 500 s of debt, although a refusal behind it puts a fast rate in force.
+    @Test(arguments: [("k", 500, true), ("k", 0, false), ("k", 900, false), ("other", 500, true), ("other", 0, false)])
+    func aRacingChargeNamesTheDebtOfItsOwnInstant(refused: String, debt: Double, isRight: Bool) {
         let slow = Model.Plan(rate: Model.Rate(1, per: 100, burst: 20))
         let rule = Model.Rule("r", rate: Model.Rate(100, per: 1, burst: 10), plans: ["a": slow])
         var (histories, charged) = (Histories(precision: 0.1), Model.Answer(.ok))
@@ -32,7 +32,6 @@ struct GeneratedScriptTests {
         #expect((histories.check(calls, at: 1e9) == nil) == isRight)
     }
 
-    /// The node is cut off between a reservation's rate and the log.
     @Test func aReservationOutsideTheLogSaysSo() throws {
         var rule = Model.Rule("r", rate: daily(100))
         rule.otherFields = ["onIsolation: allow"]
@@ -107,6 +106,27 @@ struct GeneratedScriptTests {
         #expect(judge.check(take, [Model.Answer(.refused, retryAfter: 1)], at: time + 2) != nil)
         #expect(judge.check(take, [Model.Answer(.ok)], at: time + 3) == nil)
         #expect(judge.check(take, [Model.Answer(.ok)], at: time + 4) != nil)
+    }
+
+    @Test(arguments: Home.allCases) func theJudgeAllowsACrashToCostTokensOnlyAtTheOwners(home: Home) {
+        var judge = Judge(precision: 0.1)
+        let rule = Model.Rule("r", rate: Model.Rate(1, per: 1, burst: 100)).counted(by: home)
+        let (take, time) = (Model.Call.acquire([Model.Permit("r", "k", cost: 50)]), Double(february20))
+        for call in [.put(rule), take] { #expect(judge.check(call, [Model.Answer(.ok)], at: time) == nil) }
+        judge.restarted(at: time + 1, afterCrash: true)
+        let reason = judge.check(take, [Model.Answer(.refused, retryAfter: 3)], at: time + 1)
+        #expect((reason == nil) == (home == .owners))
+    }
+
+    @Test(arguments: [false, true]) func theJudgeSparesNoGuesserAfterACrash(isBlocked: Bool) {
+        var (judge, refusal) = (Judge(precision: 0.1), Model.Answer(.refused, retryAfter: day))
+        let (take, time) = (Model.Call.acquire([Model.Permit("r", "k")]), Double(february20))
+        for call in [.put(Model.Rule("r", rate: daily(1), blockFor: hour)), take] {
+            #expect(judge.check(call, [Model.Answer(.ok)], at: time) == nil)
+        }
+        judge.restarted(at: time, afterCrash: true)
+        refusal.blocked = [isBlocked]
+        #expect((judge.check(take, [refusal], at: time) == nil) == isBlocked)
     }
 
     @Test func aScriptShrinksToWhatMakesItFail() {

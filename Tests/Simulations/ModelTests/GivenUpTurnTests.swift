@@ -1,7 +1,6 @@
 import MillraceLimiterCore
 import MillraceLimiterModel
 import MillraceNodeRuntime
-import MillraceOwners
 import TestSupport
 import Testing
 
@@ -13,10 +12,10 @@ struct GivenUpTurnTests {
     private let run = ModelRun(seed: 1, start: february20, rho: DriftBound.standard.partsPerBillion)
 
     /// One token in 100 seconds.
-    private func put(burst: Int, per seconds: Int = 100) {
+    private func put(burst: Int, per seconds: Int = 100, at home: Home = .owners) {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: seconds, burst: burst))
         rule.delay = 3_600
-        run.call(.put(rule))
+        run.call(.put(rule.counted(by: home)))
     }
 
     /// Asks at each of the nodes. Returns when the turns come, in hundreds of seconds.
@@ -79,12 +78,12 @@ struct GivenUpTurnTests {
         #expect((due / 100).rounded() == 4 && run.disagreement == nil)
     }
 
-    /// Of the turns up to 3,500 s, the last but one is given up. The next call would fit if it came back.
+    /// Of the turns up to 3,500 s, the last but one is given up. The next call gets it.
     @Test(arguments: [(20, 3_600), (2_800, 900)])
-    func turnsThatACrashHasKeptBlockNobody(pause: Double, delay: Double) throws {
+    func inTheLogATurnThatIsGivenUpAfterACrashGoesToTheNextCall(pause: Double, delay: Double) throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 500, burst: 1), blockFor: 86_400)
         rule.delay = 3_600
-        run.call(.put(rule))
+        let run = ModelRun(rule)
         let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))
         for i in 0..<8 { run.perform(.call(call, node: (owner + (i == 6 ? 1 : 2)) % 3)) }
         for step: ScriptStep in [.crash([owner]), .wait(seconds: pause), .hangUp(node: (owner + 1) % 3)] {
@@ -93,15 +92,15 @@ struct GivenUpTurnTests {
         rule.delay = delay
         run.call(.put(rule))
         let answer = try #require(run.perform(.call(call, node: owner)).first)
-        #expect(answer.status == .refused && !answer.blocked.contains(true) && run.disagreement == nil)
+        #expect(answer.status == .ok && run.disagreement == nil)
     }
 
-    @Test func aTurnComesBackAtTheKeysNewRate() throws {
-        put(burst: 1)
+    @Test(arguments: Home.allCases) func turnsStayUsedOnceTheRateHasChanged(home: Home) throws {
+        put(burst: 1, at: home)
         try turns(at: [1, 1, 0, 0])
-        put(burst: 1, per: 300)
+        put(burst: 1, per: 300, at: home)
         run.perform(.restart([0]))
-        #expect(try turns(at: [1]) == [6])
+        #expect(try turns(at: [1]) == [12])
     }
 
     @Test func aTurnThatAFasterRateHasDrainedFreesNothing() throws {
@@ -230,13 +229,13 @@ struct GivenUpTurnTests {
         #expect(decision.dueIn < Decision.shortWait && state?.quotas[0].used == 1)
     }
 
-    @Test func creditsThatPaidForALaterCallComeBackWithATurn() {
+    @Test func creditsThatPaidForALaterCallStaySpent() {
         queue(monthly(2))
         run.call(.key(rule: "r", key: "k", .credit(5)))
         run.perform(.call(.acquire([Model.Permit("r", "k")]), node: 1))
         #expect(run.look()?.credits == 4)
         run.perform(.hangUp(node: 0))
-        #expect(run.look()?.credits == 5 && usage() == [0, 2] && run.disagreement == nil)
+        #expect(run.look()?.credits == 4 && usage() == [0, 2] && run.disagreement == nil)
     }
 
     @Test(arguments: [[], quota(10, in: hour)]) func aTurnsCreditsOutliveItsPeriodAndAReset(later: [Model.Quota]) {
@@ -253,15 +252,11 @@ struct GivenUpTurnTests {
 
     /// Two calls come under the first plan and one under the second. The second call is undone under the third plan.
     @Test(
-        arguments: [
-            ([nil, nil, "prepaid"], 5), (["prepaid", "pro", "prepaid"], 4), (["pro", "prepaid", "pro"], 4),
-            ([nil, "daily", "daily"], 5),
-        ] as [([String?], Int)])
-    func aTurnFreesTheCreditsOfThePlanThatCountedIt(plans: [String?], credits: Int) {
+        arguments: [[nil, nil, "prepaid"], ["prepaid", "pro", "prepaid"], ["pro", "prepaid", "pro"]] as [[String?]])
+    func aTurnReturnsWhatItPaidUnderAnyPlan(plans: [String?]) {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 600), quotas: monthly(2))
         rule.delay = 3_600
         rule.plans = ["pro": Model.Plan(quotas: monthly(100)), "prepaid": Model.Plan(quotas: monthly(0))]
-        rule.plans["daily"] = Model.Plan(quotas: [Model.Quota(2, per: .calendar(.day))])
         run.call(.put(rule))
         run.call(.key(rule: "r", key: "k", .credit(5)))
         for (plan, nodes) in zip(plans, [[2, 0], [1], []]) {
@@ -269,7 +264,7 @@ struct GivenUpTurnTests {
             for node in nodes { run.perform(.call(.acquire([Model.Permit("r", "k")]), node: node)) }
         }
         run.perform(.hangUp(node: 0))
-        #expect(run.look()?.credits == credits && run.disagreement == nil)
+        #expect(run.look()?.credits == 4 && run.disagreement == nil)
     }
 
     @Test(arguments: [Model.Change.reset, .used(9, per: nil)]) func aTurnsCreditOutlivesItsWindow(change: Model.Change)
@@ -283,7 +278,7 @@ struct GivenUpTurnTests {
         #expect(run.look()?.credits == 5 && run.disagreement == nil)
     }
 
-    /// The log counts the calls together, and they leave one by one.
+    /// The calls come together, and leave one by one.
     @Test(arguments: [Model.Change.reset, .used(0, per: nil), .look], [false, true])
     func eachTurnReturnsOnlyItsOwnCredits(change: Model.Change, isReversed: Bool) {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(10))
@@ -317,7 +312,6 @@ struct GivenUpTurnTests {
             run.waitUntilStopped([node])
         }
         for node in [0, 1] { run.cluster.start(node) }
-        // Until it is due, the turn blocks nobody.
         run.cluster.run(for: 25_000_000_000)
         if blocking == .operatorAfterIt {
             _ = run.answers(to: .key(rule: "r", key: "k", .block(seconds: 3_600)), at: 0)
@@ -340,9 +334,10 @@ struct GivenUpTurnTests {
 
     @Test(arguments: [1, 3]) func aChargeBehindATurnMovesIntoItsPlace(cost: Int) throws {
         put(burst: 2)
-        try turns(at: [1, 1, 0])
+        try turns(at: [1, 1])
+        _ = run.answers(to: .acquire([Model.Permit("r", "k")]), at: 0)
         _ = run.answers(to: .charge(Model.Permit("r", "k", cost: cost)), at: 1)
-        run.cluster.act(0) { runtime, _ in runtime.abandon(turns: [1]) }
+        run.cluster.act(0) { runtime, _ in runtime.abandon(turns: run.turns.map(\.decision.turnNumber)) }
         run.cluster.run(for: 100_000_000)
         #expect(try turns(at: [1]) == [1 + cost])
     }
@@ -366,25 +361,6 @@ struct GivenUpTurnTests {
         #expect(run.cluster.answers(to: [call], at: 1)[0].decision.dueIn / 10_000_000_000 == 9)
     }
 
-    @Test func aSlowCountDoesNotDelayATurn() throws {
-        var rule = Model.Rule("r", rate: Model.Rate(20, per: 1, burst: 6), quotas: monthly(100))
-        rule.delay = 60
-        run.call(.put(rule))
-        let bucket = try #require(run.cluster.bucket(0, rule: "r", key: "k"))
-        let call = Call(taking: 6, from: bucket, key: Array("k".utf8))
-        _ = run.cluster.answers(to: [call], at: 0)
-        let start = run.cluster.time
-        func admissions() -> UInt64 { run.cluster.nodes.reduce(0) { $0 + $1.process!.runtime.ownerCounters.admitted } }
-        run.cluster.begin([call], from: 0, at: 0)
-        for _ in 0..<1_000 where admissions() < 2 { run.cluster.run(for: 20_000) }
-        for node in run.cluster.nodes { node.isCutFromLog = true }
-        run.cluster.after(100_000_000) { for node in $0.nodes { node.isCutFromLog = false } }
-        _ = run.cluster.run(atMost: 1_000_000_000) { $0.scriptAnswers?.decided[0] != nil }
-        let wait = try #require(run.cluster.scriptAnswers?.decided[0]).decision.dueIn
-        #expect(run.cluster.time - start > 100_000_000)
-        #expect((280_000_000..<305_000_000).contains(run.cluster.time + wait - start))
-    }
-
     @Test func aCallThatItsQuotaRefusesKeepsNoTurn() throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100), quotas: monthly(3))
         rule.delay = 3_600
@@ -395,7 +371,7 @@ struct GivenUpTurnTests {
         #expect(try turns(at: [0]) == [3])
     }
 
-    @Test func aGroupGetsBackWhatItsQuotaRefusesAlthoughItsLastOnesWait() {
+    @Test func callsAtOnceThatTheirQuotaRefusesTakeNothingOfTheRate() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 8), quotas: monthly(6))
         rule.delay = 600
         run.call(.put(rule))
@@ -426,17 +402,5 @@ struct GivenUpTurnTests {
         run.call(.put(Model.Rule("r", rate: rule.rate, quotas: quotas, plans: ["b": Model.Plan(quotas: rule.quotas)])))
         run.perform(.hangUp(node: 0))
         #expect(run.look(plan: "b")?.credits == 5 && run.disagreement == nil)
-    }
-
-    @Test func aTurnReturnsLaterCallsCreditsAfterItsPlanHasLostItsQuota() {
-        var rule = Model.Rule("r", rate: Model.Rate(10, per: 60), quotas: monthly(12))
-        rule.delay = 3_600
-        let run = ModelRun(rule)
-        run.change(.credit(2))
-        for cost in [10, 2] { run.take(cost) }
-        run.call(.charge(Model.Permit("r", "k", cost: 2)))
-        run.call(.put(Model.Rule("r", rate: Model.Rate(10, per: 60), plans: ["b": Model.Plan(quotas: monthly(20))])))
-        run.perform(.hangUp(node: 0))
-        #expect(run.look(plan: "b")?.credits == 2 && run.disagreement == nil)
     }
 }

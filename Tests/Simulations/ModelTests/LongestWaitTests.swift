@@ -46,7 +46,6 @@ struct LongestWaitTests {
         #expect(Int((answer.retryAfter / 1_000).rounded()) == costs[0] + costs[1] - 2)
     }
 
-    /// The node must not borrow 6 tokens for requests of 25 when they look at the rate again.
     @Test func callsThatLoseAtTheQuotaLengthenNoWait() {
         let run = ModelRun(Model.Rule("r", rate: daily(100), quotas: quota(99, in: hour)))
         for node in 0..<3 {

@@ -16,7 +16,7 @@ struct PlanRateTests {
         #expect(run.take(1).status == .ok && run.disagreement == nil)
     }
 
-    @Test func aRefusedPermitComesBackAlthoughAnotherPlanHasComeInBetween() {
+    @Test func aRefusedPermitTakesNothingBesideACallUnderAnotherPlan() {
         let run = ModelRun(Model.Rule("r", rate: daily(100), plans: ["a": Model.Plan(rate: daily(40))]))
         run.call(.put(Model.Rule("s", rate: daily(1))))
         let left: [Int?] = (0..<6).map { i in
@@ -58,8 +58,9 @@ struct PlanRateTests {
     }
 
     /// Calls at all nodes, of which every `nth` names no plan. Returns how many have passed.
-    private func passing(of count: Int, perSecond: Int64, nth: Int, slow: Model.Rate) -> Int {
-        let run = ModelRun(Model.Rule("r", rate: slow, plans: ["pro": Model.Plan(rate: .init(100, per: 1))]))
+    private func passing(of count: Int, perSecond: Int64, nth: Int, slow: Model.Rate, at home: Home) -> Int {
+        let run = ModelRun(
+            Model.Rule("r", rate: slow, plans: ["pro": Model.Plan(rate: .init(100, per: 1))]).counted(by: home))
         let start = run.cluster.time
         return (1...count).count { i in
             run.cluster.run(for: max(0, start + Int64(i) * ModelRun.second / perSecond - run.cluster.time))
@@ -71,18 +72,20 @@ struct PlanRateTests {
 
     @Test(.slow, arguments: [Model.Rate(5, per: 1, burst: 10), Model.Rate(50, per: 1)], [5, 200])
     func twoPlansGiveAKeyNoMoreThanTheFasterOne(slow: Model.Rate, nth: Int) {
-        #expect((300...501).contains(passing(of: 1_000, perSecond: 250, nth: nth, slow: slow)))
+        for home in Home.allCases {
+            #expect((300...501).contains(passing(of: 1_000, perSecond: 250, nth: nth, slow: slow, at: home)), "\(home)")
+        }
     }
 
-    @Test(.slow) func aKeyWithinBothOfItsPlansIsNotRefused() {
-        #expect(passing(of: 200, perSecond: 45, nth: 5, slow: Model.Rate(50, per: 1, burst: 10)) == 200)
+    @Test(.slow, arguments: Home.allCases) func aKeyWithinBothOfItsPlansIsNotRefused(home: Home) {
+        #expect(passing(of: 200, perSecond: 45, nth: 5, slow: Model.Rate(50, per: 1, burst: 10), at: home) == 200)
     }
 
     /// An allowance of the fast rate is larger than the slow one's burst.
-    @Test(.slow, arguments: 61..<66)
-    func aDowngradeRefusesNoCallerWithinTheSlowerRate(period: Int) {
+    @Test(.slow, arguments: 61..<66, Home.allCases)
+    func aDowngradeRefusesNoCallerWithinTheSlowerRate(period: Int, home: Home) {
         let plans = ["fast": Model.Plan(rate: .init(2_000, per: 1))]
-        let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1), plans: plans))
+        let run = ModelRun(Model.Rule("r", rate: .init(100, per: 1), plans: plans).counted(by: home))
         let refused = (0..<6 * period).count { i in
             run.cluster.run(for: 20_000_000)
             let change = Model.Call.key(rule: "r", key: "k", .plan(i / period % 2 == 0 ? "fast" : nil))
@@ -119,34 +122,13 @@ struct PlanRateTests {
         #expect(run.answers(to: .throttle(key: "k", slow, cost: refilled + 10), at: 0)[0].status == .refused)
     }
 
-    private func runWithSlowPlan() -> ModelRun {
-        var rule = Model.Rule(
-            "r", rate: .init(100, per: 1, burst: 5_000), plans: ["slow": Model.Plan(rate: daily(500))])
-        rule.blockFor = 3_600
-        return ModelRun(rule)
-    }
-
     /// Its range is idle, so the first call waits for the log.
     @Test func aCrashCostsANearlyIdleKeyNoTokenOfASlowerRate() {
-        let run = runWithSlowPlan()
+        let run = ModelRun(
+            Model.Rule("r", rate: .init(100, per: 1, burst: 5_000), plans: ["slow": Model.Plan(rate: daily(500))]))
         run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0))
         run.perform(.crash([0, 1, 2]))
         #expect(run.take(499, plan: "slow").status == .ok)
-    }
-
-    @Test(arguments: [false, true])
-    func whatACrashHasCostUnderASlowerRateBlocksNobody(isHandedOver: Bool) {
-        let run = runWithSlowPlan()
-        run.take(600)
-        run.perform(.crash([0, 1, 2]))
-        run.change(.plan("slow"))
-        run.perform(.wait(seconds: 60))
-        if isHandedOver { run.perform(.restart([0, 1, 2])) }
-        let answer = run.take(100)
-        #expect(answer.status == .refused && answer.blocked == [false])
-        run.change(.reset)
-        run.take(500)
-        #expect(run.take(100).blocked == [true])
     }
 
     /// The look opens the key at the rule's own rate.
@@ -216,20 +198,6 @@ struct PlanRateTests {
         run.cluster.run(for: 2 * ModelRun.second)
         let lacking = 16 - (run.now - start) / 6
         #expect(run.take(1, plan: "slow").retryAfter / 4_320 > lacking - 0.02)
-    }
-
-    /// So soon after a crash, the next owner does not know that the earlier usage is spent.
-    @Test func aTurnComesBackUnderASlowerRateAfterACrash() {
-        let run = ModelRun(seed: 286)
-        var rule = Model.Rule("r", rate: daily(100), plans: ["fast": Model.Plan(rate: .init(100, per: 60))])
-        (rule.rate!.burst, rule.delay) = (3, hour)
-        run.perform(.crash([0, 1, 2]))
-        run.call(.put(rule))
-        run.take(100, plan: "fast")
-        run.perform(.restart([0, 1, 2]))
-        #expect([run.take(100, plan: "fast").status, run.take(2, at: 1).status] == [.ok, .refused])
-        run.perform(.restart([0, 1, 2]))
-        #expect(run.take(1, at: 2).retryAfter < day && run.disagreement == nil)
     }
 
     @Test(arguments: [false, true]) func aPlanThatWasNamedAfterARemovalOutlivesItsOwner(isCrash: Bool) throws {

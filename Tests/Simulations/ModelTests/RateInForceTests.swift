@@ -2,7 +2,7 @@ import MillraceLimiterModel
 import MillraceModelRuns
 import Testing
 
-/// A call that is refused before it reaches its rate does not put that rate in force.
+/// A refused call puts its plan's rate in force, unless it is blocked. Its retry time is by that rate.
 struct RateInForceTests {
     private func run(quotas: [Model.Quota] = [], blockFor: Double? = nil) -> ModelRun {
         let plans = ["pro": Model.Plan(rate: Model.Rate(1, per: 20, burst: 4))]
@@ -18,21 +18,23 @@ struct RateInForceTests {
         #expect(run.call(.acquire(permits), at: node).status == .ok && run.disagreement == nil)
     }
 
-    @Test(arguments: [0, ScriptStep.client]) func aBlockedCallWithAFasterPlan(node: Int) {
+    @Test(arguments: [0, ScriptStep.client]) func aBlockedCallLeavesTheRateAsItIs(node: Int) {
         let run = run(blockFor: 30)
         #expect(run.take(2).status == .ok && run.take(1).blocked == [true])
-        expect([Model.Permit("r", "k", cost: 4, plan: "pro")], at: node, toWait: 160, in: run)
+        #expect((35...40).contains(run.take(4, plan: "pro", at: node).retryAfter))
+        run.perform(.wait(seconds: 100))
+        #expect(run.look()?.rateRemaining == 1 && run.disagreement == nil)
     }
 
     @Test(arguments: [0, ScriptStep.client]) func aCallOverItsQuotaWithASlowerPlan(node: Int) {
         let run = run(quotas: quota(4, in: 30))
         run.take(4, plan: "pro")
-        expect([Model.Permit("r", "k")], at: node, toWait: 60, in: run)
+        expect([Model.Permit("r", "k")], at: node, toWait: 240, in: run)
     }
 
     @Test(arguments: [0, ScriptStep.client]) func aCallUnderTwoPlans(node: Int) {
         let run = run()
         run.take(4, plan: "pro")
-        expect([Model.Permit("r", "k", plan: "pro"), Model.Permit("r", "k")], at: node, toWait: 80, in: run)
+        expect([Model.Permit("r", "k", plan: "pro"), Model.Permit("r", "k")], at: node, toWait: 320, in: run)
     }
 }

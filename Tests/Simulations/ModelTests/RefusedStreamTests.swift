@@ -6,7 +6,7 @@ import Testing
 @testable import MillraceModelRuns
 @testable import MillraceSimulator
 
-/// A stream of calls that each take a token of a site, and return it because their users have none.
+/// A stream of calls that each ask for a token of a site, and are refused because their users have none.
 struct RefusedStreamTests {
     private static let users = 300
 
@@ -46,7 +46,7 @@ struct RefusedStreamTests {
 
     /// A larger bucket has a part that is closed to nodes over their share, while others lack tokens.
     @Test(.slow, arguments: [["r"], ["r", "s"]])
-    func theLastTokenIsNotKeptForNodesThatWouldReturnIt(rules: [String]) throws {
+    func theLastTokenIsNotKeptForNodesWhoseCallsAreRefused(rules: [String]) throws {
         let run = try cluster(tokens: 20)
         for site in 0..<9 {
             _ = run.answers(to: .acquire([Model.Permit("r", "\(site)", cost: 19)]), at: 0)
@@ -59,7 +59,7 @@ struct RefusedStreamTests {
     @Test(.slow, arguments: [["r"], ["r", "s"]], [nil, hour])
     func aCallerOfAllTokensGetsNeitherALongWaitNorABlock(rules: [String], blockFor: Double?) throws {
         let run = try cluster(tokens: 200, blockFor: blockFor)
-        // Then some of the tokens are always held.
+        // Then some calls of the stream are always under way.
         for node in run.cluster.nodes { node.stall = 3_000_000 }
         for site in 0..<6 {
             let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)", cost: $0 == "r" ? 200 : 1) })

@@ -32,29 +32,26 @@ struct RetriedTurnTests {
         #expect(answer.isReplayed && run.look()?.blockedUntil == nil && run.disagreement == nil)
     }
 
-    @Test func callsAtOnceAreNotBlockedForAQuotaThatOneOfThemWaitsFor() {
+    @Test func callsAtOnceAreBlockedForAQuotaThatOneOfThemWaitsFor() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 5), quotas: monthly(10), blockFor: 3_600)
         rule.delay = 270
         run.call(.put(rule))
         run.take(5)
         let answers = run.perform(.call(.acquire([Model.Permit("r", "k", cost: 3)]), times: 3))
-        #expect(answers.count { $0.blocked == [false] } == 2 && run.disagreement == nil)
+        #expect(answers.count { $0.blocked == [true] } == 2 && run.disagreement == nil)
     }
 
-    @Test func aQuotaBlocksOnceItsTurnsHaveCome() throws {
-        _ = try fill(delay: 250, quotas: monthly(3))
-        #expect(run.take(1).blocked == [false])
-        run.perform(.wait(seconds: 200))
+    @Test func turnsCountAsUsedForAQuotasBlock() throws {
+        _ = try fill(delay: 600, quotas: monthly(3))
         #expect(run.take(1).blocked == [true] && run.disagreement == nil)
     }
 
-    /// The node has kept the log's answer to the call that took the last token, and that answer knew of no turn.
-    @Test func aBusyKeyIsToldOfTheTurnThatHasItsLastToken() {
+    @Test func aKeyWhoseLastTokenWaitsIsToldTheEndOfItsQuota() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 20), quotas: monthly(21))
         rule.delay = 600
         let run = ModelRun(rule)
         let answers = run.perform(.hurriedCall(.acquire([Model.Permit("r", "k")]), node: 0, times: 23))
-        #expect(answers.suffix(2).allSatisfy { $0.status == .refused && $0.retryAfter <= 60 })
+        #expect(answers.suffix(2).allSatisfy { $0.status == .refused && $0.retryAfter > 8 * day })
         #expect(run.disagreement == nil)
     }
 }

@@ -55,7 +55,6 @@ struct ShadowRuleTests {
         #expect(run.answers(to: .commit(id: 1, actual: 2), at: node)[0].status == .ok && used(run) == 3)
     }
 
-    /// The reservations read the account at the same time, so the log refuses all but the first.
     @Test func aReservationThatItsQuotaRefusesKeepsItsIDAndReturnsNothing() {
         let run = Self.run(monthly(8))
         run.call(.acquire([Model.Permit("s", "k")]))
@@ -79,7 +78,7 @@ struct ShadowRuleTests {
         #expect(run.look()?.quotas.map(\.used) == [16])
     }
 
-    /// The second call takes the rest of the rate, and then loses at the quota.
+    /// The rate has room for both calls for five tokens, and the quota for only one.
     @Test(arguments: UInt64(1)...4) func aCallThatLosesARaceDoesNotKeepAnotherFromCounting(seed: UInt64) {
         var rule = Model.Rule("r", rate: daily(10), quotas: monthly(8))
         rule.isShadow = true

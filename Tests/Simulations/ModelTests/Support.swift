@@ -18,6 +18,17 @@ func monthly(_ tokens: Int, startDay: Int = 1) -> [Model.Quota] {
 func quota(_ tokens: Int, in seconds: Double) -> [Model.Quota] { [Model.Quota(tokens, per: .duration(seconds))] }
 func daily(_ tokens: Int) -> Model.Rate { Model.Rate(tokens, per: 86_400) }
 
+/// Where a rule with only rates is counted.
+enum Home: CaseIterable { case owners, log }
+
+extension Model.Rule {
+    func counted(by home: Home) -> Model.Rule {
+        var rule = self
+        if home == .log { rule.otherFields.append("countedBy: log") }
+        return rule
+    }
+}
+
 /// Calls about the key `k` of the rule `r`.
 extension ModelRun {
     convenience init(_ rules: Model.Rule..., start: Int64 = february20) {
@@ -61,20 +72,12 @@ extension ModelRun {
 
 /// Calls at the same time, without the judge.
 extension ModelRun {
-    var admissions: Int {
-        cluster.living.reduce(0) { $0 + Int(cluster.nodes[$1].process!.runtime.ownerCounters.admitted) }
-    }
-
     func owner() throws -> Int {
         try #require(cluster.bucket(0, rule: "r", key: "k").flatMap { cluster.owner(of: $0.range) })
     }
 
     func begin(_ call: Model.Call, as number: Int, at node: Int) throws {
         cluster.begin([try request(for: call, in: cluster.nodes[node].process!.directory!)], from: number, at: node)
-    }
-
-    func waitForAdmission() {
-        for _ in 0..<5_000 where admissions == 0 { cluster.run(for: 20_000) }
     }
 
     func decisions(_ count: Int) -> [Decision] {

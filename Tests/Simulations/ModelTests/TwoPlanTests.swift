@@ -24,12 +24,12 @@ struct TwoPlanTests {
         }
     }
 
-    @Test(arguments: [0, ScriptStep.client]) func aRefusalKeepsTheLaterRateOutOfForce(node: Int) {
+    @Test(arguments: [0, ScriptStep.client]) func aRefusalPutsTheLaterRateInForce(node: Int) {
         let run = ModelRun(Model.Rule("r", rate: daily(10), plans: ["pro": Model.Plan(rate: .init(100, per: 1))]))
         #expect(status(run, key: 0, [(nil, 8)], at: 0) == .ok)
         #expect(status(run, key: 0, [(nil, 8), ("pro", 1)], at: node) == .refused)
         run.perform(.wait(seconds: 5))
-        #expect(status(run, key: 0, [(nil, 8)], at: node) == .refused)
+        #expect(status(run, key: 0, [(nil, 8)], at: node) == .ok)
     }
 
     @Test(arguments: [0, ScriptStep.client]) func aRefusalCountsTheEarlierPermitOnce(node: Int) {
@@ -37,7 +37,7 @@ struct TwoPlanTests {
             Model.Rule("r", rate: Model.Rate(3, per: 900, burst: 100), plans: ["a": .init(rate: daily(3))]))
         run.take(2)
         let answer = run.call(.acquire([Model.Permit("r", "k"), Model.Permit("r", "k", plan: "a")]), at: node)
-        #expect((290...300).contains(answer.retryAfter) && run.disagreement == nil)
+        #expect((28_000...28_800).contains(answer.retryAfter) && run.disagreement == nil)
         #expect(run.call(.acquire([Model.Permit("r", "k", plan: "a")]), at: node).status == .ok)
     }
 
@@ -89,6 +89,18 @@ struct TwoPlanTests {
         #expect(status(run, key: 0, [("pro", 3), (nil, 4)], at: node) == .ok)
     }
 
+    /// The hours of Kolkata begin half an hour after those of UTC. The call comes between the two.
+    @Test func plansWithDifferentTimeZonesShareTheWindowThatTheFirstPermitOpens() {
+        let kolkata = Model.Plan(quotas: [Model.Quota(40, per: .calendar(.hour, zone: "Asia/Kolkata"))])
+        let run = ModelRun(
+            Model.Rule("r", quotas: [Model.Quota(10, per: .calendar(.hour))], plans: ["b": kolkata]),
+            start: february20 - 200)
+        run.take(3)
+        run.perform(.wait(seconds: 360))
+        let answer = run.call(.acquire([Model.Permit("r", "k", plan: "b"), Model.Permit("r", "k", cost: 3)]))
+        #expect(answer.remaining == [16, 1] && run.disagreement == nil)
+    }
+
     @Test func aRefusalCountsUnderThePlanThatIsOver() {
         let strict = Model.Plan(quotas: [Model.Quota(10, per: .duration(day), countsRefused: true)])
         let run = ModelRun(Model.Rule("r", quotas: monthly(100), plans: ["s": strict]))
@@ -117,7 +129,7 @@ struct TwoPlanTests {
     }
 
     /// The day's credits were spent before the turn was counted.
-    @Test func aTurnFreesNoCreditsInAPeriodThatItsRuleHasLost() {
+    @Test func aTurnReturnsNoCreditsOfAnEarlierCall() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(2))
         (rule.plans["d"], rule.delay) = (Model.Plan(quotas: quota(1, in: day)), 3_600)
         let run = ModelRun(rule)
@@ -130,8 +142,8 @@ struct TwoPlanTests {
         #expect(run.look()?.credits == 26 && run.disagreement == nil)
     }
 
-    /// Without the turn, the charge would have found room for five more tokens.
-    @Test func aTurnFreesWhatAnotherPlanHasPaidForItsRoom() {
+    /// The turn has paid nothing, although the charge has paid for the room that it took.
+    @Test func aTurnReturnsNoCreditsOfALaterCall() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(10))
         (rule.plans["pro"], rule.delay) = (Model.Plan(quotas: monthly(20)), 3_600)
         let run = ModelRun(rule)
@@ -140,7 +152,7 @@ struct TwoPlanTests {
         run.change(.credit(30))
         run.call(.charge(Model.Permit("r", "k", cost: 25, plan: "pro")))
         run.perform(.hangUp(node: 1))
-        #expect(run.look()?.credits == 20 && run.disagreement == nil)
+        #expect(run.look()?.credits == 15 && run.disagreement == nil)
     }
 
     @Test(arguments: [0, ScriptStep.client], [false, true])

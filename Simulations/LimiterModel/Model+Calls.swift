@@ -44,6 +44,15 @@ extension Model {
 
         /// The same without its idempotency key.
         package var plain: Call { if case .once(_, let call) = self { call } else { self } }
+
+        /// What it takes of rules.
+        package var permits: [Permit] {
+            switch plain {
+            case .acquire(let permits, _): permits
+            case .reserve(_, let permit, _), .charge(let permit): [permit]
+            case .put, .delete, .commit, .key, .throttle, .count, .usage, .once: []
+            }
+        }
     }
 
     package struct Answer: Equatable, Sendable {

@@ -1,15 +1,13 @@
 /// Compares a cluster's answers with the model's.
 ///
-/// Quotas, plans and blocks must be equal. A rate may differ by what drains while a call is under way, and by the costs
-/// that docs/operating/failures.md lists.
+/// Quotas, plans and blocks must be equal. A rate may differ by what drains while a call is under way, and by what a busy
+/// key's holders have borrowed. At the owners, it may also differ by the costs that docs/operating/failures.md lists.
 package struct Judge {
     /// How far a key's usage of its rate may be from the model's. It ends when the bucket has been full.
     struct Doubt {
         /// In tokens.
         var fewer: Double = 0
         var more: Double = 0
-        /// The part of `more` that crashes have cost a busy key. It blocks nobody.
-        var crashed: Double = 0
         /// What crashes have cost, in seconds of whichever rate is in force.
         var seconds: Double = 0
         /// The tokens that it had used at a crash, if they were too few for the log to have them.
@@ -17,33 +15,27 @@ package struct Judge {
         /// The part of `more` that short allowances may have, and when a slower rate has got it back.
         var lent: Double = 0
         var returnsAt: Double = .infinity
-        /// Whether calls have waited. A crash then keeps their turns, and the rests of earlier reservations.
+        /// Whether calls have waited. A crash of their owner then keeps their turns.
         var hadTurns: Bool = false
     }
 
     var model = Model()
     var lateReturns: Set<LateReturn> = []
-    /// The ends of the blocks that reach the log after the other calls of their race.
-    var pendingBlocks: [Model.Name: Double] = [:]
-    /// The calls of a race that have passed their rates, and that their quotas have yet to count.
-    var pendingCounts: [Model.Call] = []
-    /// The debts that a later call of their race has yet to explain.
-    var unexplainedDebts: [Debt] = []
+    var homes = Homes()
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
     /// How long the next call has taken. Its retry time counts from its answer.
     var callDuration: Double = 0
-    /// Whether the next call's refusal leaves each key's rate in force.
-    var keepsRates: Bool = false
+    /// Whether the next call's node decides it from what it knows of busy keys. That moves no rule, and changes no rate.
+    private var isDecidedAlone: Bool = false
     var doubts: [Model.Name: Doubt] = [:]
     /// The fastest rate that each reservation's key has had since.
     private var fastest: [Int: Double] = [:]
     /// What the log may have covered ahead for the keys that the last call has given another rate.
     private var outdatedCovers: [Model.Name: Double] = [:]
-    private var crashedAt: Double = -.infinity
     /// When each key's bucket was last not full.
     private var usedUntil: [Model.Name: Double] = [:]
-    /// The keys that were in use then, so that the log may have covered tokens ahead for them.
+    /// The keys that were in use at the last crash, so that the log may have covered tokens ahead for them.
     private var usedAtCrash: Set<Model.Name> = []
     /// The tokens that keys have taken of their rates.
     private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
@@ -56,7 +48,7 @@ package struct Judge {
     /// The ends of the blocks that may have begun up to a second later than the model says.
     private var lateBlocks: Set<Double> = []
 
-    /// What a crash may cost a quiet key, and how long it can hold back returned tokens, in seconds of refill.
+    /// What a crash may cost a quiet key at its owner, and how long it can hold back returned tokens, in seconds of refill.
     private static let crashCost: Double = 6
     private static let crashDoubt: Double = 15
     /// The most that a key uses without a word to the log, in seconds of refill.
@@ -106,27 +98,31 @@ package struct Judge {
 
     /// Notes that a node has given up the turn of a request that was made at `asked`.
     mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double, at time: Double) {
-        guard let turn = model.leaveTurn(of: permit, asked: asked, dueIn: dueIn, at: time) else { return }
+        // Equal calls at once differ only in their turns.
+        let turns = model.reservations.filter { $0 < 0 && $1.permit == permit && abs($1.takenAt - asked) < 1e-3 }
+        guard let (_, turn) = turns.map({ (abs($1.dueAt - asked - dueIn), $0) }).min(by: <) else { return }
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
         returning = returning.filter { $0.time > time - Judge.returnTime } + [(permit.name, Double(permit.cost), time)]
     }
 
     /// Notes that nodes will be killed as soon as this call has been answered.
     mutating func willCrash(after call: Model.Call) {
+        homes.interruptMoves()
         // The log has a new rule before it has the new bounds of its keys.
         guard case .put = call else { return }
         for (name, tokens) in outdatedCovers { doubts[name]?.more += tokens }
     }
 
-    /// Notes that nodes were stopped or killed, and serve again at `time`.
+    /// Notes that nodes were stopped or killed, and serve again at `time`. That costs a quiet key in the log nothing.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         // They went down soon after the last call.
-        let recent = recent.filter { $0.time > model.now - 5 }
+        let recent = recent.filter { $0.time > model.now - 5 && (!homes.isInLog($0.name) || mayHaveLoans($0.name)) }
+        let atOwners: [Model.Name] = doubts.keys.filter { !homes.isInLog($0) }
         if afterCrash {
-            usedAtCrash = Set(
-                doubts.keys.filter { model[$0].bucket.used > 0 || usedUntil[$0] ?? 0 > model.now - Judge.slack })
+            usedAtCrash = usedAtCrash.filter(homes.isInLog).union(
+                atOwners.filter { model[$0].bucket.used > 0 || usedUntil[$0] ?? 0 > model.now - Judge.slack })
         }
-        for name in doubts.keys where afterCrash {
+        for name in atOwners where afterCrash {
             let bucket: Model.Bucket = model[name].bucket
             let used: Double = min(bucket.used, Judge.slack * bucket.perSecond)
             if bucket.used - doubts[name]!.fewer <= (Judge.slack + precision) * bucket.perSecond {
@@ -134,10 +130,10 @@ package struct Judge {
             }
         }
         advance(to: time)
-        for name in doubts.keys {
-            doubts[name]!.seconds += afterCrash ? Judge.crashCost : precision
+        for name in atOwners {
+            doubts[name]?.seconds += afterCrash ? Judge.crashCost : precision
             // The reports on them were in the owner's memory.
-            if afterCrash { doubts[name]!.lent = 0 }
+            if afterCrash { doubts[name]?.lent = 0 }
         }
         guard afterCrash else { return }
         // A busy key may also lose what it has spent in its busiest two seconds.
@@ -147,13 +143,26 @@ package struct Judge {
                 own.filter { (0...2).contains($0.time - first.time) }.map(\.tokens).reduce(0, +)
             }
             doubts[name]?.more += sums.max()!
-            doubts[name]?.crashed += sums.max()!
         }
-        crashedAt = time
+        homes.crashed(at: time)
+    }
+
+    /// The log lends nothing under a rule that blocks.
+    private func mayHaveLoans(_ name: Model.Name) -> Bool { isBusy(name) && model.rules[name.rule]?.blockFor == nil }
+
+    /// Notes the rules that a call moves to the log. Their turns count as spent there, and so do their allowances.
+    mutating func moveRules(for call: Model.Call) {
+        let moved: Set<String> = homes.follow(call, in: model)
+        for name in doubts.keys where moved.contains(name.rule) {
+            model[name].bucket.spendTurns()
+            let lent: Int = isBusy(name) ? lastCalls.count { $0.name == name } : 0
+            doubts[name]!.more += Double(lent) + precision * model[name].bucket.perSecond
+            (doubts[name]!.lent, doubts[name]!.hadTurns) = (0, false)
+        }
     }
 
     /// The judges for equal calls. A shadow rule does not say how often its rate has let the quotas count. Nor does a
-    /// refusal of several permits say whether the node knew already that one of them lacks tokens, and asked no rate.
+    /// call for several permits say whether its node has decided alone, which it may for a busy key.
     func variants(for call: Model.Call, times: Int = 1) -> [Judge] {
         let isShadow: Bool = names(of: call).contains { model.rules[$0.rule]?.isShadow == true }
         var all: [Judge] = (isShadow ? [.max] + Array(0..<times) : [.max]).map { first in
@@ -161,22 +170,20 @@ package struct Judge {
             judge.otherCountFrom = first
             return judge
         }
-        guard names(of: call).count > 1, names(of: call).contains(where: isRecent) else { return all }
+        guard call.permits.count > 1, call == call.plain, names(of: call).contains(where: isBusy) else { return all }
         all.append(self)
-        all[all.count - 1].keepsRates = true
+        all[all.count - 1].isDecidedAlone = true
         return all
     }
-
-    private func isRecent(_ name: Model.Name) -> Bool { lastCalls.contains { $0.name == name } }
 
     /// Judges the answers to equal calls that were made at once. Returns what is wrong, or nil.
     package mutating func check(
         _ call: Model.Call, _ answers: [Model.Answer], isAlone: Bool = true, from node: Int? = nil, at time: Double
     ) -> String? {
-        defer { (otherCountFrom, keepsRates, callDuration) = (.max, false, 0) }
+        defer { (otherCountFrom, isDecidedAlone, callDuration) = (.max, false, 0) }
         advance(to: time)
         for name in names(of: call) { doubts[name] = doubt(of: name) }
-        if answers.contains(where: { $0.status == .ok }) { addDoubts(ofRatesWithin: call) }
+        if !isDecidedAlone { moveRules(for: call) }
         let isBusy: Bool = names(of: call).contains(where: isBusy)
         // A node knows what has become of its own allowances.
         let isLent: Bool = names(of: call).contains { name in
@@ -205,7 +212,7 @@ package struct Judge {
             let isAlone: Bool = isAlone && answers.count == 1 && !isLent
             guard let expected = follow(call, answer, isAlone: isAlone, takesOtherCount: number >= otherCountFrom)
             else {
-                if keepsRates, answer.status == .refused {
+                if isDecidedAlone, answer.status == .refused {
                     for name in names(of: call) { model[name].bucket = before[name].bucket }
                 }
                 // Such a refusal does not count either. It names no window's end, but perhaps its rate's wait.
@@ -226,7 +233,7 @@ package struct Judge {
         }
         for name in names(of: call) where answers.count > 1 || !isBusy && self.isBusy(name) {
             doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
-            if doubts[name]!.returnsAt == .infinity {
+            if doubts[name]!.returnsAt == .infinity, !homes.isInLog(name) {
                 doubts[name]!.lent += Judge.shortLife * model[name].bucket.perSecond
             }
         }
@@ -242,17 +249,7 @@ package struct Judge {
     private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool, takesOtherCount: Bool)
         -> Model.Answer?
     {
-        // A change of a key may put a faster rate in force, and shows the key a moment later.
-        var changed: Model = model
-        if case .key = call.plain { _ = changed.apply(call, at: model.now) }
-        let readings: [(model: Model, answer: Model.Answer)] = readings(of: names(of: call), through: changed).map {
-            reading in
-            var model: Model = reading
-            (model.toldTurn, model.onlyLooks) = (answer.status == .ok ? answer.dueIn : nil, keepsRates)
-            let answer: Model.Answer = model.apply(call, at: model.now)
-            (model.toldTurn, model.onlyLooks) = (nil, false)
-            return (model, answer)
-        }
+        let readings: [(model: Model, answer: Model.Answer)] = readings(for: call).map { $0.apply(call, to: model) }
         let late: Double = names(of: call).map { model[$0].blockedUntil }.contains(where: isLateBlock) ? 1 : 0
         // A look counts allowances as used. They hold fewer tokens than a busy key has just had calls.
         let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
@@ -276,7 +273,9 @@ package struct Judge {
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
         else { return readings[0].answer }
+        let hasTurn: Bool = first.model.lastTurn < model.lastTurn
         model = first.model
+        if hasTurn, let told = answer.dueIn { model.moveLastTurn(of: call.permits[0], toDueIn: told) }
         // A shadow rule does not say whether it has taken the tokens.
         for name in names(of: call) {
             let used: [Double] = fitting.map { $0.model[name].bucket.used - first.model[name].bucket.used }
@@ -308,36 +307,31 @@ package struct Judge {
 
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
 
-    /// The model itself, and then with the least and the most that each key may have used. The keys may
-    /// have drained at the rates of `changed` too.
-    func readings(of names: [Model.Name], through changed: Model) -> [Model] {
-        var exact: Model = model
-        (exact.extraUsage, exact.keysWithoutDeadTurns, exact.sparedKeys, exact.callTime) = ({ _, _ in 0 }, [], [], 0)
-        return names.reduce([exact]) { readings, name in
-            let doubt: Doubt = doubt(of: name)
-            let precision: Double = precision
-            let fastest: Double = max(model[name].bucket.perSecond, changed[name].bucket.perSecond)
-            let time: Double = model[name].bucket.used > 0 ? precision : 0
-            let drained: Double = model[name].bucket.perSecond * time
-            var choices: [(tokens: Double, seconds: Double, isSpared: Bool)] = [
-                (0, 0, false), (-doubt.fewer - fastest * time, -precision, false),
-                (max(0, doubt.more - doubt.crashed) + drained, precision, false),
+    /// The model itself, and then with the least and the most that each key of a call may have used.
+    func readings(for call: Model.Call) -> [Reading] {
+        // A change of a key may put a faster rate in force, and shows the key a moment later.
+        var changed: Model = model
+        if case .key = call.plain { _ = changed.apply(call, at: model.now) }
+        return names(of: call).reduce([Reading()]) { readings, name in
+            let (doubt, bucket): (Doubt, Model.Bucket) = (doubt(of: name), model[name].bucket)
+            let asked: Double = changed.fastestRate(of: name, in: call)
+            let fastest: Double = max(bucket.perSecond, changed[name].bucket.perSecond)
+            let time: Double = bucket.used > 0 ? precision : 0
+            let least: Double =
+                doubt.fewer + fastest * time + precision * asked + (asked < fastest ? doubt.unlogged : 0)
+            let most: Double = doubt.more + bucket.perSecond * time
+            var choices: [(tokens: Double, isAfterFault: Bool)] = [
+                (0, false), (-least, false), (most + precision * asked, false),
             ]
-            let logged: Double = Judge.loggedCost(of: doubt, to: model[name].bucket)
-            // What a fault may have cost blocks nobody, even if it has cost nothing.
-            if doubt.seconds > 0 { choices += [(0, 0, true), (doubt.more + drained, precision + doubt.seconds, true)] }
+            if doubt.seconds > 0 {
+                let cost: Double = max((precision + doubt.seconds) * asked, Judge.loggedCost(of: doubt, to: bucket))
+                choices += [(0, true), (most + cost, true)]
+            }
             return choices.flatMap { choice in
                 readings.map { reading in
-                    var new: Model = reading
-                    new.extraUsage = { other, rate in
-                        guard other == name else { return reading.extraUsage(other, rate) }
-                        let less: Double = choice.seconds < 0 && rate.perSecond < fastest ? doubt.unlogged : 0
-                        let cost: Double = choice.seconds * rate.perSecond
-                        return choice.tokens + (choice.isSpared && cost > 0 ? max(cost, logged) : cost) - less
-                    }
-                    if choice.isSpared { new.keysWithoutDeadTurns.insert(name) }
-                    new.callTime = max(reading.callTime, -choice.seconds)
-                    if choice.isSpared { new.sparedKeys.insert(name) }
+                    var new: Reading = reading
+                    new.extraUsage[name] = choice.tokens
+                    if choice.isAfterFault, !homes.isInLog(name) { new.keysWithoutDeadTurns.insert(name) }
                     return new
                 }
             }
@@ -352,7 +346,7 @@ package struct Judge {
 
     private func doubt(of name: Model.Name) -> Doubt {
         var doubt: Doubt = doubts[name] ?? Doubt()
-        doubt.seconds = max(doubt.seconds, crashedAt + Judge.crashCost - model.now)
+        doubt.seconds = max(doubt.seconds, homes.lastCrash(of: name) + Judge.crashCost - model.now)
         return doubt
     }
 
@@ -373,7 +367,6 @@ package struct Judge {
             let isBack: Bool = time >= doubt.returnsAt
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
-                crashed: max(0, doubt.crashed - spilled),
                 seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
                 unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),
@@ -383,33 +376,24 @@ package struct Judge {
         model.advance(to: time)
     }
 
-    /// Between a call's permits for one key, the earlier one's rate is in force.
-    private mutating func addDoubts(ofRatesWithin call: Model.Call) {
-        guard case .acquire(let permits, _) = call.plain else { return }
-        for (first, next) in zip(permits, permits.dropFirst()) where first.name == next.name {
-            let rates: [Double?] = [first, next].map { model.limits(of: $0.name, plan: $0.plan)?.rate?.perSecond }
-            if let rate = rates[0], rate != rates[1] { doubts[first.name]!.fewer += precision * rate }
-        }
-    }
-
     mutating func addDoubts(after call: Model.Call, before: Model) {
         outdatedCovers = [:]
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
-            if !new.turns.isEmpty { doubts[name]!.hadTurns = true }
-            // Two permits for one key reach its owner as two requests.
-            let isBusy: Bool = old.used > 0 || model.names(of: call).count { $0 == name } > 1
-            if new.used > old.used, isBusy { recent.append((name, new.used - old.used, model.now)) }
+            if !new.turns.isEmpty, !homes.isInLog(name) { doubts[name]!.hadTurns = true }
+            if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
             let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
-            outdatedCovers[name] = Judge.loggedCost(of: Doubt(seconds: Judge.crashCost), to: old)
+            if !homes.isInLog(name) {
+                outdatedCovers[name] = Judge.loggedCost(of: Doubt(seconds: Judge.crashCost), to: old)
+            }
             // Nobody knows which part of a crash's cost was real usage.
             let tokens: Double = precision * (old.perSecond + new.perSecond)
             doubts[name]!.fewer += tokens + doubts[name]!.unlogged
             doubts[name]!.more += tokens + Judge.loggedCost(of: doubts[name]!, to: old)
             doubts[name]!.unlogged = 0
             // Of short allowances, only what the new rate refills in their lifetime may stay used.
-            let mayLackCost: Bool = model.now < crashedAt + Judge.crashDoubt && doubt(of: name).seconds > 0
+            let mayLackCost: Bool = isSoonAfterCrash(name, at: model.now) && doubt(of: name).seconds > 0
             let lent: Double = mayLackCost ? 0 : doubts[name]!.lent
             if doubts[name]!.returnsAt == .infinity {
                 doubts[name]!.lent = max(0, lent - Judge.shortLife * new.perSecond)
@@ -419,25 +403,45 @@ package struct Judge {
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)
         }
+        if case .key(let rule, let key, _, .reset) = call, case let name = Model.Name(rule: rule, key: key),
+            homes.isInLog(name), model[name].bucket.used == 0, before[name].bucket.used > 0
+        {
+            doubts[name] = Doubt()
+        }
         // Nobody knows yet which part of a key's usage is spent, and which is with holders.
-        if case .throttle(_, _, let cost) = call, cost < 0, model.now < crashedAt + Judge.crashDoubt {
+        if case .throttle(_, _, let cost) = call, cost < 0, isSoonAfterCrash(names(of: call)[0], at: model.now) {
             mayLoseTokens(of: call)
         }
         guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
-        if doubt.hadTurns, reservation.takenAt < crashedAt || id < 0 && doubt.seconds >= Judge.crashCost {
+        let crashedAt: Double = homes.lastCrash(of: name)
+        if doubt.hadTurns, reservation.takenAt < crashedAt || doubt.seconds >= Judge.crashCost {
             doubt.more += before[name].bucket.used - model[name].bucket.used
         }
         // What has drained of it depends on what was ahead of it.
         doubt.fewer += precision * fastest[id]! + doubt.more
         doubt.more += precision * fastest[id]!
-        if crashedAt + Judge.crashDoubt > reservation.takenAt {
-            // After a crash, it counts as the first to drain.
+        if !homes.isInLog(name), isSoonAfterCrash(name, at: reservation.takenAt) {
+            // After its owner's crash, a turn counts as the first to drain.
             let kept: Double = max(0, crashedAt + Judge.crashDoubt - model.now)
             doubt.more += min(Double(reservation.permit.cost), (model.now - reservation.takenAt + kept) * fastest[id]!)
         }
         doubts[name] = doubt
+    }
+
+    private func isSoonAfterCrash(_ name: Model.Name, at time: Double) -> Bool {
+        time < homes.lastCrash(of: name) + Judge.crashDoubt
+    }
+}
+
+extension Model {
+    /// The tokens a second of the fastest rate under which a call sees a key; 0 if it has none.
+    fileprivate func fastestRate(of name: Name, in call: Call) -> Double {
+        if case .throttle(_, let rate, _) = call { return rate.perSecond }
+        var plans: [String?] = call.permits.filter { $0.name == name }.map(\.plan)
+        if case .key(_, _, let plan, _) = call.plain { plans = [plan] }
+        return plans.compactMap { limits(of: name, plan: $0)?.rate?.perSecond }.max() ?? 0
     }
 }
 

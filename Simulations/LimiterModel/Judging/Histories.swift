@@ -6,10 +6,8 @@ package struct Histories {
         var call: Model.Call
         /// Nil if it got no verdict.
         var answer: Model.Answer?
-        /// Whether a fault has struck before all its effects were in the log.
+        /// Whether a fault has struck while it was under way.
         var metFault: Bool
-        /// Whether a call that can never pass could still have passed before some of the others.
-        var wasPossible: Bool = false
 
         package init(_ call: Model.Call, answer: Model.Answer?, metFault: Bool) {
             (self.call, self.answer, self.metFault) = (call, answer, metFault)
@@ -72,20 +70,12 @@ package struct Histories {
             let last: [Int] = calls.indices.filter { seen & 1 << $0 != 0 }
             reached.append(
                 last.flatMap { i in
-                    let earlier: [Model.Call] = last.filter { $0 != i }.map { calls[$0].call }
-                    var call: Concurrent = calls[i]
-                    call.wasPossible =
-                        call.answer?.status == .neverPasses
-                        && reached.indices.filter { $0 & ~(seen ^ 1 << i) == 0 }.flatMap { reached[$0] }.contains {
-                            var trial: Model = $0.model
-                            return trial.apply(calls[i].call, at: time).status != .neverPasses
-                        }
-                    return reached[seen ^ 1 << i].flatMap { $0.variants(for: call.call) }.flatMap {
-                        $0.after(call, behind: earlier, at: time)
+                    reached[seen ^ 1 << i].flatMap { $0.variants(for: calls[i].call) }.flatMap {
+                        $0.after(calls[i], at: time)
                     }
                 }.merged)
         }
-        guard let all = reached.last?.filter(\.unexplainedDebts.isEmpty), !all.isEmpty else {
+        guard let all = reached.last, !all.isEmpty else {
             let answers: [String] = calls.map { $0.answer?.description ?? "no verdict" }
             return
                 "at @\(Int(time)), the answers are: \(answers.joined(separator: "; "))\nthe model gives them in no order"

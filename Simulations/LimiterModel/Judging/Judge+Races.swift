@@ -1,0 +1,103 @@
+// What calls at the same time, and calls without an answer, may have done.
+
+extension Judge {
+    /// What a call without an answer has counted. Its node may put that back after the calls beside it were decided.
+    struct LateReturn: Hashable {
+        var name: Model.Name
+        var counter: Model.Period.Counter
+        var opened: Double
+        var tokens: Int
+        var credits: Int
+    }
+
+    /// The judges for one more call of a race; none if its answer is wrong here. A call has one place in the order.
+    func after(_ call: Histories.Concurrent, at time: Double) -> [Judge] {
+        var judges: [Judge] = [self]
+        if let answer = call.answer {
+            guard judges[0].check(call.call, [answer], isAlone: false, at: time) == nil else { return [] }
+        } else {
+            judges = afterUnanswered(call.call)
+        }
+        for i in judges.indices where call.metFault { judges[i].homes.interruptMoves() }
+        return judges
+    }
+
+    /// Notes that a fault has met a call. An owner may lose its tokens, even if it has answered.
+    mutating func mayLoseTokens(of call: Model.Call) {
+        var permits: [Model.Permit] = call.permits
+        if case .throttle(let key, _, let cost) = call { permits = [Model.Permit("", key, cost: abs(cost))] }
+        for permit in permits where !homes.isInLog(permit.name) {
+            doubts[permit.name, default: Doubt()].more += Double(permit.cost)
+        }
+    }
+
+    /// The judges for what a call without an answer may have done: nothing, only a move, or all.
+    private func afterUnanswered(_ call: Model.Call) -> [Judge] {
+        var moved: Judge = self
+        moved.moveRules(for: call)
+        return [self, moved]
+            + moved.readings(for: call).flatMap { reading in
+                var done: Judge = moved
+                done.model = reading.apply(call, to: moved.model).model
+                done.addDoubts(after: call, before: moved.model)
+                // With an id, its tokens stay for its repeat.
+                return call == call.plain ? done.afterLateCount(since: moved.model) : [done]
+            }
+    }
+
+    /// The judges for a call that was counted after its node had given up. That node returns its tokens.
+    private func afterLateCount(since earlier: Model) -> [Judge] {
+        var kept: Judge = self
+        for (name, key) in model.keys {
+            kept.doubts[name, default: Doubt()].fewer += max(0, key.bucket.used - earlier[name].bucket.used)
+        }
+        var returned: Judge = kept
+        for (name, key) in model.keys {
+            returned.model[name].credits = earlier[name].credits
+            // They leave their window open.
+            for (counter, window) in key.windows {
+                let old: Model.Window? = earlier[name].windows[counter]
+                var empty: Model.Window = window
+                (empty.used, empty.fromCredits) = (0, 0)
+                let before: Model.Window? = counter.slides || old?.opened == window.opened ? old : empty
+                returned.model[name].windows[counter] = before
+                // A sliding quota may have lost older tokens meanwhile.
+                let new: Int? = window.taken.map { ($0[model.now] ?? 0) - (old?.taken?[model.now] ?? 0) }
+                guard case let tokens = new ?? window.used - (before?.used ?? 0), tokens > 0 else { continue }
+                kept.lateReturns.insert(
+                    LateReturn(
+                        name: name, counter: counter, opened: window.opened, tokens: tokens,
+                        credits: window.fromCredits - (before?.fromCredits ?? 0)))
+            }
+        }
+        return [kept, returned]
+    }
+
+    /// The judges for the end of a race: the tokens of its unanswered calls have stayed, or have come back since.
+    func afterLateReturns() -> [Judge] {
+        var kept: Judge = self
+        kept.lateReturns = []
+        var returned: Judge = kept
+        for late in lateReturns {
+            returned.model[late.name].windows[late.counter]?
+                .giveBack(late.tokens, credits: late.credits, toWindowOpened: late.opened)
+            returned.model[late.name].credits += late.credits
+        }
+        return lateReturns.isEmpty ? [kept] : [kept, returned]
+    }
+
+    /// Takes in another judge if that differs only in its doubts. Returns whether it did.
+    mutating func merge(_ other: Judge) -> Bool {
+        guard model.reservations == other.model.reservations,
+            lateReturns == other.lateReturns, homes.hasSameRules(as: other.homes),
+            Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
+        else { return false }
+        doubts.merge(other.doubts) {
+            Doubt(
+                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more),
+                seconds: max($0.seconds, $1.seconds),
+                unlogged: max($0.unlogged, $1.unlogged), hadTurns: $0.hadTurns || $1.hadTurns)
+        }
+        return true
+    }
+}
