@@ -57,7 +57,11 @@ extension AccountTable {
         for (i, permit) in permits.enumerated() {
             var (request, ahead): (AccountRequest, Int64) = (permit, 0)
             request.want = 0
-            for k in 0..<i where permits[k].account == permit.account && permits[k].terms?.need == .required {
+            let earlier: [Int] = (0..<i).filter {
+                permits[$0].account == permit.account && permits[$0].terms?.need == .required
+            }
+            // If it has fitted on top of them, their sum says nothing: under other plans, they may pay no credits.
+            for k in earlier where (earlier + [i]).contains(where: { tried[$0].admitted == 0 }) {
                 if !tried[k].windows.isEmpty { request.cost = min(request.cost + permits[k].cost, Quota.maximumTokens) }
                 if tried[k].rate != nil { ahead = min(ahead + permits[k].cost, Quota.maximumTokens) }
             }

@@ -42,7 +42,7 @@ extension AccountTable {
         return .open(
             RateRuling(
                 rates.bucket(of: request.account, at: now), or: full, under: standing,
-                inherited: inherited, at: now))
+                inherited: inherited, at: clock.refill))
     }
 
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.

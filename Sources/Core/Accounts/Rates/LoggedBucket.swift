@@ -92,8 +92,10 @@ struct LoggedBucket: Sendable {
     }
 
     /// The first turn whose caller has left that a request can have. It goes unchanged, so no later turn moves.
-    func deadTurn(for time: Int64, tolerance: Int64, within wait: Int64) -> Int? {
-        pledges.turns.firstIndex { $0.isDead && time <= $0.time && $0.tolerance == tolerance && $0.due - now <= wait }
+    func deadTurn(for time: Int64, tolerance: Int64, within wait: Int64, run: UInt64) -> Int? {
+        pledges.turns.firstIndex {
+            $0.isDead && $0.run == run && time <= $0.time && $0.tolerance == tolerance && $0.due - now <= wait
+        }
     }
 
     mutating func revive(turn: Int, as id: UInt64) {

@@ -17,6 +17,8 @@ struct Pledges: Sendable {
         var time: Int64
         var tolerance: Int64
         var due: Int64
+        /// The clock's run in which it was given. In a later one, its time may be late by what the clock has lost.
+        var run: UInt64
         /// Whether its caller has left while a later turn waits.
         var isDead: Bool = false
     }
@@ -60,6 +62,7 @@ struct Pledges: Sendable {
         writer.write(each: turns) { writer, turn in
             writer.write(turn.id)
             for time in [turn.time, turn.tolerance, turn.due] { writer.write(varying: time) }
+            writer.write(turn.run)
             writer.write(turn.isDead)
         }
         writer.write(each: loans) { writer, loan in
@@ -79,7 +82,7 @@ extension Pledges {
             turns.append(
                 try Turn(
                     id: reader.read(), time: reader.readVarying(), tolerance: reader.readVarying(),
-                    due: reader.readVarying(), isDead: reader.readBool()))
+                    due: reader.readVarying(), run: reader.read(), isDead: reader.readBool()))
         }
         for _ in 0..<(try reader.readCount(limit: Pledges.maximumLoans, bytesEach: 11)) {
             loans.append(

@@ -20,14 +20,15 @@ struct RateRuling: Sendable {
     private var time: Int64 = 0
     private var deadTurn: Int?
     private let now: Int64
+    private let run: UInt64
 
     /// A loan is at most what is left divided by this, so that other holders do not go short.
     private static let lendingDivisor: Int64 = 4
 
     /// Opens a key's bucket under a rate. `full` is its cell if it has used nothing.
-    init(_ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at now: Int64) {
-        bucket = known ?? LoggedBucket(full, at: now)
-        (standing, isNew, self.now) = (rate, known == nil, now)
+    init(_ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at clock: RefillClock) {
+        bucket = known ?? LoggedBucket(full, at: clock.time)
+        (standing, isNew, now, run) = (rate, known == nil, clock.time, clock.run)
         isOtherRate = (bucket.cell.rate, bucket.cell.rule, bucket.cell.plan) != (full.rate, full.rule, full.plan)
         bucket.putInForce(full.rate)
         (bucket.cell.rule, bucket.cell.plan) = (full.rule, full.plan)
@@ -56,7 +57,9 @@ struct RateRuling: Sendable {
             && keepsPlaces && bucket.hasRoomForPlace
         let wait: Int64 = isCharge ? terms.maximumDebt : mayWait ? call.maximumWait : 0
         let lacking: Int64 = standing.usage + time - room
-        if lacking > 0, !isCharge, wait > 0 { deadTurn = bucket.deadTurn(for: time, tolerance: room, within: wait) }
+        if lacking > 0, !isCharge, wait > 0 {
+            deadTurn = bucket.deadTurn(for: time, tolerance: room, within: wait, run: run)
+        }
         if deadTurn == nil {
             let free: Int64 = room + wait - standing.closed - standing.usage
             fitting = UInt32(min(Int64(request.count), max(0, free) / time))
@@ -113,6 +116,6 @@ struct RateRuling: Sendable {
         let tolerance: Int64 = standing.terms.tolerance
         standing.dueIn = max(0, standing.usage + Int64(answer.admitted) * time - tolerance)
         guard standing.dueIn > 0, request.purpose == .take else { return }
-        bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn))
+        bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn, run: run))
     }
 }
