@@ -33,6 +33,8 @@ package struct Judge {
     private var fastest: [Int: Double] = [:]
     /// What the log may have covered ahead for the keys that the last call has given another rate.
     private var outdatedCovers: [Model.Name: Double] = [:]
+    /// The model's last turn at each restart, which may have changed the leader.
+    private var lastTurnsAtRestarts: Set<Int> = []
     /// When each key's bucket was last not full.
     private var usedUntil: [Model.Name: Double] = [:]
     /// The keys that were in use at the last crash, so that the log may have covered tokens ahead for them.
@@ -115,6 +117,7 @@ package struct Judge {
 
     /// Notes that nodes were stopped or killed, and serve again at `time`. That costs a quiet key in the log nothing.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
+        lastTurnsAtRestarts.insert(model.lastTurn)
         // They went down soon after the last call.
         let recent = recent.filter { $0.time > model.now - 5 && (!homes.isInLog($0.name) || mayHaveLoans($0.name)) }
         let atOwners: [Model.Name] = doubts.keys.filter { !homes.isInLog($0) }
@@ -320,22 +323,31 @@ package struct Judge {
             let least: Double =
                 doubt.fewer + fastest * time + precision * asked + (asked < fastest ? doubt.unlogged : 0)
             let most: Double = doubt.more + bucket.perSecond * time
-            var choices: [(tokens: Double, isAfterFault: Bool)] = [
-                (0, false), (-least, false), (most + precision * asked, false),
-            ]
+            var extras: [Double] = [0, -least, most + precision * asked]
             if doubt.seconds > 0 {
-                let cost: Double = max((precision + doubt.seconds) * asked, Judge.loggedCost(of: doubt, to: bucket))
-                choices += [(0, true), (most + cost, true)]
+                extras.append(most + max((precision + doubt.seconds) * asked, Judge.loggedCost(of: doubt, to: bucket)))
+            }
+            let choices: [(tokens: Double, lost: [Int])] = lostTurns(of: name).flatMap { lost in
+                extras.map { ($0, lost) }
             }
             return choices.flatMap { choice in
                 readings.map { reading in
                     var new: Reading = reading
-                    new.extraUsage[name] = choice.tokens
-                    if choice.isAfterFault, !homes.isInLog(name) { new.keysWithoutDeadTurns.insert(name) }
+                    (new.extraUsage[name], new.lostTurns[name]) = (choice.tokens, choice.lost)
                     return new
                 }
             }
         }
+    }
+
+    /// Which of a key's dead turns may go to nobody: none, or those from before a restart. After a crash, an owner may
+    /// offer none at all.
+    private func lostTurns(of name: Model.Name) -> [[Int]] {
+        let dead: [Int] = model[name].bucket.turns.filter(\.isDead).compactMap(\.id)
+        let choices: [[Int]] =
+            homes.isInLog(name)
+            ? lastTurnsAtRestarts.map { last in dead.filter { $0 >= last } } : doubt(of: name).seconds > 0 ? [dead] : []
+        return Set(choices + [[]]).sorted { $0.count < $1.count }
     }
 
     /// The tokens that the log may have covered ahead at a key's crashes. They stay used under a slower rate.

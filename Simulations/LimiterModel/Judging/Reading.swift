@@ -3,8 +3,8 @@
 struct Reading {
     /// How many more tokens of its rate each key has used than the model says. It may be fewer.
     var extraUsage: [Model.Name: Double] = [:]
-    /// The keys whose dead turns a new owner cannot offer.
-    var keysWithoutDeadTurns: Set<Model.Name> = []
+    /// The dead turns of each key that go to nobody, because a new owner or leader cannot offer them.
+    var lostTurns: [Model.Name: [Int]] = [:]
 
     /// The model's answer under this reading, and the model after the call, without the reading.
     func apply(_ call: Model.Call, to original: Model) -> (model: Model, answer: Model.Answer) {
@@ -25,7 +25,7 @@ struct Reading {
             extra[name] = max(tokens, -model[name].bucket.used)
             model[name].bucket.shift(by: extra[name]!)
         }
-        for name in keysWithoutDeadTurns { model[name].bucket.markDead([]) }
+        for (name, ids) in lostTurns { model[name].bucket.mark(ids, asDead: false) }
         let answer: Model.Answer = model.apply(call, at: model.now)
         for (name, tokens) in extra {
             model[name].bucket.shift(by: -tokens)
@@ -34,7 +34,7 @@ struct Reading {
                 model[name].bucket.used = exact[name].bucket.used
             }
         }
-        for name in keysWithoutDeadTurns { model[name].bucket.markDead(original[name].bucket.turns.filter(\.isDead)) }
+        for (name, ids) in lostTurns { model[name].bucket.mark(ids, asDead: true) }
         return (model, answer)
     }
 }
@@ -45,8 +45,8 @@ extension Model.Bucket {
         (used, ends) = (max(0, used + tokens), ends.mapValues { max(0, $0 + tokens) })
     }
 
-    fileprivate mutating func markDead(_ dead: [Turn]) {
-        for i in turns.indices { turns[i].isDead = dead.contains { $0.id == turns[i].id } }
+    fileprivate mutating func mark(_ ids: [Int], asDead: Bool) {
+        for i in turns.indices where ids.contains(where: { $0 == turns[i].id }) { turns[i].isDead = asDead }
     }
 }
 

@@ -69,8 +69,8 @@ struct DeadTurnTests {
         #expect(turn() == 6 && run.disagreement == nil)
     }
 
-    @Test(arguments: Home.allCases) func itOutlivesAHandoverAndInTheLogACrashToo(home: Home) throws {
-        queue(at: home)
+    @Test func theNextOwnerOffersItAfterAHandoverButNotAfterACrash() throws {
+        queue(at: .owners)
         let owner = try run.owner()
         for node in 0..<3 { run.perform(.hangUp(node: node)) }
         #expect([1, 2, 1].map { turn(at: (owner + $0) % 3) } == [1, 2, 3])
@@ -79,8 +79,14 @@ struct DeadTurnTests {
         #expect(turn(at: (owner + 2) % 3) == 2)
         run.perform(.hangUp(node: (owner + 2) % 3))
         run.perform(.crash([0, 1, 2]))
-        #expect(turn() == (home == .log ? 2 : 4))
-        #expect(run.disagreement == nil)
+        #expect(turn() == 4 && run.disagreement == nil)
+    }
+
+    /// Under a new leader, it could come too late.
+    @Test(arguments: [false, true]) func theLogOffersItAfterACrashUnlessTheLeaderHasChanged(killsLeader: Bool) throws {
+        queue(at: .log)
+        run.perform(.crash([(try #require(run.cluster.leader) + (killsLeader ? 0 : 1)) % 3]))
+        #expect(turn() == (killsLeader ? 5 : 3) && run.disagreement == nil)
     }
 
     @Test(arguments: [(0, 6), (220, 1)] as [(Double, Int)], [false, true])

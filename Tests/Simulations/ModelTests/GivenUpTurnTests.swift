@@ -80,18 +80,20 @@ struct GivenUpTurnTests {
 
     /// Of the turns up to 3,500 s, the last but one is given up. The next call gets it.
     @Test(arguments: [(20, 3_600), (2_800, 900)])
-    func inTheLogATurnThatIsGivenUpAfterACrashGoesToTheNextCall(pause: Double, delay: Double) throws {
+    func inTheLogATurnThatIsGivenUpAfterAFollowersCrashGoesToTheNextCall(pause: Double, delay: Double) throws {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 500, burst: 1), blockFor: 86_400)
         rule.delay = 3_600
         let run = ModelRun(rule)
-        let (owner, call) = (try run.owner(), Model.Call.acquire([Model.Permit("r", "k")]))
-        for i in 0..<8 { run.perform(.call(call, node: (owner + (i == 6 ? 1 : 2)) % 3)) }
-        for step: ScriptStep in [.crash([owner]), .wait(seconds: pause), .hangUp(node: (owner + 1) % 3)] {
+        let (follower, call) = (
+            (try #require(run.cluster.leader) + 1) % 3, Model.Call.acquire([Model.Permit("r", "k")])
+        )
+        for i in 0..<8 { run.perform(.call(call, node: (follower + (i == 6 ? 1 : 2)) % 3)) }
+        for step: ScriptStep in [.crash([follower]), .wait(seconds: pause), .hangUp(node: (follower + 1) % 3)] {
             run.perform(step)
         }
         rule.delay = delay
         run.call(.put(rule))
-        let answer = try #require(run.perform(.call(call, node: owner)).first)
+        let answer = try #require(run.perform(.call(call, node: follower)).first)
         #expect(answer.status == .ok && run.disagreement == nil)
     }
 

@@ -120,12 +120,16 @@ struct TwoPlanTests {
     }
 
     /// The second permit needs all five credits, and the first one needs none.
-    @Test func aBlockedCallThatWouldFitWaitsOnlyForItsBlock() {
+    @Test func permitsThatFitAreNotBlockedForAnotherRulesRefusal() {
         let plans = ["d": Model.Plan(quotas: quota(10, in: day))]
-        let run = ModelRun(Model.Rule("r", quotas: monthly(0), plans: plans))
-        for change in [.credit(5), Model.Change.block(seconds: 60)] { run.change(change) }
-        let answer = run.call(.acquire([Model.Permit("r", "k", plan: "d"), Model.Permit("r", "k", cost: 5)]))
-        #expect((50...60).contains(answer.retryAfter) && run.disagreement == nil)
+        let run = ModelRun(
+            Model.Rule("r", quotas: monthly(0), plans: plans, blockFor: hour), Model.Rule("s", quotas: quota(1, in: 60))
+        )
+        run.change(.credit(5))
+        run.call(.acquire([Model.Permit("s", "k")]))
+        let permits = [Model.Permit("r", "k", plan: "d"), Model.Permit("r", "k", cost: 5), Model.Permit("s", "k")]
+        #expect((50...60).contains(run.call(.acquire(permits)).retryAfter))
+        #expect(run.call(.acquire(permits.dropLast())).status == .ok && run.disagreement == nil)
     }
 
     /// The day's credits were spent before the turn was counted.
