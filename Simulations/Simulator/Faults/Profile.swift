@@ -96,6 +96,9 @@ package enum Profile: String, CaseIterable, Sendable {
         Profile.alterRules(in: &schedule, &draws)
         guard workload == nil else { return schedule }
         Profile.driveOneNode(in: &schedule)
+        if [.elections, .takeovers, .extremes].contains(self), draws.chance(permille: 300, .moves) {
+            schedule.conditions.gatheringsPerSecond = self == .extremes ? 1 : 20
+        }
         schedule.conditions.isAudited = draws.chance(permille: 600, .probes)
         if draws.chance(permille: 350, .quotas) { schedule.addQuotas() }
         return schedule

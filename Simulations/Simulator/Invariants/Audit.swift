@@ -1,3 +1,4 @@
+import MillraceAccounts
 import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
@@ -12,6 +13,8 @@ import MillraceNodeRuntime
 /// 1. The losses from the run's faults, however those overlapped, are within the sum of what each may cost.
 /// 2. Without a fault, busy keys have lost nothing three seconds after their last request.
 /// 3. One more fault, alone, costs new, quiet and busy keys no more than the promise says.
+///
+/// In the log, a fault costs a quiet key only its requests in flight, and a reboot of all machines up to a second.
 ///
 /// A loss below zero means that usage was forgotten, which is always a violation.
 final class Audit {
@@ -36,9 +39,12 @@ final class Audit {
         start = (cluster.time, RangeID.all.map(cluster.axis), cluster.takeovers)
         // Slow keys stay, and would take the last places of a small budget from the workload.
         guard cluster.options.keyMemory == nil else { return }
-        probes.use(Probes.keys("early"), times: 2, during: schedule.faultTime)
+        probes.use(probes.keys("early"), times: 2, during: schedule.faultTime)
         let tide = cluster.draws.within(0...max(0, schedule.faultTime - Audit.second), .probes)
-        cluster.after(tide) { [probes] _ in probes.use(Probes.keys("tide"), times: 40, during: Audit.second) }
+        cluster.after(tide) { [probes] _ in probes.use(probes.keys("tide"), times: 40, during: Audit.second) }
+        // The move finds allowances, or comes at any time.
+        let isInTide: Bool = cluster.draws.chance(permille: 500, .moves)
+        probes.move(after: cluster.draws.within(isInTide ? tide...tide + Audit.second : 0...schedule.faultTime, .moves))
         probes.useWithChangingLimits(Audit.changingKey, times: 20, during: schedule.faultTime)
     }
 
@@ -52,15 +58,19 @@ final class Audit {
         judgeRun()
         let calm = cluster.time
         if schedule.conditions.crawls { slowLog = SlowLog(cluster) }
-        let (quiet, busy) = (Probes.keys("once") + Probes.keys("rested"), Probes.keys("busy"))
-        probes.use(Probes.keys("once"), times: 1, during: Audit.second)
-        probes.use(Probes.keys("rested"), times: cluster.draws.within(10...150, .probes), during: Audit.second)
+        let (quiet, busy) = (probes.keys("once") + probes.keys("rested"), probes.keys("busy"))
+        probes.use(probes.keys("once"), times: 1, during: Audit.second)
+        probes.use(probes.keys("rested"), times: cluster.draws.within(10...150, .probes), during: Audit.second)
         probes.useWithUnequalLimits(Audit.unequalKey, during: Audit.second)
         let snapshots = cluster.marks[.snapshotAdopted]
         cluster.run(for: 4 * Audit.second)
         // An owner that has fallen behind and gets a snapshot loses its notes.
         let noted = cluster.marks[.snapshotAdopted] > snapshots ? Double(Audit.second / 2) : 0
-        let rested = judge(quiet, "without a fault", since: calm) { Audit.expiring($1) + noted }
+        let rested = judge(quiet, "without a fault", since: calm) {
+            Audit.expiring($1) + noted
+        } inLog: { _, ledger in
+            Audit.countedLate(ledger) + (noted > 0 ? Audit.lent(ledger, since: calm) : 0)
+        }
         judgeUsage(of: Audit.unequalKey, under: Probes.unequalLimits[0]) { _, granted, undecided in granted + undecided
         }
         cluster.run(until: calm + 5 * Audit.second)
@@ -72,7 +82,11 @@ final class Audit {
         let single = SingleFault(cluster, longestOutage: 30 * Audit.second, .probes)
         let (fault, struck, isClean) = (single.fault, cluster.time, single.isClean)
         let cost = suffer(single)
-        judge(quiet + Probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in cost + rested[key, default: 0]
+        let lostTime: Double = single.reboots ? Double(RefillClock.wallTolerance) : 0
+        judge(quiet + probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in
+            cost + rested[key, default: 0]
+        } inLog: { key, _ in
+            lostTime + rested[key, default: 0]
         }
         cluster.run(for: 3 * Audit.second)
         judge(busy, "after \(fault.text)", since: calm) { _, ledger in
@@ -81,6 +95,9 @@ final class Audit {
             let inFlight =
                 isClean ? 0 : ledger.offered.count { (struck - Audit.second / 5...struck).contains($0.time) }
             return cost + traffic + Double(inFlight) / ledger.terms.worth(of: 1) + Audit.expiring(ledger)
+        } inLog: { _, ledger in
+            let keepsLoans: Bool = isClean && cluster.marks[.snapshotAdopted] == snapshots
+            return lostTime + Audit.countedLate(ledger) + (keepsLoans ? 0 : Audit.lent(ledger, since: began))
         }
         // Faults may cost it as much again, since it is busy.
         judgeUsage(of: Audit.changingKey, under: Probes.callersLimits[0]) { asked, _, _ in 2 * asked }
@@ -99,17 +116,31 @@ final class Audit {
             (0..<min(4, load.keys)).map { Probes.Key(rule: load.rule, name: load.key($0)) }
         }
         let isCalm = schedule.faults.isEmpty && schedule.profile == Profile.calm.rawValue
-        judge(keys + Probes.keys("early") + Probes.keys("tide"), "in the run", since: start.time) { _, ledger in
-            guard !isCalm, let range = ledger.range else { return Audit.expiring(ledger) }
-            let faults = schedule.faults.count + cluster.takeovers[range.index] - start.takeovers[range.index]
-            // If faults overlap, the axis may stand still. The last part of the audit judges outages.
-            let moved = (cluster.axis(of: range) ?? 0) - (start.axes[range.index] ?? 0)
-            // A request in flight is refused by the next owner, if the last one has logged its tokens.
-            let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
-            let refused = Double(min(faults, ledger.offered.count - ledger.grants.count)) * Double(largest)
-            return refused / ledger.terms.worth(of: 1) + Double(faults) * costOfFault(to: ledger)
-                + Double(max(0, cluster.time - start.time - moved)) + Audit.expiring(ledger)
+        judge(keys + probes.keys("early") + probes.keys("tide"), "in the run", since: start.time) { _, ledger in
+            isCalm ? Audit.expiring(ledger) : costOfRun(to: ledger)
+        } inLog: { key, ledger in
+            let faults = Double(isCalm ? 0 : schedule.faults.count + cluster.marks[.snapshotAdopted])
+            // If faults overlap, the clock of rates may stand still. The last part of the audit judges single ones.
+            let stopped: Int64 = schedule.faults.reduce(0) { $0 + $1.duration + Audit.second }
+            let lent: Double = Audit.lent(ledger, since: 0)
+            let inLog: Double = Audit.countedLate(ledger) + faults * lent + Double(stopped)
+            guard Probes.moving.contains(where: { $0.name == key.rule }) else { return inLog }
+            // The move counts all allowances as used.
+            return inLog + ledger.busiest(2 * Audit.second, since: 0) + (isCalm ? 0 : costOfRun(to: ledger))
         }
+    }
+
+    /// The most that the run's faults may cost a key at its owners.
+    private func costOfRun(to ledger: Ledger) -> Double {
+        guard let range = ledger.range else { return Audit.expiring(ledger) }
+        let faults = schedule.faults.count + cluster.takeovers[range.index] - start.takeovers[range.index]
+        // If faults overlap, the axis may stand still. The last part of the audit judges outages.
+        let moved = (cluster.axis(of: range) ?? 0) - (start.axes[range.index] ?? 0)
+        // A request in flight is refused by the next owner, if the last one has logged its tokens.
+        let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
+        let refused = Double(min(faults, ledger.offered.count - ledger.grants.count)) * Double(largest)
+        return refused / ledger.terms.worth(of: 1) + Double(faults) * costOfFault(to: ledger)
+            + Double(max(0, cluster.time - start.time - moved)) + Audit.expiring(ledger)
     }
 
     // MARK: - One fault
@@ -133,6 +164,16 @@ final class Audit {
         ledger.terms.emissionInterval <= HeldSpan.longLife && ledger.admitted.count > 2 ? Double(HeldSpan.longLife) : 0
     }
 
+    /// How much later than they were spent the log may count the tokens of a loan.
+    private static func countedLate(_ ledger: Ledger) -> Double {
+        ledger.admitted.count > 2 ? Double(AccountAnswer.maximumLife + AccountAnswer.returningTime) : 0
+    }
+
+    /// The most that the log has lent of a key at any time since `start`. A quiet key has no loans.
+    private static func lent(_ ledger: Ledger, since start: Int64) -> Double {
+        ledger.admitted.count > 2 ? ledger.busiest(2 * Audit.second, since: start) : 0
+    }
+
     /// What clocks and delays may add to a loss since `time`: drift, the margin, and the age of a new owner's stamp.
     private func blur(since time: Int64) -> Double {
         drift(since: time)
@@ -148,10 +189,11 @@ final class Audit {
         Audit.faultCost + Double(cluster.parameters.margin) + ledger.busiest(2 * Audit.second, since: 0)
     }
 
-    /// Checks that each key has lost at most what is `allowed`, besides its requests in flight. Returns the losses.
+    /// Checks that each key has lost at most what its home allows, besides its requests in flight. Returns the losses.
     @discardableResult
     private func judge(
-        _ keys: [Probes.Key], _ when: String, since time: Int64, allowed: (Probes.Key, Ledger) -> Double
+        _ keys: [Probes.Key], _ when: String, since time: Int64, atOwners: (Probes.Key, Ledger) -> Double,
+        inLog: (Probes.Key, Ledger) -> Double
     ) -> [Probes.Key: Double] {
         var losses: [Probes.Key: Double] = [:]
         let looks = look(at: keys.count) { cluster.known($1, rule: keys[$0].rule, key: keys[$0].name) }
@@ -160,18 +202,23 @@ final class Audit {
                 violated("nobody answers a look at \(key.name) \(when)")
                 continue
             }
-            let ledger = cluster.books.ledgers[look.ledger]
+            let (booked, hasMoved) = (cluster.books.ledgers[look.ledger], cluster.books.hasMoved(look.ledger))
+            let ledger: Ledger = hasMoved ? booked.asHeard(at: \.latest) : booked
             // ``CarriedTokens`` judges the keys whose rules have changed.
             guard cluster.books.versions(of: ledger).count == 1 else { continue }
             let loss = Double(look.lead - ledger.idealLead(at: look.asked))
             let largest = ledger.offered.reduce(0) { max($0, $1.cost) }
-            let inFlight = Double(look.undecided) * Double(largest) / ledger.terms.worth(of: 1)
+            let inFlight =
+                Double(look.undecided + (hasMoved ? ledger.repeats : 0)) * Double(largest) / ledger.terms.worth(of: 1)
             let crawling = ledger.range.flatMap { slowLog?.cost(in: $0, ofEachFault: costOfFault(to: ledger)) } ?? 0
-            let most = allowed(key, ledger) + inFlight + blur(since: time) + crawling
+            // After an election, the clock of rates has allowed for drift twice.
+            let allowed: Double = hasMoved ? inLog(key, ledger) + drift(since: time) : atOwners(key, ledger)
+            let most = allowed + inFlight + blur(since: time) + crawling
             if loss > most { violated("\(key.name) has lost \(loss / 1e9) s \(when), and may lose \(most / 1e9) s") }
-            let drift = Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - start.time) + 1_000
-            let gain = Double(ledger.idealLead(at: look.answered) - look.lead)
-            if gain > drift { violated("\(gain / 1e9) s of the usage of \(key.name) are forgotten \(when)") }
+            let slack = Double(cluster.parameters.rho) / 1e9 * Double(cluster.time - start.time) + 1_000
+            let least: Ledger = hasMoved ? booked.asHeard(at: \.earliest) : booked
+            let gain = Double(least.idealLead(at: look.answered) - look.lead)
+            if gain > slack { violated("\(gain / 1e9) s of the usage of \(key.name) are forgotten \(when)") }
             losses[key] = max(0, loss)
         }
         return losses

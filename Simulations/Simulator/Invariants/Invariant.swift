@@ -62,11 +62,10 @@ package class Invariant {
     func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {}
     /// A holder has admitted `span` virtual nanoseconds from an allowance, now.
     func holderAdmitted(_ bucket: RequestedBucket, _ span: Int64, by node: Int, _ cluster: SimulatedCluster) {}
-    /// A holder keeps a span for a request for several permits, or for a reservation.
+    /// A holder has spent a span of an allowance on a call for several permits.
     func holderKeeps(_ span: HeldSpan, of id: BucketID, _ cluster: SimulatedCluster) {}
-    /// A call has ended. `used` virtual nanoseconds of its span were used. The owner may move them and hand out
-    /// the rest again.
-    func holderSettled(_ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster) {}
+    /// The holder reports such a span, so its owner may move it.
+    func holderSettled(_ span: HeldSpan, of id: BucketID) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.
@@ -96,11 +95,14 @@ package class Invariant {
     package static func all(rho: Int64, beyond: Int64 = 0, lag: Int64 = 100_000_000) -> [Invariant] {
         let clocks: [Invariant] =
             beyond > 0
-            ? [Promise(rho: rho + 4 * beyond, stretch: 4 * beyond)]
+            ? [
+                Promise(rho: rho + 4 * beyond, stretch: 4 * beyond),
+                LoggedRates(rho: rho + 4 * beyond, stretch: 4 * beyond),
+            ]
             : [
                 Promise(rho: rho), AxisContinuity(rho: rho), SpanDisjointness(), Expiry(rho: rho), ZombieMargin(),
                 SlotCount(), Debts(rho: rho), CrashPause(), CarriedTokens(rho: rho), QuotaWindows(rho: rho, lag: lag),
-                KeyChanges(),
+                KeyChanges(), LoggedRates(rho: rho),
             ]
         return clocks + whileClocksAdvance() + independentOfClocks()
     }

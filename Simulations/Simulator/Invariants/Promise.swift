@@ -6,7 +6,7 @@ import MillraceOwners
 /// (design, section 1).
 ///
 /// Each bucket has a shadow bucket in true time, which sees the admissions of all nodes. If a part is kept for
-/// critical requests, the normal requests have a smaller shadow bucket too.
+/// critical requests, the normal requests have a smaller shadow bucket too. ``LoggedRates`` judges the log.
 final class Promise: Invariant {
     private struct Shadow {
         var tolerance: Int64
@@ -49,15 +49,6 @@ final class Promise: Invariant {
         let hasChanged = cluster.books.place(of: bucket.id).map { cluster.books.ledgers[$0].hasChangedReserve } ?? false
         admit(
             bucket.id, bucket.terms, isNormal: bucket.isPartlyClosed && !hasChanged, span, at: cluster.time,
-            now: cluster.time)
-    }
-
-    /// A returned span counted as admitted when it was taken. Now it may be admitted again.
-    override func holderSettled(
-        _ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster
-    ) {
-        admit(
-            bucket.id, bucket.terms, isNormal: bucket.isPartlyClosed, used - span.time, at: cluster.time,
             now: cluster.time)
     }
 

@@ -68,19 +68,14 @@ final class QuotaWindows: Invariant {
         }
     }
 
-    /// A request counts in each interval that contains both its question and its answer.
     private func judge(_ rate: (perSecond: Int64, burst: Int64), _ ledger: QuotaLedger) {
-        let admitted = ledger.admissions(ofWindow: 0).sorted { $0.request.heard < $1.request.heard }
-        for from in admitted.map(\.request.asked) {
-            var tokens: Int64 = 0
-            for admission in admitted where admission.request.asked >= from {
-                tokens += admission.tokens
-                let time = admission.request.heard - from
-                guard (tokens - rate.burst) * Tariff.second > (time + drift(in: time) + 1) * rate.perSecond else {
-                    continue
-                }
-                return violated("the rate of \(ledger.key) admitted \(tokens) tokens in \(time) ns", at: from + time)
-            }
+        let uses: [TokenUse] = ledger.admissions(ofWindow: 0).map {
+            TokenUse(kind: .take(.normal), tokens: $0.tokens, earliest: $0.request.asked, latest: $0.request.heard)
         }
+        let refill: Double = Double(rate.perSecond) / 1e9 * (1 + Double(rho) / 1e9)
+        guard let (tokens, end) = uses.fullestInterval(refillPerNanosecond: refill),
+            tokens > Double(rate.burst) + refill
+        else { return }
+        violated("the rate of \(ledger.key) admitted \(tokens - Double(rate.burst)) tokens too many", at: end)
     }
 }

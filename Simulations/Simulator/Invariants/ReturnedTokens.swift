@@ -1,9 +1,8 @@
 import MillraceLimiterCore
 import MillraceOwners
 
-/// No instant of a bucket's virtual time is kept for two requests, unless the first has put it back (design, section
-/// 2). Several permits and reservations are the only requests that put tokens back, so this is where one could be spent
-/// twice.
+/// No instant of a bucket's virtual time is spent on two calls for several permits (design, section 2). Such a call
+/// puts its tokens back if another permit has no allowance, so this is where one could be spent twice.
 final class ReturnedTokens: Invariant {
     /// The spans that are kept or were used.
     @exclusivity(unchecked) private var kept: [BucketID: HandedOut] = [:]
@@ -36,9 +35,7 @@ final class ReturnedTokens: Invariant {
     }
 
     /// From now on, the owner may move what was used, so only ``Promise`` can judge it.
-    override func holderSettled(
-        _ span: HeldSpan, used: Int64, of bucket: RequestedBucket, _ cluster: SimulatedCluster
-    ) {
-        kept[bucket.id, default: HandedOut()].remove(span.start.ns, span.end.ns)
+    override func holderSettled(_ span: HeldSpan, of id: BucketID) {
+        kept[id, default: HandedOut()].remove(span.start.ns, span.end.ns)
     }
 }

@@ -21,6 +21,11 @@ struct SingleFault {
     /// Whether processes stop cleanly.
     var isClean: Bool { fault.kind == .stop || fault.kind == .stopEverybody }
 
+    /// Whether all machines reboot, so that only wall clocks can measure the outage.
+    var reboots: Bool {
+        fault.kind == .stopEverybody && fault.amount == 1 || fault.kind == .crashEverybody && fault.amount != 3
+    }
+
     /// Injects it, and runs until it is over and all ranges are served. Returns false if that takes too long.
     func strike(_ cluster: SimulatedCluster) -> Bool {
         let (living, starts) = (cluster.living, cluster.nodes.map(\.starts))

@@ -93,7 +93,7 @@ package struct Run: Sendable {
         options.nodes = schedule.nodes
         options.rules = try schedule.workload.rules.map { try $0.rule() }
         if schedule.conditions.slotsPerSecond > 0 { options.rules.append(try SlotDriver.rule()) }
-        if schedule.hasAudit { options.rules += try Probes.rules.map { try $0.rule() } }
+        if schedule.hasAudit { options.rules += try Probes.rules(under: schedule.conditions) }
         if schedule.conditions.hasQuotas { options.rules += try Tariff.rules() }
         // Otherwise the promise for buckets would rely on these wall clocks.
         if schedule.hasWallJumps { options.outageRefill = .sameBoot }

@@ -2,11 +2,16 @@ import MillraceLimiterCore
 
 /// Sends requests for several permits, and reservations, to each node and embedded client. They use a workload's keys.
 ///
+/// Each rule gets its first such call at a random time, which moves it to the log. About half of them stay with the
+/// owners: their calls are made only if allowances decide them.
+///
 /// Some keys of its own are also charged afterwards, and get tokens back. No check expects a fair share for these keys.
 final class GatheringDriver {
     private let workload: Workload
     private let perSecond: Int
     private let end: Int64
+    /// When calls may begin to move each rule.
+    private var moves: [String: Int64] = [:]
 
     init(_ workload: Workload, perSecond: Int, until end: Int64) {
         self.workload = workload
@@ -16,6 +21,15 @@ final class GatheringDriver {
 
     func start(_ cluster: SimulatedCluster) {
         guard perSecond > 0 else { return }
+        // A log that crawls has no room for an entry for each request.
+        if !cluster.options.conditions.crawls {
+            let (rules, duration) = (workload.loads.map(\.rule), end - cluster.time)
+            let early: String = rules[cluster.draws.below(rules.count, .moves)]
+            for rule in rules {
+                let latest: Int64 = rule == early ? duration / 2 : 3 * duration
+                moves[rule] = cluster.time + cluster.draws.within(0...latest, .moves)
+            }
+        }
         for i in 0..<cluster.nodes.count + cluster.clients.count { again(i, cluster) }
     }
 
@@ -30,8 +44,8 @@ final class GatheringDriver {
 
     private func gather(_ i: Int, _ cluster: SimulatedCluster) {
         func below(_ bound: Int) -> Int { cluster.draws.below(bound, .gathering, i) }
-        func demand(_ maximum: Int) -> (rule: String, key: String, cost: Int64) {
-            let load = workload.loads[below(workload.loads.count)]
+        func demand(_ maximum: Int, from loads: [Workload.Load]) -> (rule: String, key: String, cost: Int64) {
+            let load = loads[below(loads.count)]
             return (load.rule, load.key(below(load.keys)), Int64(1 + below(maximum)))
         }
         if i < cluster.nodes.count, below(4) == 0 {
@@ -53,17 +67,18 @@ final class GatheringDriver {
             }
             return
         }
-        let isReservation = below(2) == 0
-        let demands = isReservation ? [demand(8)] : (0..<2 + below(2)).map { _ in demand(3) }
-        var use = SimulatedCluster.Use.spend
-        if isReservation {
-            // Sometimes the caller uses more than it reserved, or ends the reservation too late.
-            let actual = Int64(below(Int(demands[0].cost) + 2))
-            let maximum = 5 * SimulatedCluster.reservationTime / 2
-            use = .reserve(actual: actual, after: cluster.draws.within(0...maximum, .gathering, i))
+        let moving: [Workload.Load] = workload.loads.filter { moves[$0.rule] ?? .max <= cluster.time }
+        guard !moving.isEmpty, below(3) > 0 else {
+            return cluster.gather(at: i, (0..<2).map { _ in demand(3, from: workload.loads) }, .spendIfLent)
         }
-        let nodes = cluster.nodes.count
-        if i < nodes { cluster.gather(node: i, demands, use) } else { cluster.gather(client: i - nodes, demands, use) }
+        guard below(2) == 0 else {
+            return cluster.gather(at: i, (0..<2 + below(2)).map { _ in demand(3, from: moving) }, .spend)
+        }
+        let reserved = demand(8, from: moving)
+        // Sometimes the caller uses more than it reserved, or ends the reservation too late.
+        let actual = Int64(below(Int(reserved.cost) + 2))
+        let wait: Int64 = cluster.draws.within(0...5 * SimulatedCluster.reservationTime / 2, .gathering, i)
+        cluster.gather(at: i, [reserved], .reserve(actual: actual, after: wait))
     }
 
     /// Takes tokens of a caller's own limit so quickly that the node gets an allowance, and gives back a whole burst

@@ -9,7 +9,7 @@ struct Probes {
     private static let day = 86_400 * second
 
     /// Limits from a second to a month. A token takes less than the slack in some, and more in others.
-    static let rules: [Workload.RuleTerms] = [
+    private static let owned: [Workload.RuleTerms] = [
         .init("probe-second", 100, burst: 100),
         .init("probe-minute", 600, per: 60 * second, burst: 600),
         .init("probe-hour", 3_600, per: 3_600 * second, burst: 3_600),
@@ -18,6 +18,25 @@ struct Probes {
         .init("probe-once", 1, per: day, burst: 1),
         .init("probe-month", 10_000, per: 30 * day, burst: 10_000),
     ]
+
+    /// The log counts these from the start. The last one shows all time that the clock of rates loses.
+    private static let logged: [Workload.RuleTerms] = [
+        .init("probe-log-second", 100, burst: 100),
+        .init("probe-log-hour", 3_600, per: 3_600 * second, burst: 3_600),
+        .init("probe-log-once", 1, per: day, burst: 1),
+    ]
+
+    /// A reservation moves these during the run's faults.
+    static let moving: [Workload.RuleTerms] = [
+        .init("probe-moved-hour", 3_600, per: 3_600 * second, burst: 3_600),
+        .init("probe-moved-month", 10_000, per: 30 * day, burst: 10_000),
+    ]
+
+    /// The rules of a run. A log that crawls has no room for an entry for each quiet request.
+    static func rules(under conditions: Schedule.Conditions) throws -> [Rule] {
+        try owned.map { try $0.rule() }
+            + (conditions.crawls ? [] : moving.map { try $0.rule() } + logged.map { try $0.rule().counted(by: .log) })
+    }
 
     /// The limits that callers bring for one key. No token comes back during a run, and none has slack.
     static let callersLimits: [Limit] = [daily(1, burst: 1_000), daily(4, burst: 3_000), daily(9, burst: 2_000)]
@@ -39,7 +58,19 @@ struct Probes {
     let cluster: SimulatedCluster
 
     /// One key of this name for each rule.
-    static func keys(_ name: String) -> [Key] { rules.map { Key(rule: $0.name, name: "\($0.name)-\(name)") } }
+    func keys(_ name: String) -> [Key] {
+        cluster.options.rules.map(\.name).filter { $0.hasPrefix(Probes.prefix) }.map {
+            Key(rule: $0, name: "\($0)-\(name)")
+        }
+    }
+
+    /// Moves the rules of ``moving`` after `delay` nanoseconds.
+    func move(after delay: Int64) {
+        for rule in Probes.moving.map(\.name) {
+            let node = Int(within(0...Int64(cluster.nodes.count - 1)))
+            cluster.after(delay) { $0.gather(node: node, [(rule, "\(rule)-mover", 1)], .reserve(actual: 1, after: 0)) }
+        }
+    }
 
     private func within(_ range: ClosedRange<Int64>) -> Int64 { cluster.draws.within(range, .probes) }
 

@@ -12,6 +12,8 @@ struct Books {
     /// Every set of rule versions that a node has had, when the first one had it, and the highest log index at which
     /// one got it. A set comes back if a rule is deleted for the second time.
     private var directories: [(since: Int64, index: UInt64, directory: RuleDirectory)] = []
+    /// The rules that some node has seen in the log.
+    private var movedRules: Set<String> = []
     private var admissions = 0
     /// The records, or else the buckets, to which tokens may have come back.
     private var reused: Set<BucketID> = []
@@ -25,8 +27,9 @@ struct Books {
     /// The index of a bucket's ledger; nil if nobody has asked for the bucket.
     func place(of id: BucketID) -> Int? { places[id] }
 
-    /// The index of a bucket's ledger. Starts a ledger if there is none.
-    mutating func openPlace(of bucket: RequestedBucket, key: String, in directory: RuleDirectory) -> Int {
+    /// The index of a bucket's ledger. Starts a ledger if there is none. A key keeps its ledger when its rule moves.
+    mutating func openPlace(of asked: RequestedBucket, key: String, in directory: RuleDirectory) -> Int {
+        let bucket: RequestedBucket = directory.atOwners(asked, key: key)
         if let found = places[bucket.id] {
             if ledgers[found].terms != bucket.terms { ledgers[found].hasChangedReserve = true }
             return found
@@ -57,6 +60,11 @@ struct Books {
         return nil
     }
 
+    /// Whether the log may have decided requests of this ledger.
+    func hasMoved(_ place: Int) -> Bool {
+        !movedRules.isEmpty && ledgers[place].rule.map(movedRules.contains) == true
+    }
+
     /// Notes that an owner may hand out spans of this bucket a second time, also under other versions of its rule.
     mutating func tokensComeBack(to id: BucketID) { reused.insert(record(of: id)) }
 
@@ -84,6 +92,7 @@ struct Books {
 
     /// Keeps the rules that a node has after the entry `index`.
     mutating func note(_ directory: RuleDirectory, index: UInt64, at time: Int64) {
+        movedRules.formUnion(directory.rules.lazy.filter { $0.isInLog && !$0.rule.hasAccounts }.map(\.rule.name))
         let versions = directory.rules.map(\.version)
         let known: Int? = directories.firstIndex { $0.directory.rules.lazy.map(\.version).elementsEqual(versions) }
         guard let known else { return directories.append((time, index, directory)) }
@@ -140,6 +149,21 @@ extension RuleDirectory {
         guard let name = ledger.rule.map({ Array($0.utf8) }), let key = ledger.key.map({ Array($0.utf8) }) else {
             return nil
         }
-        return bucket(rule: name.span.bytes, key: key.span.bytes)
+        return bucket(rule: name.span.bytes, key: key.span.bytes).map { atOwners($0, key: ledger.key!) }
+    }
+
+    /// The bucket that a key would have if its rule had not moved. In the log, all versions have one identity.
+    func atOwners(_ bucket: RequestedBucket, key: String) -> RequestedBucket {
+        guard bucket.isInLog, !bucket.isAccount, bucket.ruleIndex >= 0 else { return bucket }
+        return rate(ofRule: Int(bucket.ruleIndex), tier: 0, key: Array(key.utf8))
+    }
+}
+
+extension [Books.Version] {
+    /// The time in which only this version can decide the requests that name it. Loans of the log outlive a change.
+    func timeAlone(of number: UInt64) -> Range<Int64> {
+        let since: Int64 = first { $0.number == number }?.since ?? 0
+        let start: Int64 = contains { $0.number < number } ? since + AccountAnswer.maximumLife : 0
+        return start..<Swift.max(start, filter { $0.number > number }.map(\.since).min() ?? .max)
     }
 }

@@ -27,8 +27,8 @@ package struct Ledger {
     var wasCharged = false
     /// Requests, in the order in which they were made.
     package private(set) var offered: [(time: Int64, cost: Int64)] = []
-    /// All admissions of the cluster, in virtual nanoseconds, at the time when they were decided or are due. One event
-    /// may decide several requests, so decisions have numbers.
+    /// All admissions of owners and their allowances, in virtual nanoseconds, at the time when they were decided or are
+    /// due. One event may decide several requests, so decisions have numbers.
     package private(set) var admitted: [(time: Int64, span: Int64, number: Int)] = []
     /// The virtual time that owners admitted. A token may be worth decades, and may be given back and taken again.
     private(set) var spentByOwners: Int128 = 0
@@ -36,6 +36,10 @@ package struct Ledger {
     private(set) var heardFromOwners: Int128 = 0
     /// The admissions that callers have heard of.
     package private(set) var grants: [Grant] = []
+    /// The same with their possible times, and with charges and returns. Of the log, only this is known.
+    var uses: [TokenUse] = []
+    /// How often a client has sent a request again over a new connection. The log may count each copy.
+    var repeats: Int = 0
     package private(set) var limited = 0
     package private(set) var unavailable = 0
     /// Requests admitted by `onIsolation`. The promise does not cover them.
@@ -61,14 +65,16 @@ package struct Ledger {
         spentByOwners += Int128(span)
     }
 
+    /// `isOwners` is false if the log may have decided.
     package mutating func settled(
-        _ decision: Decision, cost: Int64, priority: Priority = .normal, node: Int, at time: Int64
+        _ decision: Decision, cost: Int64, priority: Priority = .normal, node: Int, at time: Int64,
+        isOwners: Bool = true
     ) {
         switch decision.outcome {
         case .allowed where decision.isIsolated: isolated += 1
         case .allowed:
             grants.append(Grant(time: time, node: node, cost: cost, priority: priority))
-            heardFromOwners += Int128(terms.time(of: cost, for: .critical) ?? 0)
+            if isOwners { heardFromOwners += Int128(terms.time(of: cost, for: .critical) ?? 0) }
         case .limited: limited += 1
         case .unavailable: unavailable += 1
         }
@@ -121,6 +127,15 @@ package struct Ledger {
             tat = max(tat, at) + span
         }
         return max(0, tat - time)
+    }
+
+    /// The admissions that callers have heard of, as if each had happened at this one of its possible times.
+    func asHeard(at moment: (TokenUse) -> Int64) -> Ledger {
+        var ledger: Ledger = self
+        ledger.admitted = uses.filter { !$0.isGiveBack }.map { use in
+            (moment(use), terms.time(ofCharge: use.tokens - (use.rest?.tokens ?? 0)) ?? 0, 0)
+        }
+        return ledger
     }
 
     /// The most virtual time that was admitted within `window` nanoseconds, among the admissions since `start`.

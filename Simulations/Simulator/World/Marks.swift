@@ -40,10 +40,10 @@ package struct Marks: Sendable {
         /// A node was told that a process had ended, either correctly or because a firewall refused its connections.
         case endingNoticed, endingImagined
         case clientCrash
-        /// Permits were gathered; tokens were put back.
+        /// A call has asked for several permits or reserved tokens; the rest of a reservation came back.
         case gathering, returned
-        /// A permit consisted of several spans.
-        case receipt
+        /// A call has moved a rule to the log; a holder has spent a loan of such a rule; the log has given a turn.
+        case ruleMoved, loanOfLog, turnInLog
         /// A bucket was charged afterwards, or got tokens back.
         case charged
         /// A caller got a slot.

@@ -26,7 +26,8 @@ extension Schedule {
         package var logsInFiles = false
         /// The number of embedded clients, which send requests in addition to the nodes' own callers.
         package var clients = 0
-        /// How often each node and client gathers several permits or reserves tokens, per second, until the faults end.
+        /// How often each node and client asks for several permits, reserves tokens or charges them, per second, until
+        /// the faults end. That moves some rules to the log.
         package var gatheringsPerSecond = 0
         /// How often each node is asked for a slot, per second, until the faults end.
         package var slotsPerSecond = 0

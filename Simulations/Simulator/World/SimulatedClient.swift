@@ -31,10 +31,8 @@ package final class SimulatedClient {
     typealias SlotReply = (SimulatedCluster, Process, SlotAnswer) -> Void
 
     fileprivate struct Asked {
-        var id: BucketID
+        var question: SimulatedCluster.Question
         var key: String
-        var cost: Int64
-        var priority: Priority
         var seen: Int?
     }
 
@@ -151,6 +149,7 @@ extension SimulatedCluster {
                 let id = ClientID(cluster.nextConnection)
                 cluster.nextConnection += 1
                 cluster.noteRepeatedQuotaRequests(ofClient: i)
+                for asked in process.asked.values { cluster.books.ledgers[asked.question.ledger].repeats += 1 }
                 process.connection = SimulatedClient.Connection(
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)
@@ -180,11 +179,12 @@ extension SimulatedCluster {
         connect(i, process)
     }
 
-    /// Lets the node notice that the connection is closed. That matters only for slots and quotas.
+    /// Lets the node notice that the connection is closed.
     private func hangUp(_ i: Int, _ process: SimulatedClient.Process) {
-        guard options.slotRule != nil || options.conditions.hasQuotas, let connection = process.connection else {
-            return
-        }
+        // That matters only for slots and for loans of the log.
+        let borrows: Bool = process.directory?.rules.contains(where: \.isInLog) == true
+        guard options.slotRule != nil || options.conditions.hasQuotas || borrows, let connection = process.connection
+        else { return }
         deliver(to: connection.node, of: process, i) { runtime, _ in runtime.clientDisconnected(connection.id) }
     }
 
@@ -298,6 +298,7 @@ extension SimulatedCluster {
         books.ledgers[book].offer(cost: cost, wait: wait, at: time)
         let seen = see(rule: rule, key: key, cost: cost, of: bucket)
         let now = clients[i].clock.reading(at: time)
+        let question = Question(bucket: bucket, ledger: book, cost: cost, place: nodes.count + i, asked: time)
         if let decision = process.store.decide(bucket, cost: cost, drift: parameters.drift, now: now) {
             clients[i].decidedLocally += 1
             see(decision, about: seen)
@@ -305,22 +306,16 @@ extension SimulatedCluster {
                 books.ledgers[book].refusedLocally()
                 return true
             }
-            let number = books.nextAdmission()
-            books.ledgers[book].spentLocally(
-                cost: cost, priority: priority, node: nodes.count + i, at: time, number: number)
-            for invariant in ofAdmissions {
-                invariant.holderAdmitted(bucket, bucket.time(of: cost)!, by: nodes.count + i, self)
-            }
+            spendLocally(question)
             trace.note(
                 admission(of: key), at: time, [("key", .text(key)), ("cost", .int(cost)), ("client", .int(Int64(i)))],
-                details: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))])
+                details: localFields(question))
             return true
         }
         clients[i].forwarded += 1
         nextConnection += 1
         let number = nextConnection
-        process.asked[number] = SimulatedClient.Asked(
-            id: bucket.id, key: key, cost: cost, priority: priority, seen: seen)
+        process.asked[number] = SimulatedClient.Asked(question: question, key: key, seen: seen)
         let pending = Call(taking: cost, from: bucket, key: bytes, within: wait).numbered(number).request
         process.runtime.submit([pending], sink: 0, now: now)
         finishClient(i, process)
@@ -341,17 +336,13 @@ extension SimulatedCluster {
             failures.append("request \(decided.number) of client \(i) was decided twice")
             return
         }
-        let decision = decided.decision
-        see(decision, about: request.seen, version: decided.ruleVersion)
-        if let book = books.place(of: request.id) {
-            books.ledgers[book].settled(
-                decision, cost: request.cost, priority: request.priority, node: nodes.count + i, at: time)
-        }
-        if decision.isAllowed {
+        let question: Question = request.question
+        see(decided, about: request.seen, question)
+        book(hear(decided.decision, about: question), of: question)
+        if decided.decision.isAllowed {
             trace.note(
-                admission(of: request.key), at: time, [("cost", .int(request.cost)), ("client", .int(Int64(i)))],
-                details: [("key", .text(request.key))]
-                    + admissionFields(decided, request.id, cost: request.cost))
+                admission(of: request.key), at: time, [("cost", .int(question.cost)), ("client", .int(Int64(i)))],
+                details: [("key", .text(request.key))] + admissionFields(decided, about: question))
         }
     }
 

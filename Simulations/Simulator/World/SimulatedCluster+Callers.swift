@@ -43,7 +43,7 @@ extension SimulatedCluster {
         for (span, bucket) in store.spentSpans.takeAll() where call.request.joint != nil && isInBooks(bucket) {
             for invariant in ofAdmissions { invariant.holderKeeps(span, of: bucket.id, self) }
             guard store.table.isSettled(span, of: bucket.id) else { continue }
-            for invariant in ofAdmissions { invariant.holderSettled(span, used: span.time, of: bucket, self) }
+            for invariant in ofAdmissions { invariant.holderSettled(span, of: bucket.id) }
         }
         return submission
     }

@@ -71,7 +71,9 @@ extension SimulatedCluster {
                         + "admitted \(Double(excess) / Double(ledger.terms.emissionInterval)) tokens too many")
             }
         }
-        return found
+        let logged = LoggedRates(rho: parameters.rho)
+        logged.ended(self)
+        return found + logged.violations.map { "seed \(seed): \($0.what)" }
             + books.overstated.map { "seed \(seed): callers of \($0) heard of more admissions than owners made" }
     }
 

@@ -7,12 +7,8 @@ import MillraceNodeRuntime
 extension SimulatedCluster {
     /// A request that waits for its decision.
     struct Asked {
-        var bucket: BucketID
-        var ledger: Int
+        var question: Question
         var key: String
-        var node: Int
-        var cost: Int64
-        var priority: Priority
         var incarnation: UInt64
         var seen: Int?
     }
@@ -45,7 +41,7 @@ extension SimulatedCluster {
         return nodes[i].process?.directory?.bucket(limit: limit, key: key.span.bytes)
     }
 
-    /// Makes a request at a node. The node decides it from its allowances if it can; otherwise the owner does. Returns
+    /// Makes a request at a node. The node decides it from its allowances if it can; otherwise its home does. Returns
     /// the request's number, or nil if the node is down or does not know the rule.
     @discardableResult
     package func request(
@@ -126,6 +122,7 @@ extension SimulatedCluster {
         let wait = min(wait, bucket.maximumWait)
         books.ledgers[known.ledger].offer(cost: cost, wait: wait, at: time)
         let now = nodes[i].clock(at: time)
+        let question = Question(bucket: bucket, ledger: known.ledger, cost: cost, place: i, asked: time)
         if let decision = process.store.decide(bucket, cost: cost, drift: parameters.drift, now: now) {
             if keepsDecisions { decisions[number] = decision }
             see(decision, about: seen)
@@ -134,20 +131,13 @@ extension SimulatedCluster {
                 trace.fold(number)
                 return
             }
-            let number = books.nextAdmission()
-            books.ledgers[known.ledger].spentLocally(cost: cost, priority: priority, node: i, at: time, number: number)
-            for invariant in ofAdmissions {
-                invariant.holderAdmitted(bucket, bucket.time(of: cost)!, by: i, self)
-            }
+            spendLocally(question)
             trace.note(
                 admission(of: known.key), at: time, node: i, [("key", .text(known.key)), ("cost", .int(cost))],
-                details: [("at", .int(time)), ("version", .int(Int64(bucket.ruleVersion)))]
-                    + owedFields(known.key, ledger: known.ledger))
+                details: localFields(question))
             return
         }
-        asked[number] = Asked(
-            bucket: bucket.id, ledger: known.ledger, key: known.key, node: i,
-            cost: cost, priority: priority, incarnation: process.incarnation, seen: seen)
+        asked[number] = Asked(question: question, key: known.key, incarnation: process.incarnation, seen: seen)
         let pending = Call(taking: cost, from: bucket, key: known.bytes, within: wait).numbered(number).request
         act(i) { runtime, now in runtime.submit([pending], sink: i, now: now) }
     }
@@ -158,29 +148,30 @@ extension SimulatedCluster {
             failures.append("request \(decided.number) was decided twice, the second time at node \(i + 1)")
             return
         }
-        guard request.node == i, decided.sink == i else {
-            failures.append("request \(decided.number) of node \(request.node + 1) was decided at node \(i + 1)")
+        let question: Question = request.question
+        guard question.place == i, decided.sink == i else {
+            failures.append("request \(decided.number) of node \(question.place + 1) was decided at node \(i + 1)")
             return
         }
         let decision = decided.decision
         if keepsDecisions { decisions[decided.number] = decision }
-        see(decision, about: request.seen, version: decided.ruleVersion)
-        books.ledgers[request.ledger].settled(
-            decision, cost: request.cost, priority: request.priority, node: i, at: time)
+        see(decided, about: request.seen, question)
+        let use: TokenUse? = hear(decision, about: question)
         let key = ("key", Trace.Value.text(request.key))
         switch decision.outcome {
         case .allowed:
             if decision.isIsolated { marks.reach(.isolation) }
             if decision.dueIn > 0 { marks.reach(.delayed) }
-            let details: [(String, Trace.Value)] =
-                trace.keeps ? admissionFields(decided, request.bucket, cost: request.cost) : []
+            let details: [(String, Trace.Value)] = admissionFields(decided, about: question)
             whenTurnComes(of: decision, at: i) { cluster, holds in
                 guard holds else {
                     cluster.seeTurnGivenUp(about: request.seen)
                     return cluster.trace.note("unavailable", at: cluster.time, node: i, [key])
                 }
+                cluster.book(use, of: question)
                 cluster.trace.note(
-                    cluster.admission(of: request.key), at: cluster.time, node: i, [key, ("cost", .int(request.cost))],
+                    cluster.admission(of: request.key), at: cluster.time, node: i,
+                    [key, ("cost", .int(question.cost))],
                     details: details)
             }
         case .limited: trace.note("refuse", at: time, node: i, [key])
@@ -243,7 +234,9 @@ extension SimulatedCluster {
 
     package func knownLedger(rule: String, key: String) -> Ledger? {
         for i in nodes.indices {
-            if let bucket = bucket(i, rule: rule, key: key), let book = books.place(of: bucket.id) {
+            if let directory = nodes[i].process?.directory, let bucket = bucket(i, rule: rule, key: key),
+                let book = books.place(of: directory.atOwners(bucket, key: key).id)
+            {
                 return books.ledgers[book]
             }
         }

@@ -1,3 +1,4 @@
+import MillraceHolders
 package import MillraceLimiterCore
 
 /// Keeps what callers have seen, for a run's table.
@@ -14,11 +15,16 @@ extension SimulatedCluster {
         return seen.count - 1
     }
 
-    /// Notes the answer. `version` is that of the rule that has decided, if it may be another than the request's.
-    func see(_ decision: Decision, about index: Int?, version: UInt64? = nil) {
+    func see(_ decision: Decision, about index: Int?) { if let index { seen[index].hear(decision, at: time) } }
+
+    /// Notes the answer of a runtime, which may have decided by another version of the rule than the request's.
+    func see(_ decided: Holder.Decided, about index: Int?, _ question: Question) {
         guard let index else { return }
-        seen[index].hear(decision, at: time)
-        if let version, version != seen[index].rate?.ruleVersion { seen[index].due = nil }
+        see(decided.decision, about: index)
+        let isKnown: Bool =
+            books.hasMoved(question.ledger)
+            ? hasOneVersion(question) : decided.ruleVersion == question.bucket.ruleVersion
+        if !isKnown { seen[index].due = nil }
     }
 
     /// Asks a node for tokens under any rule, and notes what the caller sees. Returns false if the node is down.

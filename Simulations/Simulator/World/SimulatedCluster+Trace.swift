@@ -33,7 +33,9 @@ extension SimulatedCluster {
             trace.note("rules", at: time, node: i, [("count", .int(Int64(count))), ("index", .int(Int64(index)))])
             traceLimits(setBy: index, at: i)
             noteSlots(setBy: index, at: i)
-        case .ruleMoved(let rule, _): trace.note("rule-moved", at: time, node: i, [("rule", .text(rule))])
+        case .ruleMoved(let rule, _):
+            marks.reach(.ruleMoved)
+            trace.note("rule-moved", at: time, node: i, [("rule", .text(rule))])
         case .membersChanged(let members):
             let nodes = members.map { "\($0.node)" }.joined(separator: " ")
             trace.note("members", at: time, node: i, [("nodes", .text(nodes))])
@@ -46,20 +48,48 @@ extension SimulatedCluster {
 
     /// The trace's fields for an admission that a caller hears of now: the time when it was decided or is due, and the
     /// version of the rule. That may be a later one than the request has named.
-    func admissionFields(_ decided: Holder.Decided, _ id: BucketID, cost: Int64) -> [(String, Trace.Value)] {
-        guard let asked = books.place(of: id) else { return [] }
+    func admissionFields(_ decided: Holder.Decided, about question: Question) -> [(String, Trace.Value)] {
+        let asked: Int = question.ledger
+        guard trace.keeps, !books.hasMoved(asked) else { return heardFields(decided.decision, about: question) }
         func fields(at: Int64, _ place: Int) -> [(String, Trace.Value)] {
             [("at", .int(at)), ("version", .int(Int64(books.ledgers[place].version)))]
                 + owedFields(books.ledgers[place].key!, ledger: place)
         }
         if decided.decision.isIsolated { return fields(at: time, asked) + [("isolated", .bool(true))] }
         // A look takes nothing, so no owner has noted its time.
-        if cost == 0 { return fields(at: time, asked) }
+        if question.cost == 0 { return fields(at: time, asked) }
         let places: [Int] = [asked] + books.places(ofRecord: books.ledgers[asked].record!)
         guard let made = decisionTimes.heard(decided, now: time),
             let place = places.first(where: { books.ledgers[$0].version == made.version })
         else { return [] }
         return fields(at: made.at, place)
+    }
+
+    /// The same for an admission on the caller's own thread.
+    func localFields(_ question: Question) -> [(String, Trace.Value)] {
+        guard !books.hasMoved(question.ledger) else {
+            return heardFields(Decision(outcome: .allowed, limit: question.bucket.burst), about: question)
+        }
+        return [("at", .int(time)), ("version", .int(Int64(question.bucket.ruleVersion)))]
+            + owedFields(books.ledgers[question.ledger].key!, ledger: question.ledger)
+    }
+
+    /// The same if the log may have decided. Then the admission lies between `from` and `at`, and it has no version
+    /// while its rule changes.
+    func heardFields(_ decision: Decision, about question: Question) -> [(String, Trace.Value)] {
+        guard trace.keeps else { return [] }
+        let use: TokenUse = use(.turn, question, dueIn: decision.dueIn)
+        var fields: [(String, Trace.Value)] = [("at", .int(use.latest)), ("from", .int(use.earliest))]
+        if hasOneVersion(question) { fields.append(("version", .int(Int64(question.bucket.ruleVersion)))) }
+        if decision.isIsolated { fields.append(("isolated", .bool(true))) }
+        return fields + owedFields(books.ledgers[question.ledger].key!, ledger: question.ledger)
+    }
+
+    /// Whether the log has decided a question that is answered now by the version of the rule that it names.
+    func hasOneVersion(_ question: Question) -> Bool {
+        let ledger: Ledger = books.ledgers[question.ledger]
+        let alone: Range<Int64> = books.versions(of: ledger).timeAlone(of: ledger.version)
+        return alone.contains(question.asked) && alone.contains(time)
     }
 
     /// Notes the times of the admissions of which a node tells its clients now.
@@ -93,12 +123,11 @@ extension SimulatedCluster {
 
     /// Writes an admitted permit or the used part of a reservation to the trace. Only the time of its decision counts
     /// for the promise; a permit that was returned is not there at all.
-    func traceAdmission(_ permit: JointCall.Permit, cost: Int64, details: [(String, Trace.Value)]?) {
-        let key = String(decoding: permit.key, as: UTF8.self)
-        let rule: String? = books.place(of: permit.bucket.id).flatMap { books.ledgers[$0].rule }
+    func traceAdmission(_ permit: Question, cost: Int64, details: [(String, Trace.Value)]) {
+        let (rule, key): (String?, String) = (books.ledgers[permit.ledger].rule, books.ledgers[permit.ledger].key!)
         if let index = see(rule: rule, key: key, cost: cost, of: permit.bucket) { seen[index].outcome = .admitted }
-        guard trace.keeps, cost > 0, let details else { return }
-        trace.annotate("admit", at: time, [("key", .text(key)), ("cost", .int(cost))] + details)
+        guard trace.keeps, cost > 0 else { return }
+        trace.annotate(admission(of: key), at: time, [("key", .text(key)), ("cost", .int(cost))] + details)
     }
 
     /// Writes the limits of a log entry to the trace, once the first node has applied it.

@@ -105,7 +105,7 @@ package final class SimulatedCluster {
     /// Permits that wait for their decision, by number.
     @exclusivity(unchecked) var gatherers: [UInt64: Gatherer] = [:]
     /// Charges whose answers are on their way, and requests that give back.
-    @exclusivity(unchecked) var charges: [UInt64: (known: KnownKey, cost: Int64, asked: Int64)] = [:]
+    @exclusivity(unchecked) var charges: [UInt64: Charge] = [:]
     /// Whether the run was stopped because its events would never end.
     @exclusivity(unchecked) private var isRunaway = false
     /// How many events have happened at this very moment.

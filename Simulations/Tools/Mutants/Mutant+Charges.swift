@@ -52,15 +52,5 @@ extension Mutant {
             .expression(
                 "min(gone[i].end, start)", becomes: "gone[i].end",
                 in: "Sources/Core/LimiterCore/Table/AllowanceTable+Returns.swift")),
-        Mutant(
-            "charges.receipt-leaves-the-tat",
-            "The last span of a reservation that has several stays free.",
-            .remove("bucket.tat = last.end", in: returns)),
-        Mutant(
-            "charges.receipt-uses-nothing",
-            "All spans of a receipt are free again, also what was used of them.",
-            .expression(
-                "used", becomes: "Int64(0)", within: "var left = used",
-                in: "Sources/Cluster/Owners/Tenure/Receipts.swift")),
     ]
 }

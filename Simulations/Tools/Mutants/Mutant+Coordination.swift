@@ -3,7 +3,6 @@ extension Mutant {
     private static let assigner = "Sources/Cluster/Owners/Assigner/Assigner.swift"
     private static let conversations = "Sources/Cluster/Owners/Conversations.swift"
     private static let answers = "Sources/Cluster/Holders/Holder+Answers.swift"
-    private static let holderOwners = "Sources/Cluster/Holders/Holder+Owners.swift"
     private static let holderRequests = "Sources/Cluster/Holders/Holder+Requests.swift"
     private static let holderTime = "Sources/Cluster/Holders/Holder+Time.swift"
     private static let notes = "Sources/Cluster/Owners/Tenure/Tenure+Notes.swift"
@@ -96,7 +95,9 @@ extension Mutant {
         Mutant(
             "coordination.grants-after-release",
             "An owner goes on granting after it has proposed a release (section 3).",
-            .remove("tenures[range].phase = .releasing stopServing(range)", in: ownerLog)),
+            .remove(
+                "(tenures[range].phase, tenures[range].movedUpTo) = (.releasing, state.applied) stopServing(range)",
+                in: ownerLog)),
         Mutant(
             "coordination.release-forgets-slack",
             "A release names only the buckets with bounds, and not those that were granted slack (section 3).",
@@ -130,7 +131,9 @@ extension Mutant {
         Mutant(
             "coordination.distrust-keeps-spans",
             "Spans and brackets stay although the clock is no longer trusted (section 4).",
-            .insert("return", before: "store.withEachTable { $0.discardAll() }", in: holderTime)),
+            .insert(
+                "return", before: "discardAllowances(in: store) for i in all.indices",
+                in: "Sources/Cluster/Holders/Brackets.swift")),
         Mutant(
             "coordination.reads-clock-before-bytes",
             "Now and then an owner decides with a clock that was read before the report's bytes were (section 4).",
@@ -151,14 +154,12 @@ extension Mutant {
             "coordination.brackets-from-answer",
             "A bracket begins when the answer arrives, and not when the report was sent (section 4).",
             .expression(
-                "bracket(reading, sent: conversations[i].firstSent, store: store, now: now)",
-                becomes: "bracket(reading, sent: now, store: store, now: now)", in: answers)),
+                "conversations[i].firstSent", becomes: "now", in: answers)),
         Mutant(
             "coordination.brackets-from-repeat",
             "The bracket of a repeated report begins when it was last sent, and not when it was first sent (section 4).",
             .expression(
-                "bracket(reading, sent: conversations[i].firstSent, store: store, now: now)",
-                becomes: "bracket(reading, sent: conversations[i].lastSent, store: store, now: now)", in: answers)),
+                "conversations[i].firstSent", becomes: "conversations[i].lastSent", in: answers)),
         Mutant(
             "coordination.installs-old-epochs",
             "A holder spends an allowance of an earlier epoch by the bracket of the newer one (section 4).",
@@ -219,8 +220,8 @@ extension Mutant {
     private static let takingBack: [Mutant] = [
         Mutant(
             "coordination.takes-back-what-was-used",
-            "All of an ended reservation is free again, also what was used of it (section 5).",
-            .expression("span.start + span.used", becomes: "span.start", in: tenureReturns)),
+            "All of an allowance that has ended is free again, also what was used of it (section 5).",
+            .expression("settled.start + settled.used", becomes: "settled.start", in: tenureReturns)),
         Mutant(
             "coordination.reuses-without-spending",
             "Time that came back can be spent again and again (section 5).",
@@ -250,7 +251,9 @@ extension Mutant {
         Mutant(
             "coordination.settles-twice",
             "A request takes every verdict about it, and not only the first (section 5).",
-            .expression("tickets.removeValue(forKey: ticket)", becomes: "tickets[ticket]", in: holderOwners)),
+            .expression(
+                "waiting.removeValue(forKey: ticket)", becomes: "waiting[ticket]",
+                in: "Sources/Cluster/Holders/Tickets.swift")),
         Mutant(
             "coordination.admits-one-more",
             "A holder admits one request more of a group than the owner did (section 5).",
@@ -292,7 +295,7 @@ extension Mutant {
         Mutant(
             "coordination.never-proposes-again",
             "A cover that was lost with its leader is never proposed again (section 3).",
-            .expression("now - inFlight[i].proposedAt > timeout", becomes: "false", in: ownerLog)),
+            .expression("now - batches.inFlight[i].proposedAt > timeout", becomes: "false", in: ownerLog)),
         Mutant(
             "coordination.never-repeats-reports",
             "A report that was lost is never sent again (section 5).",

@@ -1,8 +1,6 @@
 extension Mutant {
     private static let directory = "Sources/Core/LimiterCore/Rules/RuleDirectory.swift"
-    private static let callEnds = "Sources/Cluster/Holders/Calls/Holder+CallEnds.swift"
     private static let heldTokens = "Sources/Core/LimiterCore/Requests/HeldTokens.swift"
-    private static let reservation = "Sources/Cluster/Holders/Calls/Holder+Reservations.swift"
     private static let returns = "Sources/Core/LimiterCore/Table/AllowanceTable+Returns.swift"
     private static let table = "Sources/Core/LimiterCore/Table/AllowanceTable.swift"
     private static let time = "Sources/Core/LimiterCore/Buckets/Time.swift"
@@ -56,26 +54,14 @@ extension Mutant {
                 before: "guard mustReturn || !table.putBack(", in: heldTokens)),
         Mutant(
             "limiter.returns-used",
-            "All tokens of a reservation go back, also those that were used (design, section 5).",
+            "The tokens that a call for several permits has used go back (design, section 5).",
             .expression(
                 "time", becomes: "0",
                 within: "SettledReservation(bucket: rate, key: key, span: span, used: time)",
                 in: heldTokens)),
         Mutant(
             "limiter.returns-and-keeps",
-            "What a reservation did not use goes to the owner, but stays in the table, too (design, section 5).",
+            "What a refused call did not use goes to the owner, but stays in the table, too (design, section 5).",
             .remove("stored.start = rest.end.ns", in: returns)),
-        Mutant(
-            "limiter.returns-expired",
-            "The tokens of an expired reservation go back, although its caller may have used them (design, section 5).",
-            .expression(
-                ".max", becomes: "0", within: "settle(local, actual: .max, store: store, now: now)",
-                in: reservation)),
-        Mutant(
-            "limiter.returns-to-another-bucket",
-            "A permit that its owner has granted goes back to the bucket of another waiting request (design, section 5).",
-            .expression(
-                "bucket", becomes: "tickets[nextTicket - 1]?.request.bucket ?? bucket",
-                within: "HeldTokens(span, of: bucket, for: request, since: since)", in: callEnds)),
     ]
 }

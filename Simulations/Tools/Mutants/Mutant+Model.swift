@@ -1,8 +1,7 @@
 extension Mutant {
     private static let accountCalls: String = "Sources/Core/Accounts/AccountTable+Calls.swift"
-    private static let callActions: String = "Sources/Cluster/Holders/Calls/CallSteps+Actions.swift"
+    private static let reservations: String = "Sources/Core/Accounts/AccountTable+Reservations.swift"
     private static let counterTerms: String = "Sources/Core/Accounts/CounterTerms.swift"
-    private static let permit: String = "Sources/Cluster/Holders/Calls/PermitProgress.swift"
 
     /// Bugs against the statements of docs/internals/model.md. They show that the judge allows too much, if it does.
     static let model: [Mutant] = refusals + windowsAndRates + calls
@@ -13,15 +12,16 @@ extension Mutant {
         Mutant(
             "model.refusal-keeps-tokens",
             "A refused call does not return the tokens of its other rates (statement 1).",
-            .expression("$0.taken != nil || $0.isCounted", becomes: "$0.isCounted", in: callActions)),
+            .remove("rates.store(key.bucket, as: key.account)", in: accountCalls)),
         Mutant(
             "model.names-the-shorter-wait",
             "A refusal by a quota or a block ignores the longer wait of the rate (statement 1).",
-            .remove("decision.wait(atLeast: rate.retryAfter)", in: permit)),
+            .remove(
+                "decision.wait(atLeast: byRate.retryAfter)", in: "Sources/Core/LimiterCore/Accounts/AccountView.swift")),
         Mutant(
             "model.invalid-call-blocks",
             "A call that can never pass blocks a key that is over its rate (statement 1).",
-            .expression("isValid && permit.deservesBlock", becomes: "permit.deservesBlock", in: callActions)),
+            .remove("(ruling.block, answers[i].blockedUntil) = (nil, 0)", in: accountCalls)),
         Mutant(
             "model.lock-out-forgotten",
             "A refusal says that the key is blocked, but the log does not store the block (statement 2).",
@@ -30,23 +30,6 @@ extension Mutant {
                 ruling.block = Block(
                     until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)
                 """, in: ruling)),
-        Mutant(
-            "model.crash-blocks",
-            "What a crash has cost a key counts towards its block (statement 2).",
-            .expression("isOverRate && !isDoubtful", becomes: "isOverRate", in: permit)),
-        Mutant(
-            "model.held-tokens-refuse",
-            "A refusal stands although the call that held the tokens has returned them (statement 2).",
-            .expression(
-                "hasFallen || hasRisen", becomes: "false", in: callAnswers)),
-        Mutant(
-            "model.held-tokens-count-as-debt",
-            "A charge's debt counts the tokens of a call that its quota has refused (statement 2).",
-            .expression("rate.dueIn > 2 * OpenCalls.pause", becomes: "false", in: permit)),
-        Mutant(
-            "model.turn-behind-a-rival",
-            "A turn lies behind a call that its quota has refused (statement 9).",
-            .expression("time - terms.tolerance < request.maximumWait", becomes: "false", in: permit)),
     ]
 
     // MARK: - Windows and rates
@@ -78,14 +61,8 @@ extension Mutant {
 
     private static let calls: [Mutant] = [
         Mutant(
-            "model.crash-undoes-return",
-            "A reservation's end is confirmed before the log has its rate's lower bound (statement 5).",
-            .remove(
-                "if refund.reservation != 0 { lowerAfterReturn(&bucket, axis: axis) }",
-                in: "Sources/Cluster/Owners/Tenure/Tenure+Refunds.swift")),
-        Mutant(
             "model.crash-forgets-turns",
-            "After a crash, a reservation's rest frees the places of requests that still wait (statement 5).",
+            "After a crash, tokens that come back free the places of requests that still wait (statement 9).",
             .remove(
                 "if handovers[range] == nil { tenures[range].inheritQueues(log: state[range]) }",
                 in: "Sources/Cluster/Owners/Owner/Owner.swift")),
@@ -95,17 +72,21 @@ extension Mutant {
             .expression(
                 "time <= turn.place.length", becomes: "true", in: "Sources/Cluster/Owners/Tenure/Turns.swift")),
         Mutant(
+            "model.log-gives-a-dead-turn-to-a-larger-call",
+            "The log gives a call a dead turn that has fewer tokens than it costs (statement 9).",
+            .expression("time <= $0.time", becomes: "time > 0", in: loggedBucket)),
+        Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",
-            .expression("part.time", becomes: "clock.time", within: "countedAt: part.time", in: accountCalls)),
+            .expression("part.time", becomes: "clock.time", within: "countedAt: part.time", in: reservations)),
         Mutant(
             "model.rest-keeps-credits",
             "A reservation's rest does not bring back the credits that paid for it (statement 5).",
-            .remove("books.addCredits(credits, to: part.account)", in: accountCalls)),
+            .remove("books.addCredits(credits, to: part.account)", in: reservations)),
         Mutant(
             "model.permits-forget-their-id",
             "The log does not keep the idempotency key of a call for several permits (statement 8).",
-            .remove("for case .request(let request) in operations { remember(request) }", in: accountCalls)),
+            .remove("for permit in permits { remember(permit) }", in: accountCalls)),
         Mutant(
             "model.grant-forgets-its-id",
             "The log does not keep the idempotency key of a change (statement 8).",

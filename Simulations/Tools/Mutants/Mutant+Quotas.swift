@@ -3,7 +3,6 @@ extension Mutant {
     private static let accountChanges = "Sources/Core/Accounts/AccountTable+Changes.swift"
     private static let accountImage = "Sources/Core/Accounts/AccountImage.swift"
     private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
-    static let callAnswers: String = "Sources/Cluster/Holders/Calls/CallSteps+Answers.swift"
     private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
@@ -126,9 +125,9 @@ extension Mutant {
                 in: ruling)),
         Mutant(
             "quotas.refusal-by-rate-counts",
-            "A request that the rate refuses goes on to its quotas.",
-            .insert(
-                "if permits[i].needsCount { return }",
-                before: "(permits[i].rate, permits[i].isDoubtful) = (decision, isDoubtful)", in: callAnswers)),
+            "A request that the rate refuses counts in its quotas.",
+            .expression(
+                "min(answer.counted, (Amount(request.cost) * Int64(rate!.fitting)).value)", becomes: "answer.counted",
+                in: ruling)),
     ]
 }

@@ -20,5 +20,8 @@ package struct Mutant: Sendable {
     }
 
     /// All of them, in the order in which they are hunted.
-    package static let all: [Mutant] = raft + coordination + limiter + node + slots + charges + keys + quotas + model
+    package static let all: [Mutant] = [
+        raft, coordination, limiter, node, slots, charges, keys, quotas, loggedRates, model,
+    ]
+    .flatMap { $0 }
 }

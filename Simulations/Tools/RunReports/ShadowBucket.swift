@@ -31,7 +31,10 @@ struct ShadowBucket {
         return full
     }
 
-    mutating func admit(_ cost: Int64) { level -= Double(cost) }
+    /// An admission without an exact time cannot show a broken promise, since it may have come at a better one.
+    mutating func admit(_ cost: Int64, isExact: Bool = true) {
+        level = isExact ? level - Double(cost) : max(min(0, level), level - Double(cost))
+    }
 }
 
 /// What happened to one key, ready to be drawn.
@@ -89,7 +92,7 @@ struct KeyStory {
             if let node = line.node, admitted.indices.contains(node - 1), admitted[node - 1].last != at {
                 admitted[node - 1].append(at)
             }
-            admit(line.int("cost") ?? 1, time: line.time, column: at)
+            admit(line.int("cost") ?? 1, time: line.time, isExact: line.int("from") == nil, column: at)
         case "refuse":
             refusedCount += 1
             if refused.last != at { refused.append(at) }
@@ -99,12 +102,12 @@ struct KeyStory {
         }
     }
 
-    private mutating func admit(_ cost: Int64, time: Int64, column at: Int) {
+    private mutating func admit(_ cost: Int64, time: Int64, isExact: Bool, column at: Int) {
         let isNew = at != column
         if isNew { closeColumn() }
         let full = bucket.advance(to: time)
         let before = Point(time: time, level: bucket.level)
-        bucket.admit(cost)
+        bucket.admit(cost, isExact: isExact)
         let after = Point(time: time, level: bucket.level)
         if isNew {
             if let full { points.append(Point(time: full, level: bucket.burst)) }

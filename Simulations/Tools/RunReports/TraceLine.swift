@@ -15,7 +15,7 @@ package enum TraceValue: Sendable, Equatable {
 /// - clocks: `drift` (node, ppb), `step` (node, ns)
 /// - network: `cut` (from, to), `partition` (groups), `heal`
 /// - roles: `leader` (node, term), `lost-leader` (node), `takeover` (node, ranges, epoch), `gave-up` (node, ranges)
-/// - requests: `admit` (key, cost, node, at), `refuse` (key, node), `unavailable` (key, node)
+/// - requests: `admit` (key, cost, node, at, from), `refuse` (key, node), `unavailable` (key, node)
 /// - the run itself: `fault` (number, what), `phase` (what), `violation` (what)
 ///
 /// They show any other event with its fields unchanged.

@@ -53,6 +53,7 @@ enum Hunt {
             case "raft": [.raft, .elections, .disk, .elections, .raft, .elections, .all]
             case "quotas": [.clock, .all, .calm, .lossy, .clients, .split, .disk]
             case "slots": [.lossy, .all, .disk, .clients, .clock, .split]
+            case "rates": [.all, .disk, .clients, .takeovers, .clock, .split]
             case "charges": [.all, .split, .disk, .raft, .clock]
             default: [.all, .takeovers, .split, .disk, .takeovers, .all, .clock, .takeovers, .lossy, .raft]
             }
@@ -68,6 +69,9 @@ enum Hunt {
         case "slots": schedule.conditions.slotsPerSecond = 10
         case "keys": schedule.conditions.isAudited = !schedule.hasWallJumps
         case "charges": (schedule.conditions.gatheringsPerSecond, schedule.conditions.isAudited) = (20, false)
+        case "rates":
+            (schedule.conditions.gatheringsPerSecond, schedule.conditions.tinyBatches) = (20, false)
+            schedule.conditions.isAudited = !schedule.hasWallJumps
         case "raft": schedule.conditions.isAudited = false
         default: break
         }

@@ -4,7 +4,8 @@ import Testing
 /// Checks the promise with nothing but a run's trace, for readers who do not trust the simulator's own invariants.
 ///
 /// The promise is about each key under each version of its rule. In any window of time, it gets at most the burst plus
-/// the tokens that come back in that window. The rate may be exceeded by the fraction `rho`.
+/// the tokens that come back in that window. The rate may be exceeded by the fraction `rho`. An admission
+/// of the log lies between `from` and `at`, and counts in the windows that contain both.
 struct TraceCheck {
     struct Header: Decodable {
         struct Key: Decodable {
@@ -19,6 +20,7 @@ struct TraceCheck {
     struct Line: Decodable {
         var t: Int?
         var at: Int?
+        var from: Int?
         var e: String
         var key: String?
         var cost: Int?
@@ -53,17 +55,17 @@ struct TraceCheck {
         lines = try texts.dropFirst().map { try decoder.decode(Line.self, from: Data($0.utf8)) }
         let rules = Dictionary(uniqueKeysWithValues: header.keys.map { ($0.key, $0.rule) })
         var limits: [Bucket: (burst: Int, tokensPerNs: Double)] = [:]
-        var admitted: [Bucket: [(at: Int, cost: Int)]] = [:]
+        var admitted: [Bucket: [(from: Int, at: Int, cost: Int)]] = [:]
         for line in lines {
             if line.e == "limit" {
                 limits[Bucket(rule: line.rule!, version: line.version!, key: line.key)] = (
                     line.burst!, Double(line.tokens!) / Double(line.periodNs!)
                 )
-            } else if line.e == "admit", line.isolated != true {
+            } else if line.e == "admit", line.isolated != true, line.from == nil || line.version != nil {
                 admissions += 1
                 let bucket = Bucket(rule: rules[line.key!]!, version: try #require(line.version), key: line.key!)
                 let at = try #require(line.at)
-                admitted[bucket, default: []].append((at, line.cost!))
+                admitted[bucket, default: []].append((line.from ?? at, at, line.cost!))
             }
         }
         for (bucket, admitted) in admitted {
@@ -88,7 +90,7 @@ struct TraceCheck {
             let (time, cost) = (line.t!, line.cost!)
             if line.e == "admit-owed" {
                 let at = try #require(line.at)
-                taken.append((at, at, cost))
+                taken.append((line.from ?? at, at, cost))
             } else if line.e == "give-back" {
                 returned.append((time, .max, cost))
             } else if cost > 0 {
@@ -113,17 +115,21 @@ struct TraceCheck {
 
     /// The maximum, over all windows, of the admitted tokens less those that came back in the window.
     ///
-    /// Windows begin and end with admissions. `level` is the number of tokens admitted since the start, less those that
-    /// came back. The result for one window is the level at its end less the level before its beginning. So the lowest
-    /// earlier level counts.
-    private static func fullestWindow(_ admitted: [(at: Int, cost: Int)], rate: Double) -> Double {
-        var sum = 0.0
-        var lowest = Double.infinity
+    /// Windows end with admissions. `levels` has the earliest time of each admission so far, with the tokens admitted
+    /// since then. The start with the best figure among those that no later admission can straddle stands for them all.
+    private static func fullestWindow(_ admitted: [(from: Int, at: Int, cost: Int)], rate: Double) -> Double {
+        let longest: Int = admitted.map { $0.at - $0.from }.max() ?? 0
+        var levels: [(start: Int, tokens: Double)] = []
         var worst = 0.0
-        for (at, cost) in admitted.sorted(by: { $0.at < $1.at }) {
-            lowest = min(lowest, sum - rate * Double(at))
-            sum += Double(cost)
-            worst = max(worst, sum - rate * Double(at) - lowest)
+        for (from, at, cost) in admitted.sorted(by: { $0.at < $1.at }) {
+            func level(_ entry: (start: Int, tokens: Double)) -> Double {
+                entry.tokens - rate * Double(at - entry.start)
+            }
+            let settled = levels.filter { $0.start < at - longest }.max { level($0) < level($1) }
+            levels = (settled.map { [$0] } ?? []) + levels.filter { $0.start >= at - longest }
+            levels.append((from, levels.filter { $0.start >= from }.map(\.tokens).max() ?? 0))
+            for i in levels.indices where levels[i].start <= from { levels[i].tokens += Double(cost) }
+            worst = levels.reduce(worst) { max($0, level($1)) }
         }
         return worst
     }
