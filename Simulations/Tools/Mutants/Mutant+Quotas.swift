@@ -7,6 +7,7 @@ extension Mutant {
     private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
     static let ruling: String = "Sources/Core/Accounts/AccountTable+Ruling.swift"
+    private static let survey = "Sources/Core/Accounts/QuotaSurvey.swift"
     private static let windows = "Sources/Core/Accounts/AccountTable+Windows.swift"
     private static let wallClocks = "Sources/Core/Accounts/WallClocks.swift"
 
@@ -20,7 +21,7 @@ extension Mutant {
             "quotas.allowance-not-counted",
             "The log does not count an allowance as used.",
             .expression(
-                "counted + lent", becomes: "counted", in: ruling)),
+                "counted + lent", becomes: "counted", in: "Sources/Core/Accounts/Ruling.swift")),
         Mutant(
             "quotas.batch-twice",
             "The log applies a repeated batch again.",
@@ -55,7 +56,7 @@ extension Mutant {
         Mutant(
             "quotas.opens-while-lent",
             "After the wall clocks have jumped, a window opens while allowances of the last one are in use.",
-            .expression("true", becomes: "false", within: "waitsForLoans = true", in: ruling),
+            .expression("true", becomes: "false", within: "waitsForLoans = true", in: survey),
             regression: "wall-clocks-jump-while-lent.json"),
         Mutant(
             "quotas.outlives-window",
@@ -127,7 +128,8 @@ extension Mutant {
             "quotas.refusal-by-rate-counts",
             "A request that the rate refuses counts in its quotas.",
             .expression(
-                "min(answer.counted, (Amount(request.cost) * Int64(rate!.fitting)).value)", becomes: "answer.counted",
+                "min(ruling.answer.counted, (Amount(request.cost) * Int64(fitting)).value)",
+                becomes: "ruling.answer.counted",
                 in: ruling)),
     ]
 }

@@ -5,43 +5,6 @@ package import MillraceLimiterCore
 // request needs the log at all.
 
 extension AccountTable {
-    /// A decision, and what it would store. One value serves many requests, so that its list keeps its memory.
-    package struct Ruling: Sendable {
-        package var answer = AccountAnswer()
-        var windows: [Window] = []
-        /// The credits that are spent.
-        var paid: Int64 = 0
-        /// Whether the account is from before log format 12, and the request has its name.
-        var bringsName: Bool = false
-        /// Whether it repeats a call that has had to wait, and so might still be given up.
-        var joinsTurn: Bool = false
-        var block: Block?
-        /// Nil unless it judges the key's rate.
-        var rate: RateRuling?
-        /// Whether the request needs the log, and its rule is still at the owners.
-        var movesRule: Bool = false
-        /// Whether the request costs more than one of its limits can ever admit.
-        var neverPasses: Bool = false
-        /// The steady time until which earlier allowances may come back; 0 if none can.
-        var returnsUntil: Int64 = 0
-        /// Whether the key needs a place that it does not have yet.
-        package var isNew: Bool = false
-        private let inPlace = InPlace()
-
-        /// Whether nothing is stored.
-        package var isReadOnly: Bool {
-            !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName && !joinsTurn
-                && rate?.isChanged != true && !movesRule
-        }
-
-        /// Whether the limits were asked, and nothing kept the log from that.
-        var isDecided: Bool { answer.refusal == .quota || answer.refusal == .blocked }
-        /// Whether it could be another one a moment later.
-        package var dependsOnTime: Bool {
-            !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat
-        }
-    }
-
     /// An allowance ends this long before its window. The wall clocks that two leaders have heard may differ by that
     /// much, without making the next window wait.
     private static let endingMargin: Int64 = 20_000_000
@@ -64,186 +27,133 @@ extension AccountTable {
         on request: AccountRequest, rateCost: (own: Int64, earlier: Int64)? = nil, at clock: ClusterClock,
         drift: DriftBound, into ruling: inout Ruling
     ) {
-        (ruling.rate, ruling.movesRule, ruling.neverPasses) = (nil, false, false)
-        var windows: [Window] = ruling.windows.takeAll()
-        windows.removeAll(keepingCapacity: true)
-        (ruling.paid, ruling.bringsName, ruling.joinsTurn, ruling.block, ruling.isNew) = (0, false, false, nil, false)
-        var (returnsUntil, lentSince): (Int64, Int64) = (0, .max)
-        defer { ruling.windows = windows }
-        var answer = AccountAnswer()
-        answer.time = clock.time
-        var (blockFor, mayLend): (Int64?, Bool) = (nil, request.want > 0)
-        switch request.limits {
-        case .window(let asked):
-            windows.append(window(CounterTerms(asked, of: request.account, clock: clock), at: clock))
-        case .windowInRule(let rule, _):
-            windows.append(window(allCounters(of: request.account, by: request.limits)[0], at: clock))
-            answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
-            mayLend = mayLend && (policies[rule]?.lendsQuotas != false || !knowsCalls)
-        case .ownRate(let rule, _):
-            answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
-            mayLend = mayLend && policies[rule]?.lendsQuotas != false
-        case .rule(let rule, let plan), .rateOfPlan(let rule, let plan):
-            guard let policy = policies[rule] else {
-                ruling.answer = AccountAnswer(.noRule)
-                return
-            }
-            let (tier, isStored) = tier(of: request.account, in: policy, requested: plan)
-            (answer.plan, answer.isPlanStored) = (tier.id, isStored)
-            answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0
-            policy.forEachCounter(
-                of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
-            ) {
-                if case .rule = request.limits, $0.tokens != nil || !windows.isEmpty {
-                    windows.append(window($0, at: clock))
-                }
-            }
-            if request.cost > 0 || request.want > 0, !windows.isEmpty { answer.counters = policy.counters }
-            (blockFor, mayLend) = (policy.blockFor, mayLend && (policy.lendsQuotas || !knowsCalls))
-        }
-        var (options, room, isOrdinary): (CallerWindow.Options, Int64, Bool) = ([], .max, true)
-        // An answer does not hold beyond any window or block.
-        var end: Int64 = answer.blockedUntil > 0 ? answer.blockedUntil : .max
-        var (lacksCounter, waitsForLoans, isUnnamed): (Bool, Bool, Bool) = (false, false, false)
-        var first: (limit: Int64?, used: Int64)?
-        windows.span.forEachInPlace { i, window in
-            if i == 0 { first = (window.limit, window.counter.used) }
-            let (credits, lentUntil): (Int64, Int64) = (window.terms.credits ?? 0, window.stored?.lentUntil ?? 0)
-            options.formUnion(window.terms.options)
-            room = min(room, window.room.map { $0 + credits } ?? .max)
-            end = min(end, window.slide?.firstEnd ?? window.counter.end)
-            if window.isOpen, lentUntil > 0, clock.steady < lentUntil + AccountAnswer.returningTime {
-                returnsUntil = max(returnsUntil, lentUntil + AccountAnswer.returningTime)
-                lentSince = min(lentSince, window.counter.start)
-            }
-            if !window.isOpen, clock.steady < lentUntil { waitsForLoans = true }
-            // A loan may never be used, and so must not decide when a window ends.
-            if !window.isOpen, request.cost == 0 || request.count == 0, knowsCalls { mayLend = false }
-            // Borrowed tokens would make others spend credits too early, and have no time to slide by.
-            if credits > 0 || window.slide != nil { mayLend = false }
-            if window.terms.credits != nil || window.slide != nil { isOrdinary = false }
-            if window.stored == nil {
-                lacksCounter = true
-            } else if window.stored?.stamp == 0 {
-                isUnnamed = true
-            }
-        }
-        ruling.returnsUntil = returnsUntil
-        answer.borrowed = waitingCalls.tokens(of: request.account, at: clock.time) ?? 0
-        if answer.borrowed > 0 { answer.lastTurn = waitingCalls.lastEnd(of: request.account) }
-        if returnsUntil > 0 {
-            let lent: Int64? = loans.tokens(of: request.account, since: lentSince, at: clock.steady)
-            answer.borrowed += min(lent ?? .max, .max - answer.borrowed)
-        }
-        if !isOrdinary {
-            answer.particulars = windows.compactMap(\.particulars)
-            let payer: UInt64? = windows.first { $0.terms.credits ?? 0 > 0 }?.terms.period?.counter
-            if let at = answer.counters.firstIndex(where: { $0 == payer }), at > 0 { answer.counters.swapAt(0, at) }
-        }
-        answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
-        var rate: RateRuling?
-        if let terms = request.terms {
-            switch knowsRates ? openRate(for: request, terms, plan: answer.plan, at: clock) : nil {
-            case .none?: break
-            case .open(let opened)?: (rate, answer.rate) = (opened, opened.standing)
-            case .atOwners?:
-                let rule: UInt64 = request.limits.rule ?? RuleHomes.ownLimits
-                let stays: Bool = homes[rule] == nil && policies[rule]?.staysWithOwners != false
-                ruling.answer = AccountAnswer(!stays ? .notYet : policies[rule] == nil ? .noRule : .staysWithOwners)
-                ruling.movesRule = !stays && homes[rule] == nil
-                return
-            case nil:
-                ruling.answer = AccountAnswer(.notUpgraded)
-                return
-            }
-        }
-        if let call = request.id {
-            let earlier: RememberedCalls.Entry? = ids.entry(identity(of: call.key, in: request.account), at: clock)
-            if let known = recall(call, after: earlier) {
-                (answer.refusal, answer.firstResult) = (known.refusal, known.firstResult)
-                answer.windows = ShortList(windows.lazy.compactMap(\.figures))
-                ruling.answer = answer
-                ruling.joinsTurn =
-                    known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0
-                    && request.terms == nil
-                return
-            }
-            if earlier != nil { spare(&windows, thatHave: call, in: &answer) }
-        }
-        count(request, room: room, first: first, options: options, in: &answer)
-        let quotasMayPass: Bool =
-            answer.admitted == request.count || windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: 0) }
-        if let terms = request.terms, rate != nil {
-            rate!.judge(
-                request, terms, cost: rateCost?.own ?? request.cost, earlier: rateCost?.earlier ?? 0,
-                keepsPlaces: rates.hasRoomForPledges)
-            // What only the rate refuses counts in no quota.
-            if rate!.fitting < answer.admitted || rate!.neverPasses && quotasMayPass {
-                (answer.admitted, answer.counted) = (
-                    rate!.fitting, min(answer.counted, (Amount(request.cost) * Int64(rate!.fitting)).value)
-                )
-            }
-        }
-        ruling.neverPasses = !quotasMayPass || rate?.neverPasses == true
-        let isRefused: Bool = answer.admitted < request.count
-        if mayLend, !isRefused, answer.blockedUntil == 0, !windows.isEmpty || rate != nil, !options.contains(.extends),
-            answer.life >= AccountTable.minimumLife
-        {
-            answer.lent = min(request.want, max(0, room - max(0, answer.counted)) / AccountTable.lendingDivisor)
-            if let rate {
-                let most: Int64 =
-                    rates.hasRoomForPledges ? rate.lendable(to: request.terms!, after: answer.admitted) : 0
-                answer.lent = min(answer.lent, most, Quota.maximumTokens)
-            }
-        }
-        let opens: Bool = AccountTable.opens(request, with: answer, options: options)
-        let isNew: Bool = opens && (windows.isEmpty ? rate?.isNew == true : lacksCounter)
+        ruling.begin(at: clock.time)
+        guard let policy = findLimits(of: request, at: clock, into: &ruling) else { return ruling.stop(.noRule) }
+        let quotas = QuotaSurvey(of: ruling.windows, for: request, at: clock, knowsCalls: knowsCalls)
+        describe(quotas, of: request.account, at: clock, in: &ruling)
+        if let obstacle = findRate(of: request, at: clock, into: &ruling) { return ruling.stop(obstacle) }
+        if isRepeat(request, at: clock, ruling: &ruling) { return }
+
+        count(request, in: quotas, answer: &ruling.answer)
+        judgeRate(of: request, cost: rateCost ?? (request.cost, 0), ruling: &ruling)
+        if policy.lends, quotas.mayLend { ruling.answer.lent = loan(for: request, room: quotas.room, ruling: ruling) }
+
+        let opens: Bool = AccountTable.opens(request, with: ruling.answer, options: quotas.options)
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
-        let keepsOrder: Bool = options.contains(.isBounded) && request.purpose != .reset
-        if opens || keepsOrder, waitsForLoans {
-            ruling.answer = AccountAnswer(.notYet)
-            return
-        }
-        if request.key != nil {
-            ruling.bringsName =
-                isUnnamed || answer.isPlanStored && plans[request.account]?.rule == 0
-                || answer.blockedUntil > 0 && books.name(of: request.account, at: clock) == nil
-        }
-        let countsFurther: Bool = options.contains(.countsRefused) && room > answer.counted
+        let keepsOrder: Bool = quotas.options.contains(.isBounded) && request.purpose != .reset
+        if opens || keepsOrder, quotas.waitsForLoans { return ruling.stop(.notYet) }
+        ruling.bringsName = request.key != nil && lacksName(request.account, quotas, ruling.answer, at: clock)
         // The answer to a call that waits does not count its tokens among those that may come back.
-        answer.allowsRefusals = blockFor == nil && !countsFurther && !options.contains(.saturates) && request.wait == 0
-        ruling.isNew = isNew
-        ruling.answer = answer
-        if isNew, !request.mayOpen {
-            (ruling.answer.refusal, ruling.answer.admitted, ruling.answer.counted) = (.noRoom, 0, 0)
-            (ruling.answer.lent, ruling.answer.life) = (0, 0)
+        ruling.answer.allowsRefusals =
+            policy.blockFor == nil && !quotas.countsRefusals(after: ruling.answer.counted) && request.wait == 0
+        ruling.isNew = opens && (ruling.windows.isEmpty ? ruling.rate?.isNew == true : quotas.lacksCounter)
+        if ruling.isNew, !request.mayOpen {
+            ruling.refuseForLackOfRoom()
         } else {
-            let extends: Bool = options.contains(.extends) && ruling.answer.admitted > 0 && request.purpose != .reset
-            for i in windows.indices where opens || windows[i].isOpen {
-                windows[i].isOpen = true
-                if extends || opens && windows[i].slide != nil {
-                    windows[i].counter.end = windows[i].terms.end(ofWindowAt: clock.time)
-                }
-            }
+            let extends: Bool = quotas.options.contains(.extends) && ruling.answer.admitted > 0
+            ruling.keepWindowsOpen(opening: opens, extending: extends && request.purpose != .reset, at: clock.time)
         }
-        record(request, in: &windows, at: clock, drift: drift, ruling: &ruling)
-        rate?.carryOut(ruling.answer, to: request, request.terms!, keepsPlaces: rates.hasRoomForPledges, drift: drift)
-        (ruling.rate, ruling.answer.rate) = (rate, rate?.standing)
-        // A refusal for tokens that may come back blocks nobody, nor does a cost that can never pass.
-        guard let blockFor, isRefused, ruling.answer.refusal == .quota, rate?.neverPasses != true else { return }
-        let isOverQuota: Bool =
-            returnsUntil == 0 && ruling.answer.lacksMoreThanMayReturn(request.cost, room: room)
-            && (request.mayOpen || windows.contains { $0.stored != nil })
-            && (request.terms == nil || request.purpose == .take)
-        let isOverRate: Bool = request.purpose == .take && rate?.fitting == answer.admitted && rate?.standing.lent == 0
-        if isOverQuota || isOverRate,
-            !knowsCalls || windows.allSatisfy({ $0.mayEverHave(request.cost, afterPaying: ruling.paid) })
-        {
+        ruling.record(request, keepsPlaces: rates.hasRoomForPledges, at: clock, drift: drift)
+
+        if let blockFor = policy.blockFor, earnsBlock(request, room: quotas.room, ruling: ruling) {
             ruling.block = Block(
                 until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)
             ruling.answer.blockedUntil = clock.time + blockFor
             ruling.answer.life = min(ruling.answer.life, blockFor)
         }
+    }
+
+    // MARK: What the key has
+
+    /// Notes the key's plan, its block and the windows of its quotas. Returns nil if its rule is not in force.
+    private func findLimits(of request: AccountRequest, at clock: ClusterClock, into ruling: inout Ruling)
+        -> (blockFor: Int64?, lends: Bool)?
+    {
+        let mayBeBlocked: Bool = if case .window = request.limits { false } else { true }
+        if mayBeBlocked { ruling.answer.blockedUntil = blockedUntil(request.account, at: clock) ?? 0 }
+        switch request.limits {
+        case .window(let asked):
+            ruling.windows.append(window(CounterTerms(asked, of: request.account, clock: clock), at: clock))
+            return (nil, true)
+        case .windowInRule(let rule, _):
+            ruling.windows.append(window(allCounters(of: request.account, by: request.limits)[0], at: clock))
+            return (nil, policies[rule]?.lendsQuotas != false || !knowsCalls)
+        case .ownRate(let rule, _): return (nil, policies[rule]?.lendsQuotas != false)
+        case .rule(let rule, let plan), .rateOfPlan(let rule, let plan):
+            guard let policy = policies[rule] else { return nil }
+            let (tier, isStored) = tier(of: request.account, in: policy, requested: plan)
+            (ruling.answer.plan, ruling.answer.isPlanStored) = (tier.id, isStored)
+            policy.forEachCounter(
+                of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
+            ) {
+                if case .rule = request.limits, $0.tokens != nil || !ruling.windows.isEmpty {
+                    ruling.windows.append(window($0, at: clock))
+                }
+            }
+            if request.cost > 0 || request.want > 0, !ruling.windows.isEmpty {
+                ruling.answer.counters = policy.counters
+            }
+            return (policy.blockFor, policy.lendsQuotas || !knowsCalls)
+        }
+    }
+
+    /// Tells the holder how long the answer holds, and how many of the counted tokens may still come back.
+    private func describe(_ quotas: QuotaSurvey, of account: BucketID, at clock: ClusterClock, in ruling: inout Ruling)
+    {
+        // An answer does not hold beyond any window or block.
+        let end: Int64 = min(quotas.end, ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max)
+        ruling.answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
+        ruling.returnsUntil = quotas.returnsUntil
+        ruling.answer.borrowed = waitingCalls.tokens(of: account, at: clock.time) ?? 0
+        if ruling.answer.borrowed > 0 { ruling.answer.lastTurn = waitingCalls.lastEnd(of: account) }
+        if quotas.returnsUntil > 0 {
+            let lent: Int64? = loans.tokens(of: account, since: quotas.lentSince, at: clock.steady)
+            ruling.answer.borrowed += min(lent ?? .max, .max - ruling.answer.borrowed)
+        }
+        if !quotas.isOrdinary { ruling.addParticulars() }
+    }
+
+    /// Notes the key's bucket, if it has one. Returns what keeps the log from judging the rate; nil if nothing does.
+    private func findRate(of request: AccountRequest, at clock: ClusterClock, into ruling: inout Ruling)
+        -> AccountAnswer.Refusal?
+    {
+        guard let terms = request.terms else { return nil }
+        guard knowsRates else { return .notUpgraded }
+        switch openRate(for: request, terms, plan: ruling.answer.plan, at: clock) {
+        case .none: return nil
+        case .open(let rate):
+            (ruling.rate, ruling.answer.rate) = (rate, rate.standing)
+            return nil
+        case .atOwners:
+            let rule: UInt64 = request.limits.rule ?? RuleHomes.ownLimits
+            guard homes[rule] == nil else { return .notYet }
+            guard let policy = policies[rule] else { return .noRule }
+            ruling.movesRule = !policy.staysWithOwners
+            return policy.staysWithOwners ? .staysWithOwners : .notYet
+        }
+    }
+
+    /// Whether the log knows the request's idempotency key. The ruling then has its answer.
+    private func isRepeat(_ request: AccountRequest, at clock: ClusterClock, ruling: inout Ruling) -> Bool {
+        guard let call = request.id else { return false }
+        let earlier: RememberedCalls.Entry? = ids.entry(identity(of: call.key, in: request.account), at: clock)
+        guard let known = recall(call, after: earlier) else {
+            if earlier != nil { spare(&ruling.windows, thatHave: call, in: &ruling.answer) }
+            return false
+        }
+        (ruling.answer.refusal, ruling.answer.firstResult) = (known.refusal, known.firstResult)
+        (ruling.answer.windows, ruling.rate) = (ShortList(ruling.windows.lazy.compactMap(\.figures)), nil)
+        ruling.joinsTurn =
+            known.refusal == .replayed && call.reservation == 0 && known.firstResult != 0 && request.terms == nil
+        return true
+    }
+
+    /// Whether the account is from before log format 12, which kept no names.
+    private func lacksName(_ account: BucketID, _ quotas: QuotaSurvey, _ answer: AccountAnswer, at clock: ClusterClock)
+        -> Bool
+    {
+        quotas.isUnnamed || answer.isPlanStored && plans[account]?.rule == 0
+            || answer.blockedUntil > 0 && books.name(of: account, at: clock) == nil
     }
 
     /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.
@@ -254,11 +164,11 @@ extension AccountTable {
         return (policy.tiers[stored ?? policy.index(of: requested) ?? 0], stored != nil)
     }
 
-    /// Decides how many of the requests pass, and how many tokens count.
-    private func count(
-        _ request: AccountRequest, room: Int64, first: (limit: Int64?, used: Int64)?, options: CallerWindow.Options,
-        in answer: inout AccountAnswer
-    ) {
+    // MARK: What passes
+
+    /// Decides how many of the requests the block and the quotas admit, and how many tokens count.
+    private func count(_ request: AccountRequest, in quotas: QuotaSurvey, answer: inout AccountAnswer) {
+        let (room, first, options) = (quotas.room, quotas.first, quotas.options)
         let all: Int64 = min(Quota.maximumTokens, (Amount(request.cost) * Int64(request.count)).value)
         answer.admitted = request.count
         if options.contains(.isBounded), request.count == 1, request.purpose != .reset, let limit = first?.limit {
@@ -290,6 +200,47 @@ extension AccountTable {
         }
     }
 
+    /// Lets the rate refuse what the quotas have admitted. What only the rate refuses counts in no quota.
+    private func judgeRate(of request: AccountRequest, cost: (own: Int64, earlier: Int64), ruling: inout Ruling) {
+        let quotasMayPass: Bool =
+            ruling.answer.admitted == request.count
+            || ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: 0) }
+        ruling.rate?.judge(
+            request, request.terms!, cost: cost.own, earlier: cost.earlier, keepsPlaces: rates.hasRoomForPledges)
+        let rateNeverPasses: Bool = ruling.rate?.neverPasses == true
+        ruling.neverPasses = !quotasMayPass || rateNeverPasses
+        guard let fitting = ruling.rate?.fitting else { return }
+        if fitting < ruling.answer.admitted || rateNeverPasses && quotasMayPass {
+            ruling.answer.admitted = fitting
+            ruling.answer.counted = min(ruling.answer.counted, (Amount(request.cost) * Int64(fitting)).value)
+        }
+    }
+
+    /// The size of the allowance that comes with the answer. One loan covers the quotas and the rate.
+    private func loan(for request: AccountRequest, room: Int64, ruling: Ruling) -> Int64 {
+        guard request.want > 0, ruling.answer.admitted >= request.count, ruling.answer.blockedUntil == 0,
+            ruling.answer.life >= AccountTable.minimumLife, !ruling.windows.isEmpty || ruling.rate != nil
+        else { return 0 }
+        let ofQuotas: Int64 = min(
+            request.want, max(0, room - max(0, ruling.answer.counted)) / AccountTable.lendingDivisor)
+        guard let rate = ruling.rate else { return ofQuotas }
+        guard rates.hasRoomForPledges else { return 0 }
+        return min(ofQuotas, rate.lendable(to: request.terms!, after: ruling.answer.admitted), Quota.maximumTokens)
+    }
+
+    /// Whether a refusal blocks its key. One for tokens that may come back does not, nor one that can never pass.
+    private func earnsBlock(_ request: AccountRequest, room: Int64, ruling: Ruling) -> Bool {
+        let (answer, rate): (AccountAnswer, RateRuling?) = (ruling.answer, ruling.rate)
+        guard answer.admitted < request.count, answer.refusal == .quota, rate?.neverPasses != true else { return false }
+        let isOverQuota: Bool =
+            ruling.returnsUntil == 0 && answer.lacksMoreThanMayReturn(request.cost, room: room)
+            && (request.mayOpen || ruling.windows.contains { $0.stored != nil })
+            && (request.terms == nil || request.purpose == .take)
+        let isOverRate: Bool = request.purpose == .take && rate?.fitting == answer.admitted && rate?.standing.lent == 0
+        return (isOverQuota || isOverRate)
+            && (!knowsCalls || ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: ruling.paid) })
+    }
+
     /// Whether the requests open their windows, if those are not open.
     private static func opens(
         _ request: AccountRequest, with answer: AccountAnswer, options: CallerWindow.Options
@@ -299,24 +250,6 @@ extension AccountTable {
         let (takes, opensAnyway): (Bool, Bool) = (request.purpose == .take, options.contains(.opensOnLook))
         guard options.contains(.isBounded) else { return takes && opensAnyway }
         return answer.admitted > 0 && (takes && request.cost > 0 || opensAnyway)
-    }
-
-    /// Notes the figures for the answer, and the windows that it changes.
-    private func record(
-        _ request: AccountRequest, in windows: inout [Window], at clock: ClusterClock, drift: DriftBound,
-        ruling: inout Ruling
-    ) {
-        let (counted, lent, life) = (ruling.answer.counted, ruling.answer.lent, ruling.answer.life)
-        windows.span.forEachInPlace { if let figures = $1.figures { ruling.answer.windows.append(figures) } }
-        for i in windows.indices where windows[i].isOpen {
-            ruling.paid += windows[i].count(counted + lent, at: clock.time)
-            if lent > 0 {
-                windows[i].counter.lentUntil = max(windows[i].counter.lentUntil, clock.steady + drift.longest(life))
-            }
-            let isChanged: Bool = windows[i].slide == nil ? windows[i].counter != windows[i].stored : counted > 0
-            windows[i].isChanged = isChanged || request.purpose == .reset
-        }
-        if request.id != nil, !windows.isEmpty, windows.allSatisfy(\.isSpared) { ruling.answer.counted = 0 }
     }
 }
 
