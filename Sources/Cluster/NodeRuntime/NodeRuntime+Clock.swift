@@ -54,7 +54,8 @@ extension NodeRuntime {
         batch.clock = reading
         if state.format >= .rates {
             batch.clock.refill = refillWatch.reading(
-                in: raft.term, after: state.accounts.clock.refill, drift: state.parameters.drift, now: now)
+                as: configuration.node, in: raft.term, voters: raft.voters, after: state.accounts.clock.refill,
+                drift: state.parameters.drift, now: now)
         }
         return true
     }

@@ -83,10 +83,12 @@ extension NodeRuntime {
             var status = ownStatus
             if state.format >= .keys { status.wallClock = wallClock(at: now) }
             if state.format >= .calls { status.wallLeap = leapWatch.leap }
+            status.refill = refillWatch.estimates(drift: state.parameters.drift, now: now)
             raft.heartbeatContext = status.encoded()
         case .heartbeatResponse(_, let context):
             if let status = NodeStatus(decoding: context), let wall = status.wallClock {
                 wallClocks.heard(wall, leap: status.wallLeap, from: message.from, now: now)
+                refillWatch.hear(status.refill, from: message.from, now: now)
             }
         case .append, .snapshotChunk: wallClocks.receivedEntries(now: now)
         default: break

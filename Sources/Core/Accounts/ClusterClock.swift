@@ -37,7 +37,7 @@ package struct ClusterClock: Hashable, Sendable {
     /// Follows the wall clocks if they are near, and otherwise keeps running beside them.
     package mutating func advance(by reading: ClockReading, withRates: Bool = false) {
         let before: Int64 = refill.time
-        if withRates { refill.advance(by: reading, wallPassed: (Amount(reading.wall) - time + offset).value) }
+        if withRates { refill.advance(by: reading) }
         // The clock of rates also knows of outages.
         let running: Int64 = (Amount(time) + max(reading.passed, refill.time - before)).value
         var followed: ClockReading = reading

@@ -1,3 +1,4 @@
+import MillraceAccounts
 import MillraceBasics
 import MillraceClusterState
 
@@ -20,7 +21,8 @@ extension NodeStatus {
             writer.write(isMeasuring)
         }
         if let wallClock { writer.write(wallClock) }
-        if wallClock != nil, wallLeap > 0 { writer.write(varying: wallLeap) }
+        if wallClock != nil, wallLeap > 0 || !refill.isEmpty { writer.write(varying: wallLeap) }
+        for estimate in refill where wallClock != nil { writer.write(estimate) }
         return writer.bytes
     }
 
@@ -40,6 +42,7 @@ extension NodeStatus {
             if reader.remaining > 0 { (maximumKeys, isMeasuring) = (try reader.read(), try reader.readBool()) }
             if reader.remaining > 0 { wallClock = try reader.read(Int64.self) }
             if reader.remaining > 0 { wallLeap = try reader.readVarying() }
+            while reader.remaining > 0, refill.count < 2 { refill.append(try reader.readRefillEstimate()) }
             try reader.finish()
         } catch {
             return nil

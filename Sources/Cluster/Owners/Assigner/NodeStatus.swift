@@ -1,3 +1,4 @@
+package import MillraceAccounts
 public import MillraceBasics
 public import MillraceClusterState
 
@@ -23,6 +24,8 @@ public struct NodeStatus: Hashable, Sendable {
     public var wallClock: Int64?
     /// How far that clock has leapt ahead of its monotonic one, if that is too far to follow.
     public var wallLeap: Int64 = 0
+    /// How far the clock of rates has come, as far as it can tell. It is empty before log format 13.
+    package var refill: [RefillClock.Estimate] = []
 
     public init(
         incarnation: UInt64, applied: LogIndex, served: UInt64, isDraining: Bool, newestFormat: Format = .newest,

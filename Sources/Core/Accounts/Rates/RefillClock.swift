@@ -18,7 +18,7 @@ package struct RefillClock: Hashable, Sendable {
         /// How far earlier runs would have come by now. Only that of the log's last run counts, and only once.
         package var estimates: [Estimate] = []
 
-        package static let maximumEstimates: Int = 2
+        package static let maximumEstimates: Int = 32
 
         package init(run: UInt64, elapsed: Int64) { (self.run, self.elapsed) = (run, elapsed) }
     }
@@ -27,7 +27,7 @@ package struct RefillClock: Hashable, Sendable {
     package struct Estimate: Hashable, Sendable {
         package var run: UInt64
         package var time: Int64
-        /// False if it rests on one machine's wall clock, because that has rebooted.
+        /// False if it rests on one machine's wall clock, because that has rebooted. The log gets only certain ones.
         package var isCertain: Bool
 
         package init(run: UInt64, time: Int64, isCertain: Bool) {
@@ -49,20 +49,19 @@ package struct RefillClock: Hashable, Sendable {
     /// The ``time`` at which the run began.
     private var origin: Int64 = 0
 
-    /// How far the wall clocks of a majority may gain during an outage, in nanoseconds.
+    /// How far the wall clock of a machine may gain during an outage, in nanoseconds.
     package static let wallTolerance: Int64 = 1_000_000_000
 
-    /// Takes a batch's reading. `wallPassed` is how far a majority's wall clocks have come since the last batch.
-    mutating func advance(by batch: ClockReading, wallPassed: Int64) {
+    /// Takes a batch's reading.
+    mutating func advance(by batch: ClockReading) {
         var start: Amount = Amount(time) + batch.passed
         guard let reading = batch.refill else {
             (time, run) = (min(Period.latestTime, start.value), 0)
             return
         }
         if reading.run != run {
-            let byWall: Amount = Amount(time) + wallPassed - RefillClock.wallTolerance
             for estimate in reading.estimates where estimate.run == run && run != 0 {
-                start = max(start, estimate.isCertain ? Amount(estimate.time) : min(Amount(estimate.time), byWall))
+                start = max(start, Amount(estimate.time))
             }
             (run, origin) = (reading.run, min(Period.latestTime, start.value) - reading.elapsed)
         }
@@ -94,7 +93,10 @@ extension ByteWriter {
         write(reading.run)
         write(varying: reading.elapsed)
         write(UInt8(reading.estimates.count))
-        for estimate in reading.estimates { write(estimate) }
+        for estimate in reading.estimates {
+            write(estimate.run)
+            write(estimate.time)
+        }
     }
 }
 
@@ -106,7 +108,7 @@ extension ByteReader {
     mutating func readRefillReading() throws(DecodingFailure) -> RefillClock.Reading {
         var reading = try RefillClock.Reading(run: read(), elapsed: readVarying(upTo: Period.latestTime))
         for _ in 0..<(try readVarying(upTo: Int64(RefillClock.Reading.maximumEstimates))) {
-            reading.estimates.append(try readRefillEstimate())
+            reading.estimates.append(try RefillClock.Estimate(run: read(), time: readTime(), isCertain: true))
         }
         return reading
     }

@@ -1,4 +1,4 @@
-import MillraceBasics
+package import MillraceBasics
 package import MillraceLimiterCore
 
 /// What one process knows of the ``RefillClock``. As a leader, it makes the readings from that.
@@ -16,6 +16,8 @@ package struct RefillWatch: Sendable {
     /// batches must not replace the file's.
     private var applied: Anchor?
     private var saved: Anchor?
+    /// What the other nodes have last told this one as their leader.
+    private var heard: [NodeID: [Anchor]] = [:]
     /// The run that this process leads.
     private var own: (run: UInt64, term: UInt64, since: ClockTime)?
     private var numbers: SplitMix64
@@ -35,16 +37,22 @@ package struct RefillWatch: Sendable {
         applied = Anchor(estimate: RefillClock.Estimate(run: clock.run, time: clock.time, isCertain: true), at: now)
     }
 
+    /// Takes another node's ``estimates(drift:now:)``, which were right at `now` or before.
+    package mutating func hear(_ estimates: [RefillClock.Estimate], from node: NodeID, now: ClockTime) {
+        heard[node] = estimates.map { Anchor(estimate: $0, at: now) }
+    }
+
     /// This process's clock may have stopped or jumped. The time until its last `trusted` reading still counts.
     package mutating func distrustClock(since trusted: ClockTime?, drift: DriftBound, now: ClockTime) {
         func moved(_ anchor: Anchor) -> Anchor {
             Anchor(estimate: anchor.estimate(at: trusted ?? anchor.at, drift: drift), at: now)
         }
-        (applied, saved, own) = (applied.map(moved), saved.map(moved), nil)
+        (applied, saved, heard, own) = (applied.map(moved), saved.map(moved), [:], nil)
     }
 
-    private func estimates(drift: DriftBound, now: ClockTime) -> [RefillClock.Estimate] {
-        [applied, saved].compactMap { $0?.estimate(at: now, drift: drift) }
+    /// What this process knows by itself: at most two estimates.
+    package func estimates(drift: DriftBound, now: ClockTime) -> [RefillClock.Estimate] {
+        [applied, saved].compactMap { $0?.estimate(at: now, drift: drift) }.filter { $0.run != 0 }
     }
 
     /// The best estimate of the log's last run, for the next process; nil if there is none.
@@ -52,13 +60,34 @@ package struct RefillWatch: Sendable {
         estimates(drift: drift, now: now).filter { $0.run == clock.run }.max { $0.time < $1.time }
     }
 
-    /// The reading for a batch that this process appends now, as the leader of `term`.
-    package mutating func reading(in term: UInt64, after clock: RefillClock, drift: DriftBound, now: ClockTime)
-        -> RefillClock.Reading
-    {
-        if own?.term != term { own = (max(1, numbers.next()), term, now) }
+    /// The reading for a batch that this process appends now, as the node `leader` in `term`.
+    package mutating func reading(
+        as leader: NodeID, in term: UInt64, voters: [NodeID], after clock: RefillClock, drift: DriftBound,
+        now: ClockTime
+    ) -> RefillClock.Reading {
+        if own?.term != term {
+            (own, heard) = ((max(1, numbers.next()), term, now), heard.filter { voters.contains($0.key) })
+        }
         var reading = RefillClock.Reading(run: own!.run, elapsed: max(0, drift.shortest(max(0, now - own!.since))))
-        if clock.run != reading.run { reading.estimates = estimates(drift: drift, now: now) }
+        guard clock.run != reading.run else { return reading }
+        let votes: [[RefillClock.Estimate]] = voters.map { voter in
+            voter == leader
+                ? estimates(drift: drift, now: now) : (heard[voter] ?? []).map { $0.estimate(at: now, drift: drift) }
+        }
+        // The leader may not have applied the log's last batch yet, so it speaks of every run that anybody knows.
+        let runs: [UInt64] = Set(votes.joined().map(\.run)).sorted()
+        reading.estimates = runs.prefix(RefillClock.Reading.maximumEstimates).map {
+            RefillWatch.agreed(on: $0, by: votes)
+        }
         return reading
+    }
+
+    /// How far a run has come: as far as any node knows for certain, or as far as a majority says. Each machine has
+    /// compared its wall clock only with itself, so it does no harm if the machines' clocks differ.
+    private static func agreed(on run: UInt64, by votes: [[RefillClock.Estimate]]) -> RefillClock.Estimate {
+        let known: [[RefillClock.Estimate]] = votes.map { $0.filter { $0.run == run } }
+        let certain: Int64 = known.joined().filter(\.isCertain).map(\.time).max() ?? 0
+        let byMajority: Int64 = known.map { $0.map(\.time).max() ?? 0 }.sorted(by: >)[votes.count / 2]
+        return RefillClock.Estimate(run: run, time: max(certain, byMajority), isCertain: true)
     }
 }
