@@ -263,7 +263,8 @@ extension Holder {
         {
             view.discount(borrowed: own.view.answer.lent)
         }
-        decide(asked, by: view, now: now)
+        let hasTokens: Bool = asked.isOfCall && accounts.open[at: at].loan?.view.answer.lent ?? 0 > 0
+        decide(asked, by: view, besideLoan: hasTokens, now: now)
         // A call has left its permit's allowance alone if that had enough.
         let keepsLoan: Bool =
             asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && accounts.hasLoan(of: account.id)
@@ -302,7 +303,7 @@ extension Holder {
         decide(waiting, .unavailable(cause, limit: waiting.request.bucket.burst))
     }
 
-    private mutating func decide(_ asked: OpenAccounts.Asked, by view: AccountView, now: ClockTime) {
+    private mutating func decide(_ asked: OpenAccounts.Asked, by view: AccountView, besideLoan: Bool, now: ClockTime) {
         var spent: Int64 = 0
         for k in asked.requests.indices {
             let waiting: Waiting = asked.requests[k]
@@ -313,7 +314,7 @@ extension Holder {
             spent += tokens
             if k >= asked.timedOut {
                 var result = AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted)
-                result.isOverRate = view.answer.rate?.isShort == true
+                (result.isOverRate, result.metOwnLoan) = (view.answer.rate?.isShort == true, besideLoan)
                 take(result, for: waiting, now: now)
             } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
             {

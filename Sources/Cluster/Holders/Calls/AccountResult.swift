@@ -13,6 +13,8 @@ struct AccountResult {
     var isOverRate: Bool = false
     /// Whether an allowance has decided, and so has counted the request for the list of busy keys.
     var isLent: Bool = false
+    /// Whether the log counted an allowance of this holder as used, which has gone back since.
+    var metOwnLoan: Bool = false
 
     /// What puts its tokens back into its quotas.
     var undoing: AccountReturn? { view.hasQuotas ? view.returning(tokens, after: spent) : nil }

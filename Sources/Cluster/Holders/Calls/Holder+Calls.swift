@@ -77,6 +77,7 @@ extension Holder {
             switch call.stage {
             case .start: read(for: call, replica: replica, now: now)
             case .reads where call.earlier == nil && !call.onlyRecalls: askOwners(for: call, now: now)
+            case .counts where knowsCalls && call.forgetRefusalByOwnLoan(): count(call, store: store, now: now)
             case _ where call.isOver, .counts where !call.isPostponed: return finish(call, store: store, now: now)
             case .reads, .rates, .counts: count(call, store: store, now: now)
             }

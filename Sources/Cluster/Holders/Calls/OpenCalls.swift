@@ -50,6 +50,8 @@ final class OpenCall {
     @exclusivity(unchecked) var awaited: Int = 0
     /// Whether the log has said of its last operations that they must be sent again.
     var isPostponed: Bool = false
+    /// Whether it has gone to the log a second time, after this holder's own allowance was in its way.
+    var hasAskedAgain: Bool = false
     /// What was decided about its reservation, or about the end of one.
     var verdict: Decision?
     /// How the reservation has ended, if that is what it asks for.
@@ -76,6 +78,20 @@ final class OpenCall {
 
     /// Whether its answer is certain, whatever its remaining stages would say.
     var isOver: Bool { earlier != nil || verdict?.isAllowed == false || !refusing.isEmpty }
+
+    /// A call does not wait for a renewal that is on its way, and that may take its tokens first. If it has, this
+    /// readies the call to be counted once more, and returns true.
+    func forgetRefusalByOwnLoan() -> Bool {
+        guard !hasAskedAgain, earlier == nil, case let over = refusing, !over.isEmpty,
+            permits.allSatisfy({ $0.alone == nil }), over.allSatisfy({ permits[$0].account?.metOwnLoan == true })
+        else { return false }
+        for i in permits.indices where permits[i].isCounted {
+            permits[i].isCounted = false
+            permits[i].account?.isRefused = false
+        }
+        (hasAskedAgain, verdict) = (true, nil)
+        return true
+    }
 
     /// Whether it may only be replayed: see ``RequestedBucket/isForRepeats``.
     var onlyRecalls: Bool { id != nil && permits.contains(where: \.request.bucket.isForRepeats) }

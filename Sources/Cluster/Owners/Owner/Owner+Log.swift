@@ -134,7 +134,8 @@ extension Owner {
     }
 
     mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
-        guard let at = batches.inFlight.firstIndex(where: { $0.number == number }) else { return }  // it was proposed twice
+        // Expected: it may have been proposed twice.
+        guard let at = batches.inFlight.firstIndex(where: { $0.number == number }) else { return }
         // The batches that it has overtaken are probably lost, and later bounds wait for theirs.
         for i in 0..<at where batches.inFlight[i].proposedAt <= batches.inFlight[at].proposedAt {
             repeatBatch(at: i, now: now)

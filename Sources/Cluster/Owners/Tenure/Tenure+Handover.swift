@@ -92,7 +92,8 @@ extension Tenure {
         update(bucket, axis: axis)
     }
 
-    /// Counts the spans of earlier tenures as spent if `time` cannot come back without them, and if nobody can spend them any more.
+    /// Counts the spans of earlier tenures as spent if `time` cannot come back without them, and if nobody can spend
+    /// them any more.
     /// Their holders settle nothing with a later tenure.
     mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
         guard axis >= earlier.spendableUntil, spentTime(of: bucket, axis: axis) < time,

@@ -3,8 +3,8 @@ import MillraceLimiterCore
 
 /// The holders that go short of one key's rate. They share it by their weights (design, "In the log").
 ///
-/// Each has a score: the virtual time that it has got, divided by its weight. A part of the bucket is closed to a holder
-/// that is ahead of another one. So the other one finds tokens first, and no refill is lost.
+/// Each has a score: the virtual time that it has got, divided by its weight. A part of the bucket is closed to a
+/// holder that is ahead of another one. So the other one finds tokens first, and no refill is lost.
 struct Shares: Sendable {
     struct Member: Sendable {
         var holder: UInt64
