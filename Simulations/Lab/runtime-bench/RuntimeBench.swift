@@ -1,0 +1,51 @@
+import MillraceBasics
+import MillraceLimiterCore
+
+/// Makes calls to the runtimes of three nodes, without sockets, disks or threads. It builds quickly, and each run does
+/// the same, so a count of its instructions has no noise (docs/internals/benchmarks.md).
+@main
+struct RuntimeBench {
+    private let load: BenchLoad
+    private let keys: [[UInt8]]
+    /// The calls that reach the three nodes together.
+    private let depth: Int
+    private let nodes: BenchNodes
+    private var made: UInt64 = 0
+
+    /// The cluster gets 100,000 calls a second.
+    private static let timePerCall: Int64 = 10_000
+    private static let measuredCalls: Int = 20_000
+
+    static func main() throws {
+        let words: [String] = Array(CommandLine.arguments.dropFirst())
+        guard words.count == 3, let load = BenchLoad(rawValue: words[0]), let keys = Int(words[1]),
+            let depth = Int(words[2]), (1...10_000_000).contains(keys), (1...10_000).contains(depth)
+        else {
+            let loads: String = BenchLoad.allCases.map(\.rawValue).joined(separator: "|")
+            return print("usage: runtime-bench \(loads) KEYS DEPTH, such as: runtime-bench both 100000 48")
+        }
+        var bench = RuntimeBench(
+            load: load, keys: (0..<keys).map { Array("user:\($0)".utf8) }, depth: depth,
+            nodes: try BenchNodes(rules: [load.rule()]))
+        try bench.call(keys) { $0 }
+        let time: Duration = try ContinuousClock().measure { try bench.measuredPart() }
+        try bench.nodes.wait(1_000_000_000)
+        print("\(measuredCalls) calls, each \(Int(time / measuredCalls / .nanoseconds(1))) ns")
+        print("with the first call of each key: \(bench.nodes.answers.allowed) of \(bench.made) allowed")
+    }
+
+    /// A profiler finds it by its name.
+    @inline(never)
+    private mutating func measuredPart() throws { try call(RuntimeBench.measuredCalls, SplitMix64.mix) }
+
+    /// `pick` turns the number of a call into that of its key.
+    private mutating func call(_ count: Int, _ pick: (UInt64) -> UInt64) throws {
+        for i in 1...count {
+            let (number, key): (UInt64, [UInt8]) = (made, keys[Int(pick(made) % UInt64(keys.count))])
+            nodes.call(at: i) { load.call(number, key: key, in: $0) }
+            made += 1
+            if i % depth == 0 { try nodes.wait(Int64(depth) * RuntimeBench.timePerCall) }
+        }
+        try nodes.wait(0)
+    }
+}
