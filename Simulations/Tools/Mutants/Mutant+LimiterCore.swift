@@ -57,7 +57,7 @@ extension Mutant {
             "The tokens that a call for several permits has used go back (design, section 5).",
             .expression(
                 "time", becomes: "0",
-                within: "SettledReservation(bucket: rate, key: key, span: span, used: time)",
+                within: "SettledAllowance(bucket: rate, key: key, span: span, used: time)",
                 in: heldTokens)),
         Mutant(
             "limiter.returns-and-keeps",

@@ -21,8 +21,8 @@ struct Demand {
         updatedAt = now
     }
 
-    /// Whether a request has ever counted. Spending from the table keeps demand up, but must not start it: charges and
-    /// reservations also spend there, from what a reservation has just put back.
+    /// Whether a request has ever counted. Spending from the table keeps demand up, but must not start it: charges
+    /// also spend there.
     var hasBegun: Bool { level > 0 || asked > .zero }
 
     /// Whether next to nothing has been asked for lately.

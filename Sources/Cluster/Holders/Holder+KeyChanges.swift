@@ -50,7 +50,7 @@ extension Holder {
         } else {
             settleSpent(of: id, returnsRest: true, store: store, now: now)
         }
-        store.withTable(for: id) { $0.forget(id, isReset: isReset, now: now) }
+        store.withTable(for: id) { $0.forget(id) }
         // The answer to a report in flight may have been made before the change.
         for i in conversations.indices where conversations[i].outstanding != nil {
             conversations[i].outdated.insert(id)

@@ -1,8 +1,8 @@
 package import MillraceLimiterCore
 
-// A holder settles the spent parts of an allowance like reservations that were used up, and returns the rest when the
-// key has gone quiet. An owner can only close the gap that the rest leaves if it knows that the spans above are spent.
-// It also needs to know them where callers may give tokens back.
+// A holder tells the owner which parts of an allowance are spent, and returns the rest when the key has gone quiet. An
+// owner can only close the gap that the rest leaves if it knows that the spans above are spent. It also needs to know
+// them where callers may give tokens back.
 
 extension Holder {
     /// Whether the owner should hear what is spent of a bucket's allowances, however soon they expire.
@@ -81,7 +81,7 @@ extension Holder {
 
     /// Settles a span that is no longer in the table.
     mutating func settle(_ span: HeldSpan, used: Int64, of loan: Loans.Loan, now: ClockTime) {
-        settle(SettledReservation(bucket: loan.bucket, key: loan.key, span: span, used: used), now: now)
+        settle(SettledAllowance(bucket: loan.bucket, key: loan.key, span: span, used: used), now: now)
     }
 
     /// Returns all loans, and asks for no more, because this holder is about to leave.
@@ -89,10 +89,10 @@ extension Holder {
         if borrows { accounts.nextReview = now }
         borrows = false
         for id in loans.all { settleSpent(of: id, returnsRest: true, store: store, now: now) }
-        settle([], now: now)
+        noteDueSettlements()
     }
 
-    /// Whether owners have heard of all loans, reservations and turns that have ended, and no allowance is coming.
+    /// Whether owners have heard of all loans and turns that have ended, and no allowance is coming.
     package var hasReturnedAll: Bool {
         loans.isEmpty && !hasAccountLoans && hasReturnedTurns
             && conversations.allSatisfy { conversation in

@@ -3,18 +3,18 @@ package import MillraceLimiterCore
 // Spans of allowances, on their way back to the owner. From there, any node can use them.
 
 extension Holder {
-    /// Records the reservations that have ended since the last tick. Pending settlements make a report due.
-    mutating func settle(_ reservations: [SettledReservation], now: ClockTime) {
-        for reservation in reservations { settle(reservation, now: now) }
+    /// Makes a report due to each owner for which settlements wait.
+    mutating func noteDueSettlements() {
         for i in conversations.indices { conversations[i].isSettlementDue = !conversations[i].settled.isEmpty }
     }
 
-    mutating func settle(_ reservation: SettledReservation, now: ClockTime) {
-        guard let owner = owners[reservation.bucket.range] else { return }
+    /// Keeps a span for the next report to its owner.
+    mutating func settle(_ allowance: SettledAllowance, now: ClockTime) {
+        guard let owner = owners[allowance.bucket.range] else { return }
         let i = conversation(with: owner, now: now)
         // Spans that were used up leave room for those that bring tokens back.
-        let limit = reservation.rest.time > 0 ? Holder.maximumSettled : Holder.maximumSettled / 2
-        if conversations[i].settled.count < limit { conversations[i].settled.append(reservation) }
+        let limit = allowance.rest.time > 0 ? Holder.maximumSettled : Holder.maximumSettled / 2
+        if conversations[i].settled.count < limit { conversations[i].settled.append(allowance) }
     }
 
     /// Keeps requests that read or give back from overtaking their buckets' settlements. So after a read, the
@@ -27,7 +27,6 @@ extension Holder {
         where conversations[i].queue[k].followsSettlements {
             let waiting = conversations[i].queue[k]
             let (id, range) = (waiting.request.bucket.id, waiting.request.bucket.range)
-            for settled in store.withTable(for: id, { $0.takeSettled() }) { settle(settled, now: now) }
             if waiting.needsLoanBack { settleSpent(of: id, returnsRest: true, store: store, now: now) }
             if reading(of: range, in: i) == nil { unread.insert(id) }
         }
@@ -54,10 +53,10 @@ extension Holder {
         guard bracket.epoch == epoch else { return }
         let held = HeldSpan(
             start: span.start, end: span.end, base: bracket.base, tag: bracket.tag, generation: brackets.generation)
-        settle(SettledReservation(bucket: bucket, key: key, span: held, used: span.used), now: now)
+        settle(SettledAllowance(bucket: bucket, key: key, span: held, used: span.used), now: now)
     }
 
-    /// Adds the ended reservations that wait for this owner, as many as fit.
+    /// Adds the settlements that wait for this owner, as many as fit.
     mutating func reportSettled(_ i: Int, in items: inout [ReportItem], now: ClockTime) {
         conversations[i].isSettlementDue = false
         guard !conversations[i].settled.isEmpty else { return }
@@ -91,7 +90,7 @@ extension Holder {
 }
 
 extension Holder.Waiting {
-    /// Whether the owner should hear of its bucket's ended reservations first.
+    /// Whether the owner should hear of its bucket's settlements first.
     fileprivate var followsSettlements: Bool { !wasHeldBack && (request.cost == 0 || needsLoanBack) }
     /// Whether the owner should have all that this holder has borrowed of its bucket.
     fileprivate var needsLoanBack: Bool {

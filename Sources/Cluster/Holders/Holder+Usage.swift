@@ -59,11 +59,10 @@ extension Holder {
         }
     }
 
-    /// Collects what this process's callers have used, and their ended reservations.
+    /// Collects what this process's callers have used.
     mutating func collectUsage(store: some AllowanceStore, now: ClockTime) {
         let scaled = drift.longest(now.ns)
         var usage: [AllowanceTable.Usage] = []
-        var ended: [SettledReservation] = []
         var returned: [(view: AccountView, tokens: Int64)] = []
         for id in loans.due(at: now) { settleSpent(of: id, returnsRest: true, store: store, now: now) }
         store.withEachTable { table in
@@ -72,7 +71,6 @@ extension Holder {
             // This comes first, so that the records with usage are still there below.
             table.clear(4, scaled: scaled)
             if table.hasUsage { table.takeUsage(limit: Report.maximumItems, scaled: scaled) { usage.append($0) } }
-            ended += table.takeSettled()
             if !table.accounts.returned.isEmpty { returned += table.accounts.returned.takeAll() }
         }
         sendReturned(returned, now: now)
@@ -94,6 +92,6 @@ extension Holder {
             }
             report(use, in: entry.bucket.range, now: now)
         }
-        settle(ended, now: now)
+        noteDueSettlements()
     }
 }

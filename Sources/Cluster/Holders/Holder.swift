@@ -27,9 +27,9 @@ public struct Holder: ~Copyable {
         var queued = BucketFilter()
         /// Buckets with usage for the next report.
         var usage: [AllowanceTable.Usage] = []
-        /// Reservations that have ended, for the next reports.
-        var settled: [SettledReservation] = []
-        /// Whether the ended reservations need a report of their own. That happens at most once per tick.
+        /// The settlements for the next reports.
+        var settled: [SettledAllowance] = []
+        /// Whether they need a report of their own. That happens at most once per tick.
         var isSettlementDue = false
         /// The readings of the last answer. There are none after a report was given up.
         var readings: [AxisReading] = []
@@ -141,8 +141,8 @@ public struct Holder: ~Copyable {
     package static let operatorSink = -2
     /// The sink of the calls that embedded clients have passed to their node.
     package static let callSink: Int = -3
-    /// The maximum number of ended reservations that wait for the next report to an owner. The unused tokens of further
-    /// reservations are lost.
+    /// The maximum number of settlements that wait for the next report to an owner. The unused tokens of further ones
+    /// are lost.
     static let maximumSettled = 16_384
     /// The maximum number of buckets whose usage waits for the next report to an owner.
     static let maximumUsage = Report.maximumItems

@@ -183,7 +183,7 @@ extension ReportItem {
             writer.write(settlement.asOf.axis.ns)
             precondition(
                 settlement.spans.count <= Settlement.maximumSpans,
-                "\(settlement.spans.count) settled reservations; peers accept \(Settlement.maximumSpans)")
+                "\(settlement.spans.count) settled spans; peers accept \(Settlement.maximumSpans)")
             writer.write(UInt8(settlement.spans.count))
             for span in settlement.spans {
                 writer.write(span.start.ns)

@@ -54,7 +54,7 @@ public struct ItemName: Hashable, Sendable {
     }
 }
 
-/// Reservations of a bucket that have ended.
+/// The spans of a bucket that its holder no longer has, and how much of each was used.
 public struct Settlement: Hashable, Sendable {
     /// The range's reading in the owner's last answer in this conversation.
     ///
@@ -73,14 +73,14 @@ public struct Settlement: Hashable, Sendable {
 
     func validate(in range: RangeID) throws(InvalidValue) {
         if spans.isEmpty || spans.count > Settlement.maximumSpans {
-            throw InvalidValue("\(spans.count) reservations in a settlement")
+            throw InvalidValue("\(spans.count) spans in a settlement")
         }
         if asOf.range != range || !asOf.axis.isReading { throw InvalidValue("a settlement as of \(asOf)") }
         for span in spans {
             guard AxisSpan(start: span.start, end: span.end).isPossible,
                 (0...span.end - span.start).contains(span.used)
             else {
-                throw InvalidValue("a reservation from \(span.start) to \(span.end), of which \(span.used) were used")
+                throw InvalidValue("a span from \(span.start) to \(span.end), of which \(span.used) were used")
             }
         }
     }
@@ -107,7 +107,7 @@ public struct ReportItem: Hashable, Sendable {
     /// weight of its unsatisfied clients and callers.
     public var weight: UInt32 = 1
     public var waiting: ShortList<WaitingGroup>
-    /// Reservations that have ended; nil if there are none.
+    /// The spans that were spent or go back; nil if there are none.
     public var settlement: Settlement?
     /// They concern any keys of its range. From nodes only, and from log format 12 on.
     package var refunds: [Refund] = []

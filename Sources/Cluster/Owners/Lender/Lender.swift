@@ -193,7 +193,7 @@ public struct Lender: ~Copyable {
             // There is no bracket if this node has never heard the range's owner.
             guard let bracket = holder.bracket(of: item.range) else { continue }
             let known = needsAccount ? nil : Lender.tat(of: item, store: store, scaled: scaled)
-            // A client needs a reading to settle a reservation, even if this node knows nothing of the bucket.
+            // A client needs a reading to settle an allowance, even if this node knows nothing of the bucket.
             if seenRanges & item.range.bit == 0 {
                 seenRanges |= item.range.bit
                 readings.append(

@@ -5,7 +5,7 @@ import MillraceLimiterCore
 /// (docs/internals/proof.md, "Tokens that come back").
 ///
 /// Adjacent parts are merged, and the spent time of the later part moves down into the free time before it. So a new
-/// reservation can fit even if each earlier one left only a little.
+/// request can fit even if each earlier one left only a little.
 struct ReturnedSpans {
     /// A span of a bucket's virtual time that no holder has. It is spent up to ``free``.
     struct Part: Equatable {
@@ -148,20 +148,6 @@ struct ReturnedSpans {
         let span = ReturnedSpans.cut(time, from: &list, at: i, upTo: limit)
         store(list.filter { $0.start < $0.end }, of: id, at: axis)
         return span.start
-    }
-
-    /// Takes out up to `time` nanoseconds of the free time before `limit`, the earliest first, in any number of spans.
-    mutating func takePieces(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> [AxisSpan] {
-        var list = parts(of: id, at: axis)
-        var (pieces, left) = ([AxisSpan](), time)
-        for i in list.indices {
-            let length = min(left, min(list[i].end, limit) - max(list[i].free, axis))
-            guard length > 0 else { continue }
-            pieces.append(ReturnedSpans.cut(length, from: &list, at: i, upTo: limit))
-            left -= length
-        }
-        store(list.filter { $0.start < $0.end }, of: id, at: axis)
-        return pieces
     }
 
     /// Takes a span from the end of a part, so that the rest stays next to what is spent.

@@ -30,25 +30,6 @@ extension AllowanceStore {
         return refusal(.short(view, spent: spent - cost), of: cost, by: account, drift: drift, now: now)
     }
 
-    /// Takes tokens out of the account's allowance and the rate's, to be spent or put back.
-    func hold(account: RequestedBucket, key: [UInt8], cost: Int64, drift: DriftBound, now: ClockTime) -> HeldTokens? {
-        let finding: AccountAllowances.Finding = withTable(for: account.id) {
-            $0.accounts.take(cost, of: account, now: now)
-        }
-        guard case .taken(let view, let spent) = finding else { return nil }
-        var held = HeldTokens(bucket: account, key: key, cost: cost, since: now, takenAt: now)
-        held.decision = view.loggedRate(admitting: cost, as: account, after: spent, now: now)
-        if let rate = view.rate(for: account) {
-            guard let ofRate = hold(rate, key: key, cost: cost, drift: drift, now: now)?.held else {
-                withTable(for: account.id) { $0.accounts.putBack(cost, of: view) }
-                return nil
-            }
-            (held.span, held.decision) = (ofRate.span, ofRate.decision)
-        }
-        held.decision = view.decision(after: spent, tokens: cost, rate: held.decision, now: now)
-        return held
-    }
-
     /// The decision about a request that the account or its rate would certainly refuse; nil if it may pass.
     func refusal(of cost: Int64, account: RequestedBucket, drift: DriftBound, now: ClockTime) -> Decision? {
         guard cost > 0 else { return nil }
@@ -102,7 +83,7 @@ extension AllowanceStore {
     }
 
     /// Admits a request from a token bucket's allowance, and refuses none.
-    private func decideFromAllowance(_ rate: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime)
+    func decideFromAllowance(_ rate: RequestedBucket, cost: Int64, drift: DriftBound, now: ClockTime)
         -> Decision?
     {
         var rate: RequestedBucket = rate

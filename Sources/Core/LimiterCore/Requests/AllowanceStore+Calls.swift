@@ -46,11 +46,9 @@ extension AllowanceStore {
     private func pay(_ cost: Int64, to bucket: RequestedBucket, key: [UInt8], drift: DriftBound, now: ClockTime)
         -> Decision?
     {
-        guard let (held, decision) = hold(bucket, key: key, cost: cost, drift: drift, now: now) else { return nil }
-        var tokens: HeldTokens = held
-        tokens.purpose = .charge
-        tokens.settle(used: cost, on: self, drift: drift, now: now)
-        return decision
+        let permit = JointCall.Permit(bucket: bucket, key: key, cost: cost)
+        guard case .admitted(let decisions) = spend([permit], as: .charge, drift: drift, now: now) else { return nil }
+        return decisions[0]
     }
 }
 

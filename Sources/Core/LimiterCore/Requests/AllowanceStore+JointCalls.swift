@@ -1,3 +1,11 @@
+/// What allowances have made of the permits of a call.
+enum Spending {
+    case admitted([Decision])
+    /// They have the tokens of all permits but this one. Nothing was spent.
+    case lacksOnly(Int)
+    case unknown
+}
+
 extension AllowanceStore {
     /// Decides a call for several permits on the caller's thread; nil if the runtime must.
     ///
@@ -7,27 +15,75 @@ extension AllowanceStore {
         _ joint: JointCall, describesAll: Bool = false, drift: DriftBound, now: ClockTime
     ) -> (decision: Decision, answer: JointAnswer)? {
         guard joint.kind == .acquire else { return nil }
-        var missing: Int = 0
-        var held: [HeldTokens] = []
-        for (i, permit) in joint.permits.enumerated() where i <= held.count + 1 {
-            if let (tokens, _) = hold(permit.bucket, key: permit.key, cost: permit.cost, drift: drift, now: now) {
-                held.append(tokens)
+        switch spend(joint.permits, drift: drift, now: now) {
+        case .admitted(let decisions):
+            let answer = JointAnswer(decisions, refusing: [])
+            return (decisions[answer.deciding], answer)
+        case .lacksOnly(let i): return describesAll ? nil : refusal(of: joint, by: i, drift: drift, now: now)
+        case .unknown: return nil
+        }
+    }
+
+    /// Spends the tokens of all permits from allowances, or none. Those of accounts can go back, so they come first.
+    /// Those of an owner cannot, so they come last, and only one permit may need them.
+    func spend(_ permits: [JointCall.Permit], as purpose: Purpose = .take, drift: DriftBound, now: ClockTime)
+        -> Spending
+    {
+        var taken: [(view: AccountView, spent: Int64)?] = Array(repeating: nil, count: permits.count)
+        var (atOwners, lacking): ([(permit: Int, rate: RequestedBucket)], [Int]) = ([], [])
+        for (i, permit) in permits.enumerated() where lacking.count < 2 {
+            let (bucket, cost): (RequestedBucket, Int64) = (permit.bucket, permit.cost)
+            if cost <= 0 || bucket.time(of: cost) == nil {
+                lacking.append(i)
+            } else if !bucket.asksAccount {
+                atOwners.append((i, bucket))
+            } else if case .taken(let view, let spent) = withTable(
+                for: bucket.id, { $0.accounts.take(cost, of: bucket, now: now) })
+            {
+                taken[i] = (view, spent)
+                if let rate = view.rate(for: bucket) { atOwners.append((i, rate)) }
             } else {
-                missing = i
+                lacking.append(i)
             }
         }
-        let isAdmitted: Bool = held.count == joint.permits.count
-        for tokens in held {
-            tokens.settle(used: isAdmitted ? tokens.cost : 0, on: self, drift: drift, now: now)
+        var byOwner: Decision?
+        if lacking.isEmpty, atOwners.count == 1, case let (i, rate) = atOwners.removeLast() {
+            byOwner = decideFromAllowance(rate, cost: permits[i].cost, drift: drift, now: now)
+            if byOwner == nil { lacking.append(i) }
         }
-        guard isAdmitted else {
-            let mayRefuse: Bool = !describesAll && held.count + 1 == joint.permits.count
-            return mayRefuse ? refusal(of: joint, by: missing, drift: drift, now: now) : nil
+        guard lacking.isEmpty, atOwners.isEmpty else {
+            for case (let permit, let (view, _)?) in zip(permits, taken) {
+                withTable(for: permit.bucket.id) { $0.accounts.putBack(permit.cost, of: view) }
+            }
+            return lacking.count == 1 && atOwners.isEmpty ? .lacksOnly(lacking[0]) : .unknown
         }
-        var decisions: [Decision] = held.map { $0.decision! }
-        for i in held.indices { decisions[i].omitAccount(ifUnusedBy: held[i].bucket) }
-        let answer = JointAnswer(decisions, refusing: [])
-        return (answer.decisions[answer.deciding], answer)
+        return .admitted(zip(permits, taken).map { admit($0, as: purpose, from: $1, byOwner: byOwner, now: now) })
+    }
+
+    /// Counts and reports a permit whose tokens are spent, and returns its decision.
+    private func admit(
+        _ permit: JointCall.Permit, as purpose: Purpose, from account: (view: AccountView, spent: Int64)?,
+        byOwner: Decision?, now: ClockTime
+    ) -> Decision {
+        let (bucket, cost): (RequestedBucket, Int64) = (permit.bucket, permit.cost)
+        var decision: Decision
+        if let (view, spent) = account {
+            // An owner's bucket has counted its own admission.
+            if view.rate == nil {
+                withTable(for: bucket.id) { $0.decisions.noteAllowed(bucket.ruleIndex, bucket.ruleHash) }
+            }
+            let rate: Decision? =
+                view.rate == nil ? view.loggedRate(admitting: cost, as: bucket, after: spent, now: now) : byOwner
+            decision = view.decision(after: spent, tokens: cost, rate: rate, now: now)
+        } else {
+            decision = byOwner!
+        }
+        if bucket.isWatched {
+            tell(
+                WatchedRequest(bucket, key: permit.key, cost: cost, purpose: purpose, decision: decision, arrived: now))
+        }
+        decision.omitAccount(ifUnusedBy: bucket)
+        return decision
     }
 
     private func refusal(of joint: JointCall, by i: Int, drift: DriftBound, now: ClockTime) -> (Decision, JointAnswer)?

@@ -61,8 +61,6 @@ public struct Decision: Equatable, Sendable {
 
     /// A node that stops still answers the requests whose turn comes within this time, in nanoseconds.
     package static let shortWait: Int64 = 500_000_000
-    /// How late a caller may come that obeys a retry time, since most protocols round that up to whole seconds.
-    package static let retryPrecision: Int64 = 1_000_000_000
 
     public init(
         outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,

@@ -9,15 +9,12 @@ public protocol AllowanceStore {
     /// Records that tokens were spent from an allowance. `clock` is the reading used for the decision. Only the tests'
     /// decision log needs this.
     func spent(_ cost: Int64, of bucket: borrowing RequestedBucket, at clock: ClockTime)
-    /// Records which span those tokens had, if they were held first. Only the simulator needs this.
-    func spent(_ span: HeldSpan, of bucket: RequestedBucket)
     /// Reports a decided request to its bucket's watchers.
     func tell(_ request: WatchedRequest)
 }
 
 extension AllowanceStore {
     public func spent(_ cost: Int64, of bucket: borrowing RequestedBucket, at clock: ClockTime) {}
-    public func spent(_ span: HeldSpan, of bucket: RequestedBucket) {}
     public func tell(_ request: WatchedRequest) {}
 
     /// Decides from the allowances if that is possible; nil means that the owner has to be asked, with a ``Call``.

@@ -25,8 +25,8 @@ public struct HeldSpan: Hashable, Sendable, BitwiseCopyable {
     @inlinable package static var longLife: Int64 { 2_000_000_000 }
 }
 
-// Taking spans out of the table, to lend them or to hold them until it is clear whether they are needed. This works
-// exactly like spending: the span starts at the same `x`, and the table no longer has it.
+// Taking spans out of the table, to lend them to clients. This works exactly like spending: the span starts at the same
+// `x`, and the table no longer has it.
 
 extension AllowanceTable {
     /// What the table knows of a bucket as a whole.
@@ -96,17 +96,6 @@ extension AllowanceTable {
         return nil
     }
 
-    /// Takes out the span of a request for `cost` tokens, and admits it; nil if no span has enough left.
-    package mutating func hold(
-        _ cost: Int64, taking time: Int64, of bucket: RequestedBucket, scaled: Int64
-    ) -> (span: HeldSpan, decision: Decision)? {
-        guard let span = take(bucket.id, from: time, to: time, unit: bucket.terms.emissionInterval, scaled: scaled),
-            let standing = standing(bucket.id, scaled: scaled)
-        else { return nil }
-        let tat = AxisTime(ns: max(standing.lastTat.ns, standing.axis.ns) - standing.held)
-        return (span, bucket.decision(allowed: true, cost: cost, tat: tat, at: standing.axis))
-    }
-
     /// Puts back a span that was taken out of this table, or a part of it. Returns false if there was no room.
     public mutating func putBack(_ span: HeldSpan, of id: BucketID, scaled: Int64) -> Bool {
         guard span.end > span.start else { return true }
@@ -147,12 +136,5 @@ extension AllowanceTable {
     public mutating func forgetRefusal(of id: BucketID) {
         guard let at = table.find(id), table[at].refused > 0 else { return }
         table[at].refused -= 1
-    }
-
-    /// Counts tokens that were taken out as used.
-    public mutating func noteUse(of tokens: Int64, _ id: BucketID) {
-        // The record may have been removed. No promise depends on usage.
-        guard let at = table.find(id) else { return }
-        noteUse(at, id, tokens)
     }
 }

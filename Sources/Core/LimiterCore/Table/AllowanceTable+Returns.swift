@@ -16,7 +16,7 @@ extension AllowanceTable {
     }
 
     /// Takes the bucket's `tat` from an answer although it may be lower than the last one: some of the bucket's tokens
-    /// are reserved or have come back.
+    /// are lent or have come back.
     public mutating func expectReturns(of id: BucketID, tat: AxisTime, scaled: Int64) {
         guard let at = table.find(id) else { return }
         table[at].tat = tat.ns
@@ -34,34 +34,16 @@ extension AllowanceTable {
         table[at].heard = AllowanceTable.moment(scaled + Int64(254 - AllowanceTable.lifetime) << 27)
     }
 
-    /// Records tokens that go back to their owner with the next report.
-    mutating func settle(_ reservation: SettledReservation) {
-        guard reservation.span.generation == generation, settled.count < AllowanceTable.maximumSettled else { return }
-        settled.append(reservation)
-    }
-
-    /// Records a span that was used up, if it may lie above tokens that come back. The owner can close the gap that
-    /// those leave only if it knows that.
-    mutating func settle(spent: SettledReservation, scaled: Int64) {
-        let span = spent.span
-        guard span.end.ns - (span.base &+ scaled) > HeldSpan.longLife else { return }
-        // The requests for a busy key take one span after the other.
-        for i in settled.indices.suffix(4) where settled[i].bucket.id == spent.bucket.id {
-            let last = settled[i].span
-            guard last.end == span.start, last.tag == span.tag, settled[i].used == last.time else { continue }
-            (settled[i].span.end, settled[i].used) = (span.end, last.time + span.time)
-            return
+    /// Drops a bucket's allowances and its known `tat`, because its key was reset or blocked.
+    package mutating func forget(_ id: BucketID) {
+        guard let at = table.find(id) else { return }
+        (table[at].end, table[at].tat) = (table[at].start, AxisTime.never.ns)
+        var index: UInt16 = table[at].extra
+        while index != 0 {
+            extras[Int(index) - 1].end = AxisTime.never.ns
+            index = extras[Int(index) - 1].next
         }
-        if settled.count < AllowanceTable.maximumSettled / 2 { settle(spent) }
     }
-
-    /// Whether a span is queued to go back to its owner; for the simulator.
-    package func isSettled(_ span: HeldSpan, of id: BucketID) -> Bool {
-        settled.contains { $0.bucket.id == id && $0.span.start <= span.start && span.end <= $0.span.end }
-    }
-
-    /// Returns the reservations that have ended since the last call.
-    public mutating func takeSettled() -> [SettledReservation] { settled.isEmpty ? [] : settled.takeAll() }
 
     /// Takes out what is left of a span, to return it to its owner. Nil if nothing is left, or if it lies in the middle
     /// of another one.

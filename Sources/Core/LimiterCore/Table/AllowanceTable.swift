@@ -93,8 +93,6 @@ public struct AllowanceTable: ~Copyable, Sendable {
     public var decisions = DecisionCounts()
     /// The allowances of quotas.
     package var accounts = AccountAllowances()
-    /// When buckets were last reset or blocked: see ``forget(_:isReset:now:)``.
-    var forgotten: [BucketID: (at: ClockTime, resetAt: ClockTime?)] = [:]
     /// How many times everything was discarded.
     var generation: UInt32 = 0
     /// The drift-adjusted clock until which it decides. A process that was paused must first return what is overdue.
@@ -104,11 +102,6 @@ public struct AllowanceTable: ~Copyable, Sendable {
     private var dirty: [BucketID]
     private var firstDirty = 0
     private var dirtyCount = 0
-    /// Reservations that have ended, for the next report.
-    var settled: [SettledReservation] = []
-    /// The maximum number of ended reservations that wait for the next report. The unused tokens of further
-    /// reservations are lost.
-    public static let maximumSettled = 1_024
 
     /// An empty shard for at most `capacity` buckets. It grows when records are installed, never during a decision.
     /// A small table stays in the processor's cache, so looking up a quiet key is fast.
@@ -135,7 +128,7 @@ public struct AllowanceTable: ~Copyable, Sendable {
 
     /// Whether it has no buckets, and nothing to report.
     @inline(__always)
-    public var isEmpty: Bool { table.count == 0 && dirtyCount == 0 && settled.isEmpty && accounts.returned.isEmpty }
+    public var isEmpty: Bool { table.count == 0 && dirtyCount == 0 && accounts.returned.isEmpty }
 
     /// Whether the bucket has a record.
     public func contains(_ id: BucketID) -> Bool { table.find(id) != nil }
@@ -428,7 +421,6 @@ public struct AllowanceTable: ~Copyable, Sendable {
     public mutating func discardAll() {
         generation &+= 1
         table.removeAll()
-        settled = []
         // Their tokens can still go back, since that needs no clock.
         accounts.expireAll()
         firstDirty = 0

@@ -1,4 +1,4 @@
-/// The span of a reservation that has ended. Its first part was used; the owner can hand out the rest again.
+/// A span of an allowance that goes back. Its first part was used; the owner can hand out the rest again.
 public struct SettledSpan: Hashable, Sendable, BitwiseCopyable {
     public var start: AxisTime
     public var end: AxisTime
@@ -12,12 +12,10 @@ public struct SettledSpan: Hashable, Sendable, BitwiseCopyable {
     }
 }
 
-/// A reservation that has ended, a permit of a refused request, or a part of an allowance. The next report tells its
-/// owner how much of it was used.
-public struct SettledReservation: Sendable {
+/// A part of an allowance that its holder no longer has. The next report tells its owner how much of it was used.
+public struct SettledAllowance: Sendable {
     public var bucket: RequestedBucket
     public var key: [UInt8]
-    /// All that was reserved.
     public var span: HeldSpan
     /// The virtual time that was used, in nanoseconds.
     public var used: Int64
