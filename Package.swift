@@ -157,6 +157,7 @@ let simulations: [Target] = [
     program(
         "Simulations/Tools/simulate", "MillraceElections", "MillraceModelRuns", "MillraceMutants", "MillraceStrategies",
         "MillraceTrafficReplay", "MillraceWorkloadFiles", argumentParser),
+    program("Simulations/Lab/runtime-bench", "MillraceNodeRuntime"),
     .target(name: "CMillraceTableWalk", path: "Simulations/Lab/CTableWalk"),
     program(
         "Simulations/Lab/millrace-lab", "CMillraceTableWalk", "MillraceCommandLineSupport", "MillraceClient",

@@ -19,7 +19,9 @@ enum BenchLoad: String, CaseIterable {
     func rule() throws -> Rule {
         let rule = try Rule(name: "bench", limit: Limit(tokens: 10, per: BenchLoad.second, burst: 1_000))
         guard self == .plans else { return try rule.with(quotas: [Quota(tokens: 10_000, per: .calendar(.month))]) }
-        return try rule.with(plans: [Plan(name: "pro", limit: Limit(tokens: 100, per: 60 * BenchLoad.second, burst: 100))])
+        return try rule.with(plans: [
+            Plan(name: "pro", limit: Limit(tokens: 100, per: 60 * BenchLoad.second, burst: 100))
+        ])
     }
 
     /// The call with this number.

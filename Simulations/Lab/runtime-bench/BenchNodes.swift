@@ -105,5 +105,7 @@ final class BenchNodes {
         if let image = node.outputs.image.take() { node.runtime.encoded(EncodedImage(image)) }
     }
 
-    private func count(_ decision: Decision) { answers = (answers.all + 1, answers.allowed + (decision.isAllowed ? 1 : 0)) }
+    private func count(_ decision: Decision) {
+        answers = (answers.all + 1, answers.allowed + (decision.isAllowed ? 1 : 0))
+    }
 }

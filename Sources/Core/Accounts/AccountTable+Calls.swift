@@ -84,7 +84,7 @@ extension AccountTable {
             }
             ruling.rate = nil
             store(ruling, about: request)
-            if permits[i].cost > 0, tried[i].refusal != .blocked { putRateInForce(for: permits[i], drift: drift) }
+            if permits[i].cost > 0, ruling.answer.refusal != .blocked { putRateInForce(for: permits[i], drift: drift) }
         }
         for i in permits.indices {
             // Under two plans, credits may pay for less than the sums say.

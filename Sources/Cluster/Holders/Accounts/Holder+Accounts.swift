@@ -263,6 +263,10 @@ extension Holder {
         {
             view.discount(borrowed: own.view.answer.lent)
         }
+        if let own = accounts.open[at: at].loan?.view.answer.lent, own > 0, answer.rate?.lent ?? 0 > 0 {
+            let rest: Int64 = store.withTable(for: account.id) { $0.accounts.byAccount[account.id]?.tokens ?? 0 }
+            view.discount(spentOfRate: max(0, own - rest))
+        }
         let hasTokens: Bool = asked.isOfCall && accounts.open[at: at].loan?.view.answer.lent ?? 0 > 0
         decide(asked, by: view, besideLoan: hasTokens, now: now)
         // A call has left its permit's allowance alone if that had enough.

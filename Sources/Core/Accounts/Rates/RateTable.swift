@@ -10,7 +10,7 @@ struct RateTable: Sendable {
     private var pledges: [BucketID: Pledges] = [:]
     private var pledgeCount: Int = 0
     /// The number of cells that this replica has of each rule.
-    private var cellsByRule: [UInt64: Int] = [:]
+    private var cellsByRule = WorkTable<UInt64, Int>()
     /// The rules that have changed since the last batch. Their keys get their new rates with the next one, because
     /// only a batch has a time.
     var changedRules: Set<UInt64> = []

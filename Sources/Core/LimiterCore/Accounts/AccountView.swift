@@ -34,6 +34,12 @@ package final class AccountView: @unchecked Sendable {
     /// Counts so many tokens no longer as borrowed. Nobody else may have the view yet.
     package func discount(borrowed tokens: Int64) { answer.borrowed = max(0, answer.borrowed - tokens) }
 
+    /// Counts so many lent tokens of the rate as spent. Nobody else may have the view yet.
+    package func discount(spentOfRate tokens: Int64) {
+        guard let rate = answer.rate else { return }
+        answer.rate!.lent = max(0, rate.lent - TokenTime(rate.terms).time(ofReturned: tokens))
+    }
+
     /// Whether its requests take tokens from any quota.
     package var hasQuotas: Bool { !answer.windows.isEmpty }
 
