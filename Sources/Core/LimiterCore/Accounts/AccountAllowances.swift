@@ -81,9 +81,15 @@ extension AccountAllowances.Allowance {
         }
         let age: Int64 = now - until + view.answer.life
         // Only the log can give a turn.
-        let isOverRate: Bool =
+        var isOverRate: Bool =
             account.maximumWait == 0
             && view.answer.rate?.refuses(cost, by: account.priority, after: spent, age: age) == true
+        // A blocked key is refused anyway, but its rate may need a longer wait than its block.
+        if isBlocked, let rate = view.answer.rate, !isOverRate {
+            isOverRate =
+                rate.terms.time(of: cost, for: account.priority) == nil
+                || rate.staysShort(of: cost, by: account.priority, for: age + account.maximumWait)
+        }
         guard isBlocked || view.answer.allowsRefusals && (isOverRate || view.remaining(after: spent) < cost) else {
             return .short(view, spent: spent)
         }
