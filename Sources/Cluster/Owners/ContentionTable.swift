@@ -67,7 +67,8 @@ struct ContentionTable {
         /// unsatisfied.
         var closed: Int64 = 0
 
-        /// How much of that the holder may refuse by. More would lengthen its waits beyond the contention.
+        /// The part of ``closed`` by which the holder may refuse locally. More would lengthen its waits beyond the
+        /// contention.
         var shownClosed: Int64 { min(closed, 100_000_000) }
 
         /// The holder's part of `time` nanoseconds, rounded towards zero.

@@ -118,8 +118,8 @@ struct Conversations<Recipient: Sendable> {
     /// The number of verdicts and buckets that are kept to be repeated.
     var keptCount: Int { records.reduce(0) { $0 + $1.keptCount } }
 
-    /// Stops repeating things to the holders for which the most is kept, until the rest fits. If they have missed
-    /// something, their requests time out.
+    /// Drops what is kept for repeats, the largest conversations first, until the rest fits `limit`. A holder that has
+    /// missed something lets its requests time out.
     mutating func keep(atMost limit: Int) {
         var excess = keptCount - limit
         guard excess > 0 else { return }

@@ -11,7 +11,7 @@ public enum CoordinationMessage: Hashable, Sendable {
     case verdicts(conversation: UInt64, VerdictBatch)
     /// The leader asks an owner to give a range back, to spread the load.
     case handOver(range: RangeID, epoch: UInt64)
-    /// The leader tells a process that is about to stop that no other one needs it to give ranges back.
+    /// The leader tells a stopping process that it may go: no other process needs its vote to release ranges.
     case mayStop(incarnation: UInt64)
     /// A process asks an owner what its axes read, in case it has to take them over.
     case readAxes(incarnation: UInt64, askedAt: ClockTime)

@@ -26,8 +26,8 @@ struct FairShare {
         var request: Int64 = 0
         /// When a holder last wanted an allowance, or had refused requests.
         var wantedAt: ClockTime
-        /// A part is closed only until then, shortly after the last refusal. Otherwise that part would refuse a key
-        /// that is within its limit.
+        /// A part of the bucket may be closed until this time, shortly after the last refusal. Later, that part would
+        /// refuse a key that is within its limit.
         var closesUntil = ClockTime(ns: .min)
     }
 
@@ -35,7 +35,7 @@ struct FairShare {
     private static let contentionLasts: Int64 = 10_000_000_000
 
     private var table = ContentionTable()
-    /// By their places in the table, less 1.
+    /// The contended buckets. The index is the place in ``table``, less 1.
     private var buckets: [Bucket] = []
     private var places: [BucketID: Int32] = [:]
 

@@ -5,7 +5,7 @@ public import MillraceLimiterCore
 // How a node's holder follows the log, which says who owns which range. An embedded client knows only its node.
 
 extension Holder {
-    /// Lets it say what all owners understand once the log has this format.
+    /// Turns on the features that all owners understand once the log has this format.
     package mutating func enableFeatures(of format: Format) {
         namesKeys = format >= .keys
         knowsCalls = format >= .calls

@@ -1,10 +1,10 @@
 package import MillraceClusterState
 import MillraceLimiterCore
 
-/// One range's part of the memory for keys, and what keys take of it at their peak (decision 27).
+/// One range's part of the memory for keys, and how much of it keys take at their peak (decision 27).
 package struct KeyBudget: Sendable {
     let bytes: Int
-    /// The most keys, however little they take.
+    /// The maximum number of keys, however little memory they take.
     let places: Int
 
     /// The log counts the memory in units of this many bytes. Nodes before log format 12 keep one key in each.
@@ -12,14 +12,14 @@ package struct KeyBudget: Sendable {
     /// The snapshot of more keys would be too large to be sent.
     package static let maximumKeys: Int = 30_000_000
 
-    /// A bound in its page, with its part of a snapshot in the making.
+    /// The bytes of a bound in its page, including its part of a snapshot that is being written.
     private static let boundBytes: Int = 80
-    /// A record with the empty cells of its table, and what a bound takes more in a hash table.
+    /// The bytes of a record, including its table's empty cells, and the extra that a bound takes in a hash table.
     private static let recordBytes: Int = 256
-    /// A live key cannot be refused, so there is always memory for the record of every fourth one.
+    /// The bytes of a quiet key. A live key cannot be refused, so this includes a record for every fourth key.
     package static let quietBytes: Int = boundBytes + recordBytes / 4
     package static let busyBytes: Int = boundBytes + recordBytes
-    /// A limit in the lists of records, bounds and notes. Each key of a flood may bring another one.
+    /// The bytes of a limit in the lists of records, bounds and notes. Each key of a flood may bring a new limit.
     private static let limitBytes: Int = 384
     private static let freeLimits: Int = 16
 
@@ -29,7 +29,7 @@ package struct KeyBudget: Sendable {
     /// The last 64th is only for rules.
     private static let partOfRules: Int = 64
 
-    /// Some keys of a range.
+    /// The memory use of some keys of a range.
     struct Use {
         var keys: Int
         var records: Int
@@ -54,7 +54,7 @@ package struct KeyBudget: Sendable {
         max(Double(all.bytes) / Double(max(1, bytes)), Double(all.keys) / Double(max(1, places)))
     }
 
-    /// Whether a limit with its `own` keys among `all` may have another one.
+    /// Whether a limit may have one more key. `all` is the whole range's use, and `own` is this limit's part of it.
     func hasRoom(among all: Use, isOfCaller: Bool, own: () -> Use) -> Bool {
         func fits(_ used: Int, of whole: Int, own: @autoclosure () -> Int) -> Bool {
             let free: Int = whole - used

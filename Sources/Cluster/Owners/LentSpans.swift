@@ -5,7 +5,7 @@ import MillraceLimiterCore
 struct LentSpans {
     private var spans: [BucketID: [AxisSpan]] = [:]
     private var count = 0
-    /// Whether a long allowance was ever among them.
+    /// Whether a long allowance was ever among the spans.
     var hasLong = false
 
     /// Spans that are lent beyond this number are not recorded.

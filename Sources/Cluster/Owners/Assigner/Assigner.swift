@@ -3,7 +3,7 @@ public import MillraceClusterState
 public import MillraceLimiterCore
 
 /// Runs on the leader. It tracks which nodes are alive and gives every range an owner, moving as few ranges as possible
-/// (design, section 3).
+/// (docs/internals/owners.md, "Changes of the owner").
 ///
 /// Time is counted in the leader's own ticks. So a leader that is new, or was paused, does not suspect anybody yet.
 public struct Assigner: Sendable {

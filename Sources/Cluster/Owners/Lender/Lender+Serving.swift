@@ -80,7 +80,7 @@ extension Lender {
         let cost = bucket.terms.tokens(in: group.time)
         let scaled = holder.drift.longest(now.ns)
         store.withTable(for: bucket.id) { table in
-            // A client that has had more than its share leaves something to the others.
+            // A client over its fair share cannot use the closed part.
             var room = closed > 0 ? table.held(bucket.id, scaled: scaled) - closed : .max
             while local.admitted < group.count, room >= group.time {
                 switch table.decide(bucket.id, time: group.time, tokens: cost, tolerance: bucket.room, scaled: scaled) {

@@ -33,7 +33,7 @@ extension Lender {
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = AxisTime(ns: decision.usage)
             verdict.refusalTat = verdict.tat - decision.borrowed
-            // Its turn may be ahead of others.
+            // A reused turn may be earlier than the end of the bucket's usage.
             if request.mayWait { verdict.tat = min(verdict.tat, AxisTime(ns: request.tolerance) + decision.dueIn) }
         case .limited:
             verdict.axis = AxisTime(ns: 0)

@@ -1,13 +1,14 @@
 public import MillraceHolders
 public import MillraceLimiterCore
 
-/// The conversations of a node with its embedded clients. The node decides their requests from its own allowances, or
-/// asks the owner for them, and lends them parts of its allowances (design, section 5; docs/internals/proof.md, "Two
-/// steps").
+/// A node's conversations with its embedded clients. The node decides their requests from its own allowances or asks
+/// the owner, and lends them parts of its allowances
+/// (design, section 5; docs/internals/proof.md, "Two steps: embedded clients"). If the node holds 50 tokens of a key
+/// and lends 20, it keeps 30, and the client spends the 20 alone.
 ///
-/// To a client, the node is the owner of every range. Whatever the node hands out, it has first taken out of its own
-/// table, by its own bracket. So each instant of virtual time stays with one holder. This is a value without clock or
-/// I/O; each event comes with the node's ``Holder`` and table.
+/// To a client, the node is the owner of every range. The node takes each span out of its own table before it lends it,
+/// so only one holder can spend a span. This is a value without clock or I/O. Each event comes with the node's
+/// ``Holder`` and table.
 public struct Lender: ~Copyable {
     /// A client's request that the node has forwarded as its own.
     struct Asked {
@@ -32,7 +33,7 @@ public struct Lender: ~Copyable {
         package var name: AdmissionID
     }
 
-    /// The decisions that were passed on to clients, with the names that they have there. Empty unless tracing is on.
+    /// The decisions that were passed on to clients, with the clients' names for them. Empty unless tracing is on.
     package var passedOn: [(name: AdmissionID, decided: Holder.Decided)] = []
 
     var conversations = Conversations<ClientID>(maximumCount: Lender.maximumClients)
@@ -41,8 +42,8 @@ public struct Lender: ~Copyable {
     var nextNumber: UInt64 = 1
     /// The number of waiting requests of each conversation.
     var waiting: [UInt64: Int] = [:]
-    /// What each client has, by its conversation. A client can give back only that, and only once: otherwise a faulty
-    /// client could free the spans of others.
+    /// The spans lent to each client, by its conversation. A client can give back only these, and only once. Otherwise
+    /// a faulty client could free the spans of others.
     var lent: [UInt64: LentSpans] = [:]
     /// The conversation on each connection.
     private var current: [ClientID: UInt64] = [:]
@@ -92,7 +93,7 @@ public struct Lender: ~Copyable {
     /// Clients' requests that wait for the owner.
     public var waitingCount: Int { asked.count }
 
-    /// Whether a client that is connected may have long allowances, which it can return only to this node.
+    /// Whether a connected client may have long allowances, which it can return only to this node.
     public var awaitsReturns: Bool { lent.values.contains(where: \.hasLong) }
 
     /// The number of verdicts and buckets that are kept to be repeated.
@@ -106,14 +107,14 @@ public struct Lender: ~Copyable {
         conversations.keep(atMost: Lender.maximumKept)
     }
 
-    /// Forgets what a client could have given back. It cannot do that on another connection.
+    /// Forgets the spans lent to a client, which cannot return them on another connection.
     public mutating func disconnected(_ client: ClientID) {
         guard let conversation = current.removeValue(forKey: client) else { return }
         lent[conversation] = nil
     }
 
-    /// A correct client has one conversation on a connection. So a new one ends the one before, and a single
-    /// connection cannot take the places of all others.
+    /// Notes a connection's conversation. A correct client has only one, so a new conversation ends the previous one.
+    /// Otherwise a single connection could fill the table of conversations.
     private mutating func begin(_ conversation: UInt64, of client: ClientID) {
         guard let earlier = current.updateValue(conversation, forKey: client), earlier != conversation else { return }
         conversations.remove(earlier)
@@ -131,10 +132,10 @@ public struct Lender: ~Copyable {
 
     // MARK: Reports
 
-    /// Answers a client's report, or repeats the answer; nil if it is older than the newest one, or if the node is too
-    /// busy for it. The client repeats it then.
+    /// Answers a client's report, or repeats the answer. Returns nil if the report is outdated, or if the node is too
+    /// busy. In the second case the client repeats the report.
     ///
-    /// `applied` is the last log index that this node has applied. It does not know later rule versions yet. `blocked`
+    /// `applied` is the last log index that this node has applied, so it knows no later version of a rule. `blocked`
     /// has the report's buckets whose keys may be blocked.
     public mutating func receive(
         _ report: Report, from client: ClientID, holder: inout Holder, store: some AllowanceStore,
@@ -160,7 +161,8 @@ public struct Lender: ~Copyable {
                 }
                 continue
             }
-            // The client knows nothing of this account, so it gets nothing to decide by.
+            // These requests need the key's account, which the client does not know. So the client gets no allowance
+            // and no `tat`, and the node decides each request.
             let needsAccount: Bool = bucket.isAccount || blocked.contains(item.id)
             if needsAccount {
                 for group in item.waiting {
@@ -214,7 +216,7 @@ public struct Lender: ~Copyable {
         guard let directory, let name = item.name, name.version <= applied else { return nil }
         let reported = RequestedBucket(id: item.id, range: item.range, terms: item.terms)
         var bucket = directory.bucket(reported, ofRule: name.rule, version: name.version, key: name.key)
-        // A shadow rule takes effect where the request was made.
+        // The client applies shadow mode itself.
         bucket?.isShadow = false
         return bucket
     }

@@ -1,8 +1,8 @@
 import MillraceClusterState
 import MillraceLimiterCore
 
-/// The stamp of each range, with the local clock time at which this process learnt it. A new owner continues the axis
-/// from there (design, section 4).
+/// Each range's last stamp, with this process's clock reading for it. A new owner continues the axis from there
+/// (design, section 4). If the stamp was 100.0 two seconds ago, the new axis begins at 102.0, less the drift.
 struct Anchors {
     private struct Anchor {
         var epoch: UInt64
@@ -30,15 +30,15 @@ struct Anchors {
         let lag = anchors[range.index].map { stamp - $0.stamp - (clock - $0.clock) } ?? 0
         if anchors[range.index]?.epoch != epoch || lag > Anchors.maximumLag { changes += 1 }
         var anchor = Anchor(epoch: epoch, stamp: stamp, clock: clock, appliedAt: clock)
-        // The last cover of a leader that has died is applied only after an election. The one before it says better
-        // when the axis reached this stamp.
+        // The last cover of a leader that has died is applied only after an election. The previous cover then tells
+        // more exactly when the axis reached this stamp.
         if let known = anchors[range.index], known.epoch == epoch, let appliedAt = known.appliedAt {
             anchor.clock = min(clock, appliedAt + drift.longest(stamp - known.stamp))
         }
         anchors[range.index] = anchor
     }
 
-    /// The log has learnt how long an outage lasted. A process that ran through it knows better.
+    /// Takes a stamp that includes the length of an outage, unless this process's anchor is already as far.
     mutating func measured(_ stamp: Stamp, clock: ClockTime, drift: DriftBound) {
         guard
             epoch(of: stamp.range) != stamp.epoch
@@ -48,7 +48,8 @@ struct Anchors {
         changes += 1
     }
 
-    /// An owner has told its axis. That takes one message, while a cover's stamp has aged by a whole commit.
+    /// Takes a reading that an owner has sent directly. It is fresher than a cover's stamp, which has waited for a
+    /// commit.
     mutating func told(_ reading: Stamp, clock: ClockTime, drift: DriftBound) {
         if epoch(of: reading.range) == reading.epoch { measured(reading, clock: clock, drift: drift) }
     }
@@ -62,7 +63,8 @@ struct Anchors {
         changes += 1
     }
 
-    /// The clock may have stopped or jumped since `trusted`. Only the time until then counts; without it, none does.
+    /// Handles a clock that may have stopped or jumped since `trusted`. Anchors keep the time up to that reading. If
+    /// `trusted` is nil, they are dropped.
     mutating func distrustClock(since trusted: ClockTime?, now: ClockTime, drift: DriftBound) {
         anchors = anchors.map { anchor in
             guard let anchor, let trusted else { return nil }

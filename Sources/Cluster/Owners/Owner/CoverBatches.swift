@@ -27,7 +27,7 @@ struct CoverBatches {
     static let logTimeout: Int64 = 1_000_000_000
     /// The shortest and the longest time before a proposal is repeated.
     private static let timeouts: ClosedRange<Int64> = 150_000_000...500_000_000
-    /// A proposal of this time is repeated with the next tick.
+    /// A proposal that is dated to this time is overdue, and is repeated with the next tick.
     static let longAgo = ClockTime(ns: -timeouts.upperBound)
 
     /// How long a proposal may take before it is repeated.
@@ -66,6 +66,6 @@ struct CoverBatches {
         if inFlight.isEmpty { stalledSince = nil }
     }
 
-    /// Makes all of them due with the next tick, since they may have been lost.
+    /// Makes all batches due for a repeat with the next tick, since they may have been lost.
     mutating func repeatSoon() { for i in inFlight.indices { inFlight[i].proposedAt = Self.longAgo } }
 }

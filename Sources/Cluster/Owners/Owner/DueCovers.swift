@@ -2,9 +2,9 @@ import MillraceLimiterCore
 
 /// The ranges of an owner that have something for the log, one bit each.
 struct DueCovers {
-    /// Those that need a batch of covers now.
+    /// The ranges that need a batch of covers now.
     private(set) var urgent: UInt64 = 0
-    /// Those that can wait for the next batch, whenever that leaves.
+    /// The ranges that can wait for the next batch.
     private var deferred: UInt64 = 0
     /// The first tick at which any was deferred.
     private var deferredSince: ClockTime?
@@ -14,20 +14,20 @@ struct DueCovers {
     /// How long a bound that is not urgent may wait to be batched, in nanoseconds.
     static let batchingTime: Int64 = 40_000_000
 
-    /// The urgent ones. If a batch has no room for all, they take turns.
+    /// The urgent ranges, in round-robin order, since a batch may not have room for all.
     var inTurn: RangeMask { RangeMask(urgent, from: first) }
 
     mutating func needNow(_ range: RangeID) { urgent |= range.bit }
     mutating func needLater(_ range: RangeID) { deferred |= range.bit }
 
-    /// Makes the deferred ones urgent if they have waited long enough.
+    /// Makes the deferred ranges urgent if they have waited long enough.
     mutating func tick(now: ClockTime) {
         let since: ClockTime = deferredSince ?? now
         deferredSince = deferred == 0 ? nil : since
         if now - since >= DueCovers.batchingTime { urgent |= deferred }
     }
 
-    /// A batch is about to leave, and takes the deferred ones along.
+    /// Adds the deferred ranges to the batch that is about to leave.
     mutating func beginBatch() { (urgent, deferred, deferredSince) = (urgent | deferred, 0, nil) }
 
     /// Notes that a range has put bounds into the batch.

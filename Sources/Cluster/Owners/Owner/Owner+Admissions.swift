@@ -5,7 +5,7 @@ import MillraceLimiterCore
 // What an owner notes of its admissions: their number, and their records for the decision log.
 
 extension Owner {
-    /// Notes the first requests of a waiter, which are admitted. Their holder hears that they end at `end`.
+    /// Notes that a waiter's first `count` requests are admitted. Their verdict says that their spans end at `end`.
     mutating func noteAdmitted(
         _ count: Int64, of waiter: Tenure.Waiter, upTo end: AxisTime, in range: RangeID, now: ClockTime
     ) {

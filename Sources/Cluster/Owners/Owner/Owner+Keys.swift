@@ -10,10 +10,10 @@ extension Owner {
     /// How many cells and keys a tick looks at after the rules have changed.
     private static let searchSteps = 1 << 17
     private static let conversionSteps = 4_096
-    /// At least so many of a range's ``replanned`` keys are kept.
+    /// The number of ``replanned`` keys that are always kept for a range.
     private static let replannedKeys: Int = 512
 
-    /// Its `plan` is the one that a key has after the removal of its stored one.
+    /// A change of a key's plan. `plan` is set only if the stored plan was removed, and is the plan that replaces it.
     typealias PlanChange = (id: BucketID, plan: PlanID?, index: LogIndex)
 
     /// Takes the rules in force, after the entry that changed them.
@@ -39,11 +39,11 @@ extension Owner {
         noteConversions(in: range)
     }
 
-    /// Makes the changes of plans that no owner may have seen. They come before all requests of this tenure.
+    /// Applies the changes of plans that the last owner may have missed. They come before all requests of this tenure.
     private mutating func followMissedPlans(in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime) {
         guard !tenures[range].isLegacy else { return }
         for (id, plan, index) in replanned[range.index].takeAll() {
-            // Once an owner has seen that a stored plan was removed, requests may have named others.
+            // A removal that an owner has seen is not applied again: later requests may have named other plans.
             let recent: PlanID? = index > state[range].followed ? plan : nil
             tenures[range].putRateInForce(
                 of: id, plan: state.accounts.storedPlan(of: id) ?? recent, by: rules, log: state[range], axis: axis)
@@ -60,8 +60,8 @@ extension Owner {
         if tenures[range].proposed.hasPending { dueCovers.needLater(range) }
     }
 
-    /// Whether the holder and this owner agree on the key's rule. Otherwise one of them lags behind the log, and the
-    /// holder asks again in a moment. A key's record has one rate, so two versions must not take turns.
+    /// Whether the holder and this owner have the same version of the key's rule. If not, one of them lags behind the
+    /// log, and the holder asks again in a moment. Serving both versions would convert the record back and forth.
     func isCurrent(_ named: NamedBucket, in range: RangeID, state: borrowing ReplicatedState) -> Bool {
         guard !tenures[range].isLegacy else { return true }
         guard let key = named.key, key.plan == 0 || state.format >= .calls else { return false }
@@ -129,7 +129,7 @@ extension Owner {
         }
     }
 
-    /// The ranges in which this owner has no bounds on their way, and yet the log has others than it has proposed.
+    /// The ranges whose bounds in the log differ from those proposed, although none is pending or in flight.
     package func rangesWithLostBounds(state: borrowing ReplicatedState, at now: ClockTime) -> [RangeID] {
         var ranges: [RangeID] = []
         for range in RangeMask(served) where batches.inFlight.isEmpty && !tenures[range].isLegacy {

@@ -28,9 +28,11 @@ extension Owner {
         return (outbox.takeAll(), proposals.takeAll())
     }
 
-    /// Marks the ranges whose horizon needs renewing. A range in use is renewed when a quarter of its horizon has
-    /// passed. A range with bounds ahead of its axis is renewed once a minute, and for new processes, so that the next
-    /// owner's axis does not fall far back. All ranges are renewed that often while a rule's next change depends on it.
+    /// Marks the ranges that need a new cover. A range in use needs one when a quarter of its horizon has passed.
+    ///
+    /// An idle range with bounds ahead of its axis gets a cover once a minute, and when there are new processes. The
+    /// fresh stamp keeps the next owner's axis from falling far back. While `state.needsStamps`, all ranges get one
+    /// that often.
     private mutating func renew(state: borrowing ReplicatedState, now: ClockTime) {
         let needsStamps = state.needsStamps
         let oldestStamp = mayHaveNewPeers ? Anchors.maximumLag : 60_000_000_000
@@ -51,8 +53,7 @@ extension Owner {
         }
     }
 
-    /// Whether keys that have refilled may take places that new keys will need, or much memory. Only a cover drops
-    /// their bounds.
+    /// Whether the log keeps many bounds that the axis has passed. They take memory, and only a cover drops them.
     private func holdsMuchPassed(_ range: RangeID, state: borrowing ReplicatedState, axis: AxisTime) -> Bool {
         state[range].bounds.lowest < axis - parameters.margin && state[range].dropsBounds(at: axis, in: range)
             && state[range].bounds.count > min(Command.maximumBounds, state.maximumKeys / RangeID.count / 4)
@@ -74,8 +75,8 @@ extension Owner {
         tenures[range].wasUsed = false
     }
 
-    /// Between ticks, bounds wait for the batch in flight unless many requests need them. So batches grow with the
-    /// load.
+    /// Whether a batch may leave now. Between ticks, bounds wait for the batch in flight unless many requests need
+    /// them. So batches grow with the load.
     private func mayPropose(isTick: Bool) -> Bool {
         guard batches.inFlight.count < CoverBatches.maximumCount else { return false }
         return batches.inFlight.isEmpty || isTick
@@ -136,7 +137,8 @@ extension Owner {
     mutating func batchApplied(_ number: UInt64, state: borrowing ReplicatedState, now: ClockTime) {
         // Expected: it may have been proposed twice.
         guard let at = batches.inFlight.firstIndex(where: { $0.number == number }) else { return }
-        // The batches that it has overtaken are probably lost, and later bounds wait for theirs.
+        // Earlier batches that this one has overtaken are probably lost. Repeat them, since the log takes bounds in
+        // order.
         for i in 0..<at where batches.inFlight[i].proposedAt <= batches.inFlight[at].proposedAt {
             repeatBatch(at: i, now: now)
         }
@@ -225,8 +227,8 @@ extension Owner {
 
     // MARK: Planned handover
 
-    /// Notes that this node has given up turns because it stops. Their callers will repeat their calls elsewhere, and
-    /// only the tenure that has set a turn knows its time exactly enough to hand it out again.
+    /// Notes that this node has given up turns because it stops. Their callers will repeat their calls at other nodes.
+    /// Ranges with turns are released a little later, since only this tenure knows the turns' times exactly.
     package mutating func expectRepeats(now: ClockTime) { releases.expectRepeats(now: now) }
 
     /// Stops granting in a range for good, and proposes its exact state. Returns false if this process does not serve
@@ -254,7 +256,7 @@ extension Owner {
         chunks[count - 1].handover!.followed = followed(in: range, state: state)
         tellAxis(of: range, state: state, now: now)
         for waiter in tenures[range].waiting {
-            // The release has what it has lowered.
+            // A return that is done can be confirmed: the release has the lowered `tat`.
             let verdict = waiter.isReturned ? waiter.confirmation(at: axis) : Verdict(.notOwner, for: waiter.group)
             give(verdict, to: waiter.conversation)
         }

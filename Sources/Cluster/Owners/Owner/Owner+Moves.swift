@@ -2,8 +2,8 @@ import MillraceBasics
 package import MillraceClusterState
 package import MillraceLimiterCore
 
-// An owner's part in a rule's move to the log: it writes down exactly what the rule's keys have used. It has stopped
-// serving them with the entry that flagged the rule (design, "A rule has one home").
+// An owner's part in a rule's move to the log: it proposes the exact `tat`s of the rule's keys as bounds. It has
+// stopped serving these keys when it applied the entry that flagged the rule (design, "The move").
 
 extension Owner {
     /// How long a move waits for the long allowances that holders return when they hear of it, in nanoseconds.
@@ -28,7 +28,7 @@ extension Owner {
         }
     }
 
-    /// The last entry of which a range's bounds know, as far as moves are concerned.
+    /// The last log entry up to which the range has proposed the exact bounds for all moves.
     func movesFollowed(in range: RangeID, state: borrowing ReplicatedState) -> LogIndex {
         let waiting: [LogIndex] = state.moves.filter { $0 > max(tenures[range].movedUpTo, state[range].followed) }
         return waiting.min().map { $0 - 1 } ?? state.applied
@@ -51,7 +51,7 @@ extension Tenure {
         return awaits
     }
 
-    /// Proposes what a release would say of the keys of these limits. What is still lent counts as used.
+    /// Proposes the exact `tat`s of the keys of these limits, as a release would. What is still lent counts as used.
     fileprivate mutating func writeDown(_ limits: Set<UInt64>, log: borrowing RangeState, axis: AxisTime) {
         for bound in exactState(log: log, axis: axis).tats where limits.contains(bound.tag.limit) {
             guard var record = record(of: bound.id, log: log, axis: axis) else { continue }

@@ -2,10 +2,10 @@ package import MillraceBasics
 package import MillraceClusterState
 package import MillraceLimiterCore
 
-// What a process knows of the axes, so that an outage can be measured (design, section 4).
+// What a process knows of the axes, so that an outage can be measured (docs/internals/owners.md, "Outages").
 
 extension Owner {
-    /// How far the axes have come at least, for those ranges that this process has an anchor for.
+    /// A reading that each range's axis has certainly reached. Ranges without an anchor are left out.
     package func stamps(state: borrowing ReplicatedState, now: ClockTime) -> [Stamp] {
         RangeID.all.compactMap { range in
             guard anchors.epoch(of: range) != nil else { return nil }
@@ -45,10 +45,10 @@ extension Owner {
         }
     }
 
-    /// The time of the question in readings that nobody has asked for.
+    /// The `askedAt` of readings that an owner sends without being asked.
     package static let unasked = ClockTime(ns: .min)
 
-    /// Takes an owner's answer to the question that this process asked at `askedAt`, or what it tells ``unasked``.
+    /// Takes an owner's readings. `askedAt` is when this process asked for them, or ``unasked``.
     package mutating func take(_ readings: [Stamp], askedAt: ClockTime, now: ClockTime) {
         guard askedAt == Owner.unasked else { return brackets.take(readings, askedAt: askedAt, now: now) }
         for reading in readings { anchors.told(reading, clock: now, drift: drift) }

@@ -23,7 +23,7 @@ extension Owner {
         }
     }
 
-    /// Serves those that wait for one bucket, which has just had a settlement.
+    /// Serves the postponed requests of one bucket, which has just had a settlement.
     mutating func servePostponed(
         for named: NamedBucket, in range: RangeID, _ bucket: inout OwnedBucket, state: borrowing ReplicatedState,
         now: ClockTime

@@ -2,7 +2,7 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// A turn that was given up is confirmed when the log has its key's lowered bound, so that no crash undoes it.
+// A refund gives up a turn. The owner confirms it when the log has the key's lowered bound, so that no crash undoes it.
 
 extension Owner {
     mutating func take(_ refund: Refund, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
@@ -19,7 +19,8 @@ extension Owner {
         admissions[admissions.count - 1].isProvisional = !tenures[range].isCovered
     }
 
-    /// Takes out the looks that refunds travel with, if they must wait for the log.
+    /// A refund travels with a look, whose verdict confirms it. If the lowered bound is not applied yet, this takes the
+    /// looks out of `item`, and lets them wait for the log.
     mutating func confirmRefunds(
         of item: inout ReportItem, to conversation: UInt64, state: borrowing ReplicatedState, now: ClockTime
     ) {
@@ -36,6 +37,7 @@ extension Owner {
 }
 
 extension WaitingGroup {
+    /// Whether the requests only read the bucket.
     var isLook: Bool { time == 0 && purpose == .take }
 }
 

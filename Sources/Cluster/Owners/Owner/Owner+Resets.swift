@@ -5,7 +5,7 @@ import MillraceLimiterCore
 // A reset makes a key's bucket full. It is confirmed when the log has the lowered bound, so that no crash undoes it.
 
 extension Tenure {
-    /// Forgets what a key has used. Returns how many bounds the log must have applied for that to last.
+    /// Forgets what a key has used. Returns how many bounds the log must apply before the reset survives a crash.
     mutating func reset(
         _ bucket: inout OwnedBucket, named: NamedBucket, log: borrowing RangeState, axis: AxisTime
     ) -> UInt64 {
@@ -34,7 +34,7 @@ extension Owner {
         _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, state: borrowing ReplicatedState,
         now: ClockTime
     ) {
-        // Its bounds only rise. It is about to end, and the holder asks again.
+        // A legacy tenure cannot lower bounds. It is about to end, and the holder then asks the next owner.
         guard !tenures[range].isLegacy else {
             return give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation)
         }

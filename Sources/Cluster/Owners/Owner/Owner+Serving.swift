@@ -51,7 +51,7 @@ extension Owner {
                 let axis: AxisTime = tenures[item.range].axis(at: now)
                 tenures[item.range].noteReported(item.used, of: NamedBucket(item), axis: axis)
             }
-            // What a holder settles under another version of the rule still counts.
+            // A request under another version of the rule is turned away, but a settlement still counts.
             if !isCurrent(NamedBucket(item), in: item.range, state: state) {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
                 guard item.settlement != nil else { continue }
@@ -76,7 +76,7 @@ extension Owner {
         let hasUnused: Bool = item.settlement?.spans.contains { $0.used < $0.end - $0.start } == true
         if isTracing, hasUnused { returnedTo.append(item.id) }
         let hasKeptRate: Bool = item.settlement == nil || item.key.map(rules.hasKeptRate) != false
-        // Loans of an earlier rate come back only to a converted key.
+        // Convert the key first. Only then can it take back the allowances of its earlier rate.
         if !hasKeptRate, let id = item.key?.id {
             follow(state.accounts.storedPlan(of: id), of: id, in: range, state: state, now: now)
         }
@@ -89,9 +89,9 @@ extension Owner {
             for group in item.waiting { turnAway(waiter(group), opening, in: range, now: now) }
             return nil
         }
-        // If the rate has changed and changed back, these places belong to other tokens.
+        // If the rate has changed since the loan, even back to the same one, these spans now belong to other tokens.
         for span in settled where hasKeptRate { tenures[range].takeBack(span, to: &bucket, axis: axis) }
-        // They have waited for these tokens, so they come first.
+        // Postponed requests have waited for these tokens, so they come first.
         if !settled.isEmpty { servePostponed(for: named, in: range, &bucket, state: state, now: now) }
         var turn = tenures[range].shares.begin(item, of: bucket.id, for: conversation, now: now)
         let closed = turn.share.closed
@@ -154,7 +154,7 @@ extension Owner {
             give(look, to: waiter.conversation)
             return false
         }
-        // A full bucket stores no more tokens, so it must not keep any from a request.
+        // Close no more than leaves room for this request in a full bucket, or the request could never pass.
         let spare = max(0, bucket.terms.room(for: waiter.group.priority) - waiter.group.time)
         let closed = min(closed + waiter.group.closed, spare)
         if tenures[range].awaitsReturns(for: waiter.group, of: bucket, closed: closed, waited: waited, axis: axis),
@@ -188,8 +188,10 @@ extension Owner {
         return admit(rest, in: range, &bucket, closed: closed, state: state, now: now) || isAnyRefused
     }
 
-    /// Gives the verdicts for requests that take tokens. Returns whether any were refused. Those that are decided as
-    /// due at once `mayWait` again if they must wait for the log, since others may take their tokens meanwhile.
+    /// Gives the verdicts for requests that take tokens. Returns whether any were refused.
+    ///
+    /// `mayWait` is the original maximum wait of requests that were found due at once. They get it back if they must
+    /// wait for the log, since others may take their tokens meanwhile.
     private mutating func admit(
         _ waiter: Tenure.Waiter, mayWait: Int64? = nil, in range: RangeID, _ bucket: inout OwnedBucket, closed: Int64,
         state: borrowing ReplicatedState, now: ClockTime
@@ -198,7 +200,7 @@ extension Owner {
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(
             group, to: &bucket, closed: closed, in: state.format, log: state[range], axis: axis)
-        // A waiting request computes its due time from the bucket's real `tat`. Others get that less the returned time.
+        // A turn's due time comes from the bucket's real `tat`. Other requests see the `tat` less the returned time.
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.mayWaitForTurn && ruling.admitted > 0 ? bucket.tat : shown
         let standing = group.mayWaitForTurn ? bucket.tat : shown
@@ -270,7 +272,7 @@ extension Owner {
         return true
     }
 
-    /// Ends the wait of requests without a decision. The bound that was asked for them will have to fall again.
+    /// Ends the wait of requests without a decision. It watches their key, so that the needless bound is lowered later.
     mutating func dismiss(_ waiter: Tenure.Waiter, _ outcome: Verdict.Outcome, in range: RangeID, now: ClockTime) {
         give(Verdict(outcome, for: waiter.group), to: waiter.conversation)
         guard waiter.hasAsked, let id = tenures[range].recordID(of: waiter.bucket) else { return }
@@ -318,11 +320,12 @@ extension Owner {
         guard !tenures[range].waiting.isEmpty else { return }
         var waiting: [Tenure.Waiter] = spareWaiters.takeAll()
         swap(&waiting, &tenures[range].waiting)
-        // Those behind the first one that cannot pass yet keep their order.
+        // Stop at the first waiter whose bound is not applied yet, so that the later waiters keep their order.
         let applied: UInt64 = state[range].appliedBounds
         let due: Int = waiting.firstIndex { $0.neededBounds > applied } ?? waiting.count
         waitingCount -= due
-        // Those that have a bound come first. The others would change their keys' rates, and make the bounds useless.
+        // Serve the waiters with a bound first. The others may change their keys' rates, which makes the bounds
+        // useless.
         for waiter in waiting[..<due] where waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
         for waiter in waiting[..<due] where !waiter.hasAsked { decideAgain(waiter, in: range, state: state, now: now) }
         tenures[range].waiting += waiting[due...]

@@ -5,7 +5,7 @@ extension Owner {
     /// The cells of each range that a tick looks at, and how many more for each of ``Tenure/addedRecords``.
     private static let sweepSteps: Int = 16
     private static let sweepStepsPerRecord: Int = 4
-    /// How many more while records take memory that new keys need.
+    /// The additional cells for a tick while records take memory that new keys need.
     private static let crowdedSweepSteps: Int = 64
 
     /// Does a tick's part of removing records: those of full buckets, and those for which a note is enough. It changes

@@ -3,7 +3,12 @@ public import MillraceClusterState
 package import MillraceHolders
 public import MillraceLimiterCore
 
-/// The owner of some ranges: their tenures, and the conversations with holders (design, sections 3 to 5).
+/// This process's part as an owner: a ``Tenure`` for each of its ranges, and the conversations with holders
+/// (design, sections 3 to 5).
+///
+/// Three events drive it. `receive` answers a holder's report, and queues the requests that the log does not cover yet.
+/// `flush` proposes the covers that they need. `applied` decides those requests when their cover is committed, and
+/// begins and ends tenures.
 ///
 /// It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
 public struct Owner: ~Copyable {
@@ -18,10 +23,12 @@ public struct Owner: ~Copyable {
     var mayHaveNewPeers = false
     var conversations = Conversations<NodeID>(maximumCount: Owner.maximumConversations)
     var rules = RulesInForce()
-    /// Ranges that have not been searched for outdated keys since the rules changed, and those that have some.
+    /// The ranges that have not been searched for outdated keys since the rules changed, one bit each.
     var unsearched: UInt64 = 0
-    /// For each range that it does not serve, the last keys that got another plan. Perhaps no owner has seen that.
+    /// For each range that this process does not serve, the last changes of keys' plans. Its owner may have missed
+    /// them.
     var replanned = [[PlanChange]](repeating: [], count: RangeID.count)
+    /// The ranges with outdated keys that are still to be converted, one bit each.
     var converting: UInt64 = 0
     var parameters = ClusterParameters()
     var drift = ClusterParameters().drift
@@ -30,19 +37,19 @@ public struct Owner: ~Copyable {
     /// Proposals besides covers.
     var proposals: [Command] = []
     var releases = Releases()
-    /// Those of the ranges that no owner has used since their release.
+    /// The handovers of released ranges, until the next owner's first cover.
     private var handovers: [RangeID: Handover] = [:]
     var batches = CoverBatches()
     var dueCovers = DueCovers()
     var waitingCount = 0
-    /// An empty list whose memory takes the place of the waiters that are being served.
+    /// An empty list, kept so that serving the waiters allocates nothing.
     var spareWaiters: [Tenure.Waiter] = []
-    /// The same for what a sweep removes.
+    /// An empty list, kept so that a sweep allocates nothing.
     var spareRemoved: [Tenure.Removed] = []
     /// When records were last swept.
     var sweptAt = ClockTime(ns: 0)
-    /// Requests that wait for the holders' next reports: they give back more than is known to be spent, or lack the
-    /// allowances of an earlier rate.
+    /// Requests that wait for the holders' next reports. Either they give back more than is known to be spent, or they
+    /// need tokens that are still lent under an earlier rate.
     var postponed: [(range: RangeID, waiter: Tenure.Waiter)] = []
     /// The last entry that has moved a rule to the log, and when this process applied it.
     var moveSeen: (index: LogIndex, at: ClockTime) = (0, .distantPast)
@@ -77,7 +84,7 @@ public struct Owner: ~Copyable {
         public var at: ClockTime
         /// Nil if no verdict tells of it.
         package var name: AdmissionID?
-        /// Whether a tenure has taken a refund before its first cover. If it never gets one, that has changed nothing.
+        /// Whether this is a refund from before the tenure's first cover. It has no effect if that cover never comes.
         package var isProvisional: Bool = false
     }
 
@@ -115,7 +122,7 @@ public struct Owner: ~Copyable {
     public static let maximumWaiting = 65_536
     /// The maximum number of groups in ``postponed``. Further ones are decided at once.
     static let maximumPostponed = 1_024
-    /// How long they wait for reports on allowances, in nanoseconds. Those come within two ticks and a round trip.
+    /// How long postponed requests wait for reports, in nanoseconds. Reports come within two ticks and a round trip.
     static let longestPostponement: Int64 = 50_000_000
     /// The maximum number of verdicts kept for a holder that does not acknowledge them.
     public static let maximumUnseen = VerdictBatch.maximumVerdicts
@@ -144,8 +151,8 @@ public struct Owner: ~Copyable {
     public private(set) var served: UInt64 = 0
     /// The ranges that it serves or is giving back: nobody else may take them yet.
     public var held: UInt64 { served | releasing }
-    /// Whether the current tenure of a range, of any process, has had a cover. This process may have no anchor of it,
-    /// after a snapshot or a jump of its clock. But only such a cover raises the horizon above the floor.
+    /// Whether the range's current tenure, at any process, has had a cover. After a snapshot or a jump of the clock
+    /// there may be no anchor to tell. The horizon tells too, since only that tenure's cover raises it above the floor.
     package func hasBegun(_ range: RangeID, state: borrowing ReplicatedState) -> Bool {
         anchors.epoch(of: range) == state.epoch(of: range) || state.horizon(of: range) > state.floor(of: range)
     }
@@ -195,7 +202,7 @@ public struct Owner: ~Copyable {
         }
     }
 
-    /// Takes the part that has completed a release.
+    /// Keeps the handover from the chunk that has completed a release, in case this process gets the range.
     package mutating func released(by chunk: ReleaseChunk) { handovers[chunk.range] = chunk.handover }
 
     /// Records how long this tenure had to wait before it could grant.
@@ -234,7 +241,7 @@ public struct Owner: ~Copyable {
     /// The clock may have stopped or jumped. This discards everything that was computed with it.
     public mutating func distrustClock() { distrustClock(since: nil, now: .distantPast) }
 
-    /// The same, but the axes keep the time until the clock's last `trusted` reading.
+    /// Like ``distrustClock()``, but the anchors keep the time up to the clock's last `trusted` reading.
     package mutating func distrustClock(since trusted: ClockTime?, now: ClockTime) {
         for range in RangeID.all where tenures[range].phase == .serving { end(range) }
         anchors.distrustClock(since: trusted, now: now, drift: drift)

@@ -1,10 +1,10 @@
 import MillraceClusterState
 import MillraceLimiterCore
 
-/// The ranges that an owner is giving back, with what to repeat until the log has it.
+/// The ranges that an owner is releasing, with the chunks to repeat until the log has them.
 struct Releases {
     private var inFlight: [RangeID: (chunks: [ReleaseChunk], proposedAt: ClockTime)] = [:]
-    /// Until then, no range is released in which requests wait for their turn.
+    /// Until this time, ranges with turns are not released.
     private var keepsTurnsUntil: ClockTime = .distantPast
 
     /// No further release begins while those in flight have this many buckets. Releasing all full ranges at once would
@@ -33,7 +33,7 @@ struct Releases {
 
     mutating func end(_ range: RangeID) { inFlight[range] = nil }
 
-    /// Makes all of them due with the next tick, since they may have been lost.
+    /// Makes all releases due for a repeat with the next tick, since they may have been lost.
     mutating func repeatSoon() {
         for range in inFlight.keys { inFlight[range]!.proposedAt = CoverBatches.longAgo }
     }

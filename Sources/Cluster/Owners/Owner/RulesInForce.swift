@@ -5,14 +5,14 @@ import MillraceLimiterCore
 struct RulesInForce: Sendable {
     private struct Rates {
         var version: UInt64
-        /// By ``PlanID/number``. The terms are nil if the plan has no rate. Then its keys go on draining at the `last`
-        /// one. `since` is the version that has brought that rate.
+        /// By ``PlanID/number``. `terms` is nil if the plan has no rate, and its keys then keep draining at the `last`
+        /// rate. `since` is the version of the rule that introduced that rate.
         var plans: [UInt32: (terms: BucketTerms?, last: BucketTerms?, isUnlimited: Bool, since: UInt64)] = [:]
         /// Whether a plan has a rate of its own.
         var differ: Bool
-        /// Whether a plan has got a rate since the last search. Keys may have stored it before, under any other tag.
+        /// Whether a plan has got a rate since the last search. Keys that stored the plan earlier may have any tag.
         var hasNewRate: Bool = false
-        /// Whether it has moved to the log, so that no owner serves it.
+        /// Whether the rule has moved to the log, so that no owner serves it.
         var isInLog: Bool = false
     }
 
@@ -56,8 +56,8 @@ struct RulesInForce: Sendable {
         deleted = older.merging(earlier.rules) { $1 }.filter { rules[$0.key] == nil }
     }
 
-    /// Whether a request was made by the version of its rule that is in force after the entry `applied`. A rule that
-    /// was deleted decides the requests that it has left behind.
+    /// Whether a request names the version of its rule that is in force after the entry `applied`. Requests for a
+    /// deleted rule are still decided, unless that rule had moved to the log.
     func isCurrent(_ key: KeyIdentity, applied: UInt64) -> Bool {
         guard key.rule != 0 else { return true }
         let limit: UInt64 = LimitTag.limit(ofRule: key.rule)
@@ -65,7 +65,7 @@ struct RulesInForce: Sendable {
         return rates.version == key.version && !rates.isInLog
     }
 
-    /// Whether a key's rate is still that of the version that it names, and has been since.
+    /// Whether a key's rate has not changed since the version of the rule that `key` names.
     func hasKeptRate(_ key: KeyIdentity) -> Bool {
         guard key.rule != 0, let rates = rules[LimitTag.limit(ofRule: key.rule)] else { return true }
         return key.version >= overrides[key.id]?.since ?? rates.plans[key.plan]?.since ?? 0
@@ -87,8 +87,8 @@ struct RulesInForce: Sendable {
 
     func overriddenKeys(in range: RangeID) -> [BucketID] { overridden[range.index] }
 
-    /// The rate in force for a key: that of `plan` if the rule has it, or else that of the key's last request. Nil if
-    /// there is none, so that its usage drains as before.
+    /// The rate in force for a key: the rate of `plan` if the rule has that plan, or else of the plan of the key's last
+    /// request. Nil if there is no such rate, and then the key's usage drains as before.
     func rate(of key: BucketID, writtenIn old: LimitTag, plan: PlanID?) -> (tag: LimitTag, terms: BucketTerms)? {
         guard let rates = rules[old.limit], !rates.isInLog else { return nil }
         let known: UInt32? = [plan?.number ?? 0, old.plan].first { rates.plans[$0] != nil }

@@ -1,10 +1,11 @@
 import MillraceClusterState
 import MillraceLimiterCore
 
-/// An upper limit of each range's axis, from which a new owner computes its ``AxisLag`` (design, section 4).
+/// An upper limit of each range's axis, from which a new owner computes its ``AxisLag``
+/// (docs/internals/owners.md, "Outages").
 ///
-/// A holder's brackets do not serve here: it has none for a range without requests, and may have one of a tenure that
-/// never counts.
+/// The holder's brackets are not enough. A holder has none for a range without requests, and its bracket may come from
+/// a tenure that never gets a cover.
 struct TakeoverBrackets {
     private struct Bracket {
         var epoch: UInt64

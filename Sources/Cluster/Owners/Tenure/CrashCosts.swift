@@ -1,9 +1,9 @@
 import MillraceLimiterCore
 
-/// Where the part of a key's usage ends that a crashed owner may have handed out without a bound. It drains first, and
-/// takes no longer under a slower rate (docs/internals/proof.md, "Rules that change").
+/// The part of each key's usage that is only the cost of a crash: the slack that the crashed owner may have handed out.
+/// This part drains first, and takes no longer under a slower rate (docs/internals/proof.md, "Rules that change").
 ///
-/// Only keys that were opened within six seconds of a crash are here, and only for that long.
+/// It lists only keys that were opened within six seconds of a crash, and only for that long.
 struct CrashCosts {
     private var ends: [BucketID: AxisTime] = [:]
     private var lastEnd: AxisTime = .never

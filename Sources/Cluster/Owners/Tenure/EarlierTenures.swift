@@ -5,20 +5,21 @@ import MillraceLimiterCore
 /// What a tenure knows of the usage that earlier tenures have handed out. Holders may still have some of it, and such
 /// tokens must not move or come back (docs/internals/proof.md, "Tokens that come back").
 struct EarlierTenures {
-    /// Until this axis time, a key's usage may include what a crash has cost.
+    /// Until this axis time, a key's usage may include the cost of a crash.
     private(set) var crashedUntil: AxisTime = .never
     /// From this axis time on, nobody can spend a span of an earlier tenure.
     private(set) var spendableUntil: AxisTime = .never
     /// From this axis time on, all usage from earlier tenures but ``spans`` counts as spent.
     private(set) var spentAt: AxisTime = .never
-    /// The spans that were with holders, as far as the last release has named them.
+    /// The spans that holders may still have had, as far as the last release has listed them.
     private var spans: [BucketID: [AxisSpan]] = [:]
     /// Until ``spentAt``: where the usage from earlier tenures ends, for each live key that was asked for.
     private var ends: [BucketID: AxisTime] = [:]
 
     init() {}
 
-    /// A release has waited for the long allowances of all holders that run. Without one, the last owner has crashed.
+    /// `handover` is nil if the last owner has crashed. An owner that releases a range first waits for its long
+    /// allowances.
     init(_ handover: Handover?, crashedUntil: AxisTime, axis: AxisTime) {
         self.crashedUntil = crashedUntil
         spendableUntil = max(
@@ -39,7 +40,7 @@ struct EarlierTenures {
         axis < spentAt ? max(0, (ends[id] ?? axis) - axis) : 0
     }
 
-    /// Moves the end of that usage, because the key has got another rate. Its spans are lost.
+    /// Notes the new end of a key's inherited usage after a change of its rate. The key's ``spans`` are dropped.
     mutating func convert(_ id: BucketID, endingAt end: AxisTime) {
         if ends[id] != nil { ends[id] = end }
         spans[id] = nil
@@ -61,7 +62,7 @@ struct EarlierTenures {
         spans[id, default: []].append(span)
     }
 
-    /// Takes a place out of a key's spans, or it would be settled a second time with them.
+    /// Cuts `place` out of a key's spans, so that it is not settled a second time with them.
     mutating func remove(_ place: AxisSpan, of id: BucketID) {
         spans[id] = spans[id]?.flatMap { span in
             [
@@ -71,7 +72,7 @@ struct EarlierTenures {
         }
     }
 
-    /// Takes out a key's spans. Nobody may be able to spend them any more.
+    /// Removes and returns a key's spans. Call it only from ``spendableUntil`` on.
     mutating func takeSpans(of id: BucketID, axis: AxisTime) -> [AxisSpan] {
         precondition(axis >= spendableUntil, "a holder may still spend these spans")
         return spans.removeValue(forKey: id) ?? []

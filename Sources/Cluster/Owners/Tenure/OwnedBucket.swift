@@ -6,10 +6,10 @@ import MillraceLimiterCore
 struct BucketRecord: BitwiseCopyable, Sendable {
     /// The bucket's virtual time is handed out up to here.
     var tat: AxisTime
-    /// The bound that the log has for it once all proposals are applied.
+    /// The key's bound in the log, once all proposals are applied.
     var proposed: AxisTime = .never
-    /// The number of the tenure's bounds up to the last one that lowers this key's. The log's bound is of no use until
-    /// that many are applied, since it may fall at any moment.
+    /// How many of the tenure's bounds the log must apply before the last lowering of this key's bound is in force.
+    /// Until then the owner must not use the log's bound, which may fall at any moment.
     var loweredAt: UInt64 = 0
     /// The virtual time up to which usage was carried over from earlier versions of the rule; `.never` if none was. The
     /// record must stay until the axis reaches this time, or the same tokens would be carried over again.
@@ -28,17 +28,17 @@ struct BucketRecord: BitwiseCopyable, Sendable {
     /// cost of a crash.
     var isEstimate = false
 
-    /// What it has lent under its rate.
+    /// What the key has lent under its current rate.
     enum Lent: UInt8 {
         case nothing, something
-        /// Something to a holder that settles what it spends.
+        /// An allowance went to a holder that settles what it spends.
         case reported
     }
 
     var hasLent: Bool { loans != .nothing }
     var hearsOfSpending: Bool { loans == .reported }
 
-    /// Whether its spent span is all that the key has used.
+    /// Whether the spent span covers all of the key's usage, so that no holder has any of it.
     func isAllSpent(at axis: AxisTime) -> Bool { tat <= axis || spentStart <= axis && spentEnd == tat }
 }
 

@@ -4,15 +4,15 @@ import MillraceLimiterCore
 
 /// The bounds that a tenure has asked of the log. They are numbered from 0, and the log takes them in that order.
 struct ProposedBounds {
-    /// How many it has proposed, including the pending ones.
+    /// The number of bounds proposed so far, including the pending ones.
     private(set) var count: UInt64 = 0
-    /// Those for the next batch of covers.
+    /// The bounds that wait for the next batch of covers.
     private var pending: [Bound] = []
     /// The marks of keys with a queue. Each goes to the log with a bound of its key.
     private var queues: [(bound: UInt64, queue: LoggedQueue)] = []
-    /// The numbers of those that are their keys' first, and are not applied yet. They will take places in the log.
+    /// The numbers of the unapplied bounds whose keys are new to the log. Each will take memory there.
     private var firsts: [UInt64] = []
-    /// The number of each key's last bound that may equal the log's, until it is applied.
+    /// For each key whose bound was proposed again unchanged: the number of that proposal, until it is applied.
     private var repeats: [BucketID: UInt64] = [:]
 
     var pendingCount: Int { pending.count }
@@ -39,7 +39,7 @@ struct ProposedBounds {
     /// A tenure from before log format 11 asks again for bounds that a snapshot lacks. Their order does not matter.
     mutating func addAgain(_ bounds: some Sequence<Bound>) { pending += bounds }
 
-    /// The number of the first pending one.
+    /// The number of the first pending bound.
     var firstPending: UInt64 {
         precondition(count >= UInt64(pending.count), "only a legacy tenure has bounds without numbers")
         return count - UInt64(pending.count)
@@ -55,7 +55,7 @@ struct ProposedBounds {
         return due
     }
 
-    /// Notes that the log has taken so many.
+    /// Notes that the log has applied the first `applied` bounds.
     mutating func applied(_ applied: UInt64) {
         firsts.removeFirst(firsts.prefix { $0 < applied }.count)
         if !repeats.isEmpty { repeats = repeats.filter { $0.value >= applied } }

@@ -1,11 +1,12 @@
 import MillraceHolders
 import MillraceLimiterCore
 
-/// The virtual time that was returned to a tenure's buckets. It can be handed out again, until the axis has passed it
+/// The virtual time that has come back to a tenure's buckets. The tenure can hand it out again until the axis passes it
 /// (docs/internals/proof.md, "Tokens that come back").
 ///
-/// Adjacent parts are merged, and the spent time of the later part moves down into the free time before it. So a new
-/// request can fit even if each earlier one left only a little.
+/// Adjacent parts are merged, and their spent time moves to the front. Say that two holders return [10, 14) and [14,
+/// 18), and each has spent 3 s. The merged part is spent up to 16, so [16, 18) is free in one piece. If the bucket's
+/// `tat` was 18, it falls to 16.
 struct ReturnedSpans {
     /// A span of a bucket's virtual time that no holder has. It is spent up to ``free``.
     struct Part: Equatable {
@@ -20,10 +21,10 @@ struct ReturnedSpans {
 
     /// The maximum number of buckets with returned time in a range. Time that is returned to further buckets is lost.
     static let maximumBuckets = 4_096
-    /// The maximum number of parts of a bucket. Beyond that, the one with the least free time is lost.
+    /// The maximum number of parts of a bucket. Beyond it, the part with the least free time is dropped.
     static let maximumParts = 1_024
-    /// The limit per bucket while a range has ``crowdedCount`` parts. Parts without free time are always dropped beyond
-    /// this.
+    /// The maximum number of parts of a bucket while the range has ``crowdedCount`` parts. Beyond this number, a part
+    /// without free time is dropped in any case.
     static let fewParts = 64
     /// Smaller only in tests.
     var crowdedCount = 65_536
@@ -43,7 +44,7 @@ struct ReturnedSpans {
         // A span cannot be returned if it was never handed out, or has already been returned.
         guard new.end > axis, new.end <= bucket.tat, !list.contains(where: { $0.start < new.end && new.start < $0.end })
         else { return }
-        // Buckets that may never get anything back leave room for those that do.
+        // Half of the table is kept for buckets that have got time back, or may get some.
         guard
             new.free < new.end || bucket.record.mayFall || !list.isEmpty
                 || parts.count < ReturnedSpans.maximumBuckets / 2
@@ -99,7 +100,7 @@ struct ReturnedSpans {
     private mutating func store(_ list: [Part], of id: BucketID, at axis: AxisTime) {
         if parts[id] == nil, !list.isEmpty, parts.count >= ReturnedSpans.maximumBuckets {
             expire(at: axis)
-            // Spent time only helps to merge. Free time is tokens.
+            // Make room by dropping buckets without free time. Their parts only help to merge, and hold no tokens.
             if parts.count >= ReturnedSpans.maximumBuckets, list.contains(where: { $0.free < $0.end }) {
                 for id in parts.keys.filter({ time(of: $0, upTo: AxisTime(ns: .max), at: axis) == 0 }) { forget(id) }
             }

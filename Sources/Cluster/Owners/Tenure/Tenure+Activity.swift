@@ -2,10 +2,10 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// What a crash costs a key is measured by its traffic: the log covers a busy key ahead by part of what it has spent
-// lately, and that is taken back when the key goes quiet (design, section 3).
+// A crash costs a key all that the log has covered in advance. So a bound looks ahead by a part of the key's recent
+// spending, and is lowered when the key goes quiet (docs/internals/owners.md, "Lowering").
 
-/// The last seconds of a key for which more is at stake than ``ClusterParameters/quietTime``.
+/// A key's spending in the last two seconds. Only keys that are used or covered far ahead of the axis have one.
 struct Activity: BitwiseCopyable, Sendable {
     /// The beginning of the current second.
     var since: AxisTime
@@ -32,17 +32,18 @@ struct Activity: BitwiseCopyable, Sendable {
 }
 
 extension Tenure {
-    /// Further keys of a range count as quiet: their bounds do not look ahead, and they get no long allowances.
+    /// The maximum number of watched keys in a range. Further keys count as quiet: their bounds look ahead no further
+    /// than a quiet key's, and they get no long allowances.
     static let maximumActivities = 16_384
     private static let reviewInterval: Int64 = 250_000_000
-    /// Lowering and converting can wait while this many bounds are pending.
+    /// Whether the next batch has room for bounds that are not urgent, such as lowerings and conversions.
     var hasRoomForBounds: Bool { proposed.pendingCount < Command.maximumBounds }
 
     func spending(of id: BucketID, at axis: AxisTime) -> Int64 {
         activities.find(id).map { activities[$0].spending(at: axis) } ?? 0
     }
 
-    /// The position of a key's activity, which it adds if there is none.
+    /// Returns the position of a key's entry in ``activities``, and adds an entry if there is none.
     @discardableResult
     mutating func watch(_ id: BucketID, at axis: AxisTime) -> Int {
         activities.find(id) ?? activities.insert(id, Activity(since: axis))!
@@ -127,7 +128,7 @@ extension Tenure {
 }
 
 extension BucketRecord {
-    /// Whether its bound is further ahead than a crash may cost a key with this spending.
+    /// Whether the bound is more than the quiet time and half a second's `spending` ahead of the `tat`.
     fileprivate func isCoveredTooFar(spending: Int64, axis: AxisTime) -> Bool {
         proposed - max(tat, axis) > ClusterParameters.quietTime + spending / 2
     }

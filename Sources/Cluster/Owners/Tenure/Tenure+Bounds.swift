@@ -2,7 +2,8 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// What the log must cover.
+// Which bounds a tenure asks of the log, and when. A bound reaches beyond what is needed now, so that the key's next
+// requests need no commit (docs/internals/owners.md, "What the log covers").
 
 extension Tenure {
     /// How soon a tenure needs a batch of covers.
@@ -13,8 +14,9 @@ extension Tenure {
         static let now = Need(rawValue: 2)
     }
 
-    /// Asks the log for a bound that covers `end` and the spending expected after it. New requests come on top of those
-    /// that wait already, since each round of a slow bucket would otherwise admit only one.
+    /// Asks the log for a bound that covers `end` and the spending expected after it. `isNew` says that the requests
+    /// have not asked before. In a slow bucket, they add to those that wait already, or each commit would admit only
+    /// one.
     mutating func requestBound(
         upTo end: AxisTime, for bucket: inout OwnedBucket, isNew: Bool, log: borrowing RangeState, axis: AxisTime,
         commitTime: Int64
@@ -25,8 +27,9 @@ extension Tenure {
             let queued = bucket.record.proposed + (end - max(bucket.tat, axis))
             bound = max(bound, min(queued, bucket.terms.emptyTat(at: axis)))
         }
-        // Each cover wakes those that wait. If they all asked again, a backlog of bounds would never drain.
-        // Within the slack, a new horizon is enough. After a crash, a bound would count as used.
+        // A new request needs a bound only beyond the slack. Within it, a new horizon is enough, and costs less in a
+        // crash. Each cover wakes the waiting requests, so those ask again only if their bound is nearly used up.
+        // Otherwise a backlog of bounds would never drain.
         if isNew ? end > axis + parameters.slack(of: bucket.terms) : bucket.record.proposed < end + ahead / 2 {
             propose(bound, for: &bucket)
         }
@@ -68,8 +71,8 @@ extension Tenure {
 
     /// Asks for a bound that covers the next token of a slow bucket, so that its caller will not wait for the log.
     ///
-    /// The bound is wasted if the caller does not come back soon. So the tenure asks only while such callers do wait,
-    /// and only while the log has plenty of room for bounds (decision 23).
+    /// The bound is wasted if the caller does not come back soon. So the tenure asks only if a slow bucket has lately
+    /// waited for the log, and only while the log has plenty of room for bounds (decision 23).
     private mutating func prepareNextToken(
         of bucket: inout OwnedBucket, bound: AxisTime, axis: AxisTime
     ) -> Need {
@@ -84,18 +87,17 @@ extension Tenure {
     /// How long the tenure keeps preparing tokens after a slow bucket has waited for the log, in nanoseconds.
     static let preparingTime: Int64 = 2_000_000_000
 
-    /// How much virtual time a bound covers beyond `end`, the point needed now, so that a bucket does not need a log
-    /// entry per token. It covers the refill of a quarter of a second or of two commits, and up to a tenth of the
-    /// tolerance.
+    /// How far a bound reaches beyond `end`, the point that is needed now, so that not every token needs a log entry.
     ///
-    /// After a crash, everything that a bound covers counts as used. So it goes beyond the quiet time only by a quarter
-    /// of a second's spending. Any part beyond the point where the bucket is empty would pause the bucket, so that is
-    /// short too.
+    /// After a crash, all that a bound covers counts as used. So the look-ahead is the quiet time of 5 s, or a quarter
+    /// of a second's spending if that is more. It is at most a tenth of the tolerance: 1 s at `10/s` with a burst of
+    /// 100. It ends soon after the point where the bucket is empty, or a crash would pause the key. It is at least 250
+    /// ms or two commits, unless the request's span cannot move.
     private func lookAhead(_ bucket: OwnedBucket, from end: AxisTime, axis: AxisTime, commitTime: Int64) -> Int64 {
         let terms = bucket.terms
         let quiet = ClusterParameters.quietTime(emissionInterval: terms.emissionInterval)
-        // While a request waits for the log, the axis moves on. So does its span, if the bucket is nearly full or has
-        // returned time.
+        // While a request waits for the log, the axis moves on. The request's span moves with it if the bucket is
+        // nearly full or has returned time.
         let isFixed =
             quiet == 0 && bucket.tat > axis + CoverBatches.logTimeout && shownTat(of: bucket, axis: axis) == bucket.tat
         let soon = isFixed ? 0 : min(ClusterParameters.quietTime, max(250_000_000, 2 * commitTime))
@@ -117,13 +119,13 @@ extension Tenure {
         if bound > bucket.record.proposed { append(bound, of: bucket.id, &bucket.record) }
     }
 
-    /// Gives up what the log covers beyond a key's `tat`. Until the log has that, the key can use only its slack.
+    /// Lowers a key's bound to its `tat`. Until the log has applied the lowering, the key can use only its slack.
     mutating func lowerBound(of id: BucketID, _ record: inout BucketRecord) {
         append(record.tat, of: id, &record)
         record.loweredAt = proposed.count
     }
 
-    /// Proposes a key's last bound again, for the sake of its plan or its queue.
+    /// Proposes a key's last bound again, to tell the log of the key's new plan or of its queue.
     mutating func repeatBound(of id: BucketID, _ record: inout BucketRecord) {
         proposed.expectRepeat(of: id)
         append(record.proposed, of: id, &record)

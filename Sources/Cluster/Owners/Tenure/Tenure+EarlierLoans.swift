@@ -2,12 +2,12 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// The allowances that are out when a key's rate changes. They count as used, since their holders may still spend
-// them, and what they leave comes back at the rate in force (docs/internals/proof.md, "Rules that change").
+// The allowances that are out when a key's rate changes. They count as used, since their holders may still spend them.
+// Their unused tokens come back, converted to the new rate (docs/internals/proof.md, "Rules that change").
 
 extension Tenure {
     /// A key's allowances under an earlier rate. The key lends nothing more until they are settled, so they all have
-    /// that one rate. The long ones are in ``longAllowances``.
+    /// the same rate. The long allowances are listed in ``longAllowances``.
     struct EarlierLoans {
         var rate: LimitTag
         /// Where their tokens lie under the rate in force. No holder has any of this time.
@@ -31,7 +31,7 @@ extension Tenure {
         earlierLoans[id]!.deferred = loans.deferred
     }
 
-    /// Takes a holder's word that it has spent so much of an earlier rate's short allowances.
+    /// Notes a holder's report that it has spent `time` of the short allowances of an earlier rate.
     mutating func spendEarlierLoans(_ time: Int64, of id: BucketID, axis: AxisTime) {
         var loans: EarlierLoans = earlierLoans[id]!
         loans.short.time = max(0, loans.short.time - time)
@@ -44,7 +44,7 @@ extension Tenure {
         buckets[at] = record
     }
 
-    /// Takes back what is left of allowances from before a conversion. Returns the spans that are none of those.
+    /// Takes back the unused parts of allowances from before a conversion. Returns the other spans.
     mutating func takeBackEarlier(_ spans: [SettledSpan], of named: NamedBucket, axis: AxisTime) -> [SettledSpan] {
         guard !earlierLoans.isEmpty, let id = recordID(of: named), let loans = earlierLoans[id],
             loans.rate.hasSameRate(as: LimitTag(rule: 0, terms: named.terms))
@@ -76,7 +76,7 @@ extension Tenure {
         return true
     }
 
-    /// The times are in the earlier rate.
+    /// Gives unused allowances back to their key. `long` and `short` are in the earlier rate's virtual time.
     private mutating func freeEarlierLoans(of id: BucketID, long: Int64, short: Int64, axis: AxisTime) {
         guard var loans = earlierLoans[id], var bucket = storedBucket(id) else { return endEarlierLoans(of: id) }
         let unused: Int64 = long + max(0, short - loans.deferred)

@@ -10,8 +10,9 @@ import MillraceLimiterCore
 extension Tenure {
     /// The first inequality: the latest end of a span that the bucket allows now.
     ///
-    /// Requests that wait use future tokens, which would use up a reserve. So only requests that may use the whole
-    /// bucket can wait. `closed` is the part of the bucket that a holder which has had more than its share cannot use.
+    /// `closed` is the part of the bucket that a holder over its fair share cannot use. Only a priority that may use
+    /// the whole bucket can wait, since a waiting request would otherwise take the tokens reserved for higher
+    /// priorities.
     func allowedEnd(
         of terms: BucketTerms, for priority: Priority, maximumWait: Int64, closed: Int64, axis: AxisTime
     ) -> AxisTime {
@@ -42,7 +43,7 @@ extension Tenure {
     /// Admits as many of a group's requests as possible. `closed` is the part of the bucket that their holder cannot
     /// use.
     ///
-    /// Requests use returned spans first, because those expire sooner. For those that may wait, see
+    /// Requests use returned spans first, because those expire sooner. Requests that may wait for a turn do not: see
     /// ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
         _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, in format: Format,
@@ -66,10 +67,10 @@ extension Tenure {
             let time = admitted * group.time
             returned.spend(min(free, time), of: bucket.id, upTo: limit, at: axis)
             if time > free { bucket.tat = start + (time - free) }
-            // The turns below these tokens may be given up.
+            // The earlier turns may still be given up, and then their tokens come back.
             let spendsAtOnce: Bool = !group.mayWaitForTurn || start + group.time <= bucket.terms.emptyTat(at: axis)
             if spendsAtOnce, turns.areWaiting(at: bucket.id, axis: axis) { bucket.record.mayFall = true }
-            // A new spent span begins here, but the record has room for only one.
+            // The record holds only one spent span. If a new one begins here, move the old one to the returned spans.
             let keepsSpent = bucket.record.mayFall || bucket.record.hearsOfSpending
             if keepsSpent, time > free, start != bucket.record.spentEnd {
                 fileSpent(of: &bucket, axis: axis)
@@ -81,15 +82,15 @@ extension Tenure {
             }
             wasUsed = true
         }
-        // A refusal puts a rate in force too.
+        // A refused request changes the key's rate too, so it also waits until the log has that rate.
         let waiting: Int64 = awaitsRate(bucket, log: log, axis: axis) ? Int64(group.count) : fitting - admitted
         return GroupRuling(
             admitted: admitted, waiting: waiting, refused: Int64(group.count) - fitting,
             end: min(allowed, top + (fitting * group.time - allFree)))
     }
 
-    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. Like what is borrowed,
-    /// the part that is `closed` to their holder may soon be theirs.
+    /// The ``Verdict/refusalTat`` for requests that a bucket with this `tat` has refused. The wait that it implies is
+    /// shortened for borrowed tokens and for the `closed` part, since both may soon be available.
     func refusalTat(_ tat: AxisTime, closed: Int64, for group: WaitingGroup, of bucket: OwnedBucket, axis: AxisTime)
         -> AxisTime
     {
@@ -139,7 +140,7 @@ extension Tenure {
             bucket.record.mayFall = true
         }
         awaitReports(on: allowance, of: bucket, axis: axis)
-        // Nobody settles what expires of a short one.
+        // A short allowance is never settled, so the `tat` may now include tokens that nobody uses.
         if !allowance.isLong(at: axis) { bucket.record.isEstimate = true }
         bucket.tat = allowance.end
         lentUntil = max(lentUntil, axis + Loans.longestLife)
@@ -147,8 +148,8 @@ extension Tenure {
         return .allowance(allowance)
     }
 
-    /// A long allowance must be able to come back, so there is none while the range is about to move. Returned time
-    /// would be lost in a crash, so requests use it up first if there is much of it.
+    /// Whether the bucket may lend a long allowance. Its rest can come back only to this tenure, so the range must not
+    /// be about to move. And requests must first use up most of the returned time, which a crash would lose.
     private func mayLendLong(_ bucket: OwnedBucket, axis: AxisTime) -> Bool {
         guard !isAboutToMove(at: axis), canWatch(bucket.id), longAllowances.hasRoom else { return false }
         let gaps = bucket.tat - shownTat(of: bucket, axis: axis)

@@ -2,12 +2,14 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// A release says which parts of each key's usage are spent, free or still with a holder. So tokens come back to the
-// next owner as they would have to this one (docs/internals/proof.md, "Tokens that come back").
+// A release says which parts of each key's usage are spent, free or still with a holder. So the next owner can take
+// tokens back as this one would have (docs/internals/proof.md, "Tokens that come back").
 
 extension Tenure {
     func isAboutToMove(at axis: AxisTime) -> Bool { axis - wantedAt <= Loans.returningTime }
 
+    /// What the release tells the next owner besides the `tat`s. If not all keys fit, those with free time or turns go
+    /// first.
     func handover(axis: AxisTime) -> Handover {
         var handover = Handover(reservations: [], lentUntil: max(lentUntil, earlier.spendableUntil))
         guard !isLegacy else { return handover }
@@ -59,7 +61,7 @@ extension Tenure {
         return pieces
     }
 
-    /// Takes what is known of earlier tenures. Only a crash raises the floor.
+    /// Starts from what earlier tenures have left. `handover` is nil after a crash, and only a crash raises the floor.
     mutating func inherit(_ handover: Handover?, log: borrowing RangeState) {
         let axis: AxisTime = axis(at: since)
         earlier = EarlierTenures(handover, crashedUntil: log.floor + parameters.grace + Loans.longestLife, axis: axis)
@@ -92,9 +94,8 @@ extension Tenure {
         update(bucket, axis: axis)
     }
 
-    /// Counts the spans of earlier tenures as spent if `time` cannot come back without them, and if nobody can spend
-    /// them any more.
-    /// Their holders settle nothing with a later tenure.
+    /// Counts a key's inherited spans as spent, once nobody can spend them, since holders settle nothing with a later
+    /// tenure. It does so only if a caller gives back more `time` than is known to be spent.
     mutating func settleInherited(for time: Int64, of bucket: inout OwnedBucket, axis: AxisTime) {
         guard axis >= earlier.spendableUntil, spentTime(of: bucket, axis: axis) < time,
             turns[bucket.id].allSatisfy({ $0.lag == 0 || $0.due <= axis })

@@ -1,8 +1,8 @@
 import MillraceClusterState
 import MillraceLimiterCore
 
-// The log's bound of a quiet key says nearly all that its record does. So the owner keeps only the difference, as a
-// note beside the bound, and makes the record again when the key returns (decision 27).
+// A quiet key's bound in the log says nearly all that its record does. To save memory, the owner drops the record, and
+// keeps the difference as a small note beside the bound. It rebuilds the record when the key returns (decision 27).
 
 /// What the record of a quiet key says beyond its bound.
 struct RecordNote {
@@ -57,8 +57,8 @@ struct RecordNote {
 }
 
 extension Tenure {
-    /// What the log's replica says of a live key: its record without a tag, and the tag. Without a note of this tenure,
-    /// all that the bound covers counts as used.
+    /// Rebuilds a live key's record from the log's replica. The tag is returned separately. If this tenure has no note
+    /// of the key, all that the bound covers counts as used.
     func loggedRecord(
         of id: BucketID, log: borrowing RangeState, axis: AxisTime
     ) -> (record: BucketRecord, tag: LimitTag, isNoted: Bool)? {
@@ -80,8 +80,7 @@ extension Tenure {
         log.bounds.notes.epoch == epoch ? max(0, log.bounds.notes.count - revived.count) : 0
     }
 
-    /// The note that can take the place of a record; nil if the record must stay. It is 0 if the bound alone says the
-    /// same.
+    /// The note that can replace a record: 0 if the bound alone says the same, and nil if the record must stay.
     func note(for record: BucketRecord, of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> UInt64? {
         guard record.proposed > axis, record.loweredAt <= log.appliedBounds, record.carriedOver <= axis,
             record.lendingPause == 0, !record.hearsOfSpending

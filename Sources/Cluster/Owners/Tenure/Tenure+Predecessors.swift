@@ -22,8 +22,8 @@ extension Tenure {
         if isFinal { bucket.record.carriedOver = end }
     }
 
-    /// Moves a bucket beyond the legacy record of its own limit. Its record may have begun with other numbers, which
-    /// could not find that one. While a lowering is on its way, the legacy bound may be one that a reset has ended.
+    /// Moves a bucket beyond the legacy bound of its own limit. The key's record may have been created under another
+    /// limit, whose identity did not find that bound. It is skipped during a lowering, since a reset may have ended it.
     func passLegacyBound(of named: NamedBucket, _ bucket: inout OwnedBucket, log: borrowing RangeState) {
         guard !isLegacy, bucket.record.loweredAt <= log.appliedBounds, let bound = log.bounds[named.id]?.time,
             bucket.tat < bound

@@ -2,11 +2,11 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// After a crash, the next owner counts a key's usage as spent, and would let a refund move it. Turns must not move. So
-// the log marks the keys that have a queue, and says where the queue may end (docs/internals/proof.md, "Waiting").
+// After a crash, the next owner knows no turns. It would count a key's usage as spent, and spent tokens may move, but
+// turns must not. So the log marks each key with a queue, and where that may end (docs/internals/proof.md, "Waiting").
 
 extension Tenure {
-    /// The latest end of a turn that the log need not know of. A new owner counts nothing as spent for that long.
+    /// The latest end of a turn that needs no mark in the log. After a crash, nothing counts as spent for that long.
     private func shortWaitEnd(of bucket: OwnedBucket, axis: AxisTime) -> AxisTime {
         bucket.terms.emptyTat(at: axis) + Decision.shortWait
     }
@@ -24,8 +24,8 @@ extension Tenure {
         return min(end, max(queueEnd(of: bucket.id, log: log), shortWaitEnd(of: bucket, axis: axis)))
     }
 
-    /// Tells the log of turns that will end at `end`. `hasBound` says whether the last bound was just proposed for this
-    /// bucket. If an earlier one is on its way, the requests ask again when that has arrived.
+    /// Tells the log of turns that will end at `end`. The mark travels with a bound: `hasBound` says whether one was
+    /// just proposed for this bucket. If an earlier bound is in flight, the requests ask again when it is applied.
     mutating func requestQueue(
         upTo end: AxisTime, of bucket: inout OwnedBucket, hasBound: Bool, log: borrowing RangeState, axis: AxisTime
     ) {
@@ -40,7 +40,7 @@ extension Tenure {
         proposed.add(queue, withBound: proposed.count - 1)
     }
 
-    /// Ends a key's queue with the next bound, which must lower its own. Its turns now count as spent, or are gone.
+    /// Removes a key's mark with the next bound, which must be that key's lowering. Its turns are spent or gone.
     mutating func dropQueue(of id: BucketID, log: borrowing RangeState) {
         if log.queues[id] != nil { proposed.add(LoggedQueue(of: id), withBound: proposed.count) }
     }

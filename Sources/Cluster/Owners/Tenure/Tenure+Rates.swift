@@ -3,22 +3,24 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// Usage belongs to the key. When its rate changes, the same tokens are written down in the new rate's virtual time
+// Usage belongs to the key. When its rate changes, the record is converted: the same tokens stay used, in the new
+// rate's virtual time. At `10/s`, 30 used tokens put the `tat` 3 s ahead. At `5/s`, they put it 6 s ahead
 // (design, section 7).
 
 extension Tenure {
-    /// A bucket's usage without what a crash has cost, and where it begins at the rate of `tag`. A second of a fast
-    /// rate may be years of a slow one, so that cost takes no longer than before.
+    /// A bucket's usage without the cost of a crash, and where that usage begins at the rate of `tag`. The cost keeps
+    /// its length under a slower rate, since a second of a fast rate may be years of a slow one.
     private func usage(of bucket: OwnedBucket, at tag: LimitTag, axis: AxisTime) -> (start: AxisTime, time: Int64) {
         let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
         let cost: Int64 = min(all, crashCosts.time(of: bucket.id, at: axis))
         return (axis + min(cost, tags[bucket.record.tag].convert(cost, to: tag)), all - cost)
     }
 
-    /// The `tat` that a bucket's usage has at the rate of `tag`, to which the bucket's terms belong. It leaves out the
-    /// last `time` nanoseconds of the usage.
+    /// The bucket's `tat`, converted to the rate of `tag`. The bucket's terms must belong to that tag. The last `time`
+    /// nanoseconds of the usage are left out.
     ///
-    /// Time that may never have been used, and cannot come back, can empty the bucket but not take it into debt.
+    /// Short allowances may never have been used, and cannot come back. So they can empty the bucket, but cause no
+    /// debt.
     func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
         let (old, usage) = (tags[bucket.record.tag], usage(of: bucket, at: tag, axis: axis))
         let (used, short): (Int64, UnreportedTime?) = (
@@ -30,7 +32,7 @@ extension Tenure {
         return max(least, min(usage.start + old.convert(used, to: tag), bucket.terms.emptyTat(at: axis)))
     }
 
-    /// How much of a bucket's usage may be short allowances, where no reports tell.
+    /// How much of a bucket's usage may be short allowances, for a key without reported usage.
     private func unsettledTime(in usage: Int64, of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
         guard bucket.record.isEstimate, bucket.record.hasLent else { return 0 }
         let known: Int64 = spentTime(of: bucket, axis: axis) + lentTime(of: bucket.id, axis: axis)
@@ -57,7 +59,7 @@ extension Tenure {
         let usage = usage(of: bucket, at: tag, axis: axis)
         let used: Int64 = max(0, usage.time - long)
         let whole: Int64 = old.convert(used, to: tag)
-        // Then the short ones still expire by themselves, and cause no debt.
+        // If the usage does not grow, or stays short, the short allowances expire by themselves and cause no debt.
         guard whole > max(used, min(HeldSpan.longLife, bucket.terms.tolerance)) else {
             loans.span = AxisSpan(start: usage.start + whole, end: usage.start + whole + old.convert(long, to: tag))
             return loans
@@ -69,7 +71,7 @@ extension Tenure {
         return loans
     }
 
-    /// Notes that a key has another plan with the same rate, or with none.
+    /// Gives a key's record the tag of another plan, without converting it. That plan has the same rate, or none.
     mutating func rename(_ id: BucketID, _ record: inout BucketRecord, to tag: LimitTag, axis: AxisTime) {
         let old: UInt32 = record.tag
         record.tag = tags.add(tag)
@@ -78,7 +80,7 @@ extension Tenure {
         buckets[buckets.find(id)!] = record
     }
 
-    /// Puts another rate in force. The log's bound is in the old rate's virtual time, so it is replaced.
+    /// Converts a key's record to the rate of `tag`. The log's bound is in the old rate, so it is replaced too.
     mutating func convert(_ bucket: inout OwnedBucket, to tag: LimitTag, log: borrowing RangeState, axis: AxisTime) {
         let old = bucket.record
         let loans: EarlierLoans = convertedLoans(of: bucket, to: tag, axis: axis)
@@ -146,7 +148,7 @@ extension Tenure {
         return taken
     }
 
-    /// Writes a live key's usage down in the rate that it has now.
+    /// Converts a live key's record to the rate that its rule and plan have now.
     mutating func putRateInForce(
         of id: BucketID, plan: PlanID?, by rules: RulesInForce, log: borrowing RangeState, axis: AxisTime
     ) {

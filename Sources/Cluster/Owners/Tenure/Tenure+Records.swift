@@ -12,16 +12,16 @@ extension Tenure {
         case noRoom(tat: AxisTime)
         /// The key has no record, and a look needs none. It would start at this `tat`.
         case absent(tat: AxisTime)
-        /// The key is counted at another rate for now than that of the bucket's terms.
+        /// The key's record is in another rate than the request names, and is not converted now.
         case otherRate(OwnedBucket)
     }
 
     /// What a holder wants of a bucket.
     enum Intent {
-        /// It only reads the bucket, or reports on it.
+        /// The holder only reads the bucket, or reports on it.
         case look
         case borrow
-        /// It asks for tokens or gives them, and so puts its rate in force, even if it is refused.
+        /// The holder takes or returns tokens. That converts the record to its rate, even if the request is refused.
         case change
     }
 
@@ -35,22 +35,22 @@ extension Tenure {
     ) -> Opening {
         let tag: LimitTag = named.tag
         let known = record(of: id, log: log, axis: axis)
-        // Where a key starts depends on its limit. Anybody can look with numbers that the key has never had.
+        // A look must not create a record with a caller's numbers: they may be wrong, and decide where the key starts.
         if known == nil, intent == .look, !isLegacy, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
         guard let record = known ?? add(named, id, tag, budget, log: log, axis: axis) else {
             return .noRoom(tat: start(of: named, log: log))
         }
         var bucket = OwnedBucket(id: id, terms: named.terms, record: record)
         bucket.bound = bound(of: record, id, log: log, axis: axis)
-        // Nothing that has expired weighs on a bucket once it has been full.
+        // A full bucket has no usage, so its `tat` is exact again.
         if record.tat <= axis { bucket.record.isEstimate = false }
         if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
-            // Two rates whose requests wait for the log would displace each other for ever.
+            // Do not convert while requests wait for a bound, or two rates could displace each other for ever.
             guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
                 return .otherRate(bucket)
             }
             convert(&bucket, to: tag, log: log, axis: axis)
-            // If its callers take turns with their rates, each one's allowances would refuse the others.
+            // Pause lending. If callers alternate between rates, the allowances of one rate would block the others.
             if record.hasLent || record.lendingPause > 0 { bucket.record.lendingPause = Tenure.lendingPause }
         } else if tag.plan != 0, !isLegacy, intent == .change, tags[record.tag].plan != tag.plan {
             rename(bucket.id, &bucket.record, to: tag, axis: axis)
@@ -61,9 +61,9 @@ extension Tenure {
         return .open(bucket)
     }
 
-    /// A key's bound in the log's replica; perhaps a lower one if the axis has passed it.
+    /// A key's bound in the log's replica. If the axis has passed the bound, the result may be lower.
     func bound(of record: BucketRecord, _ id: BucketID, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
-        // Most keys of fast limits have none, and their records say so.
+        // Most keys of fast limits have no bound. Their records show that, which saves the look-up.
         let mayHaveOne: Bool =
             isLegacy || record.proposed > axis - parameters.margin || record.loweredAt > log.appliedBounds
         return mayHaveOne ? log.bounds.bound(id) : log.bounds.floor(of: id)
@@ -89,7 +89,7 @@ extension Tenure {
 
     func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
 
-    /// Creates the record of a key without a bound, which has yet to pass its slack; nil if there is no room.
+    /// Creates the record of a key without a bound; nil if there is no room. The caller must still call `passSlack`.
     private mutating func add(
         _ named: NamedBucket, _ id: BucketID, _ tag: LimitTag, _ budget: KeyBudget, log: borrowing RangeState,
         axis: AxisTime
@@ -104,12 +104,12 @@ extension Tenure {
         else { return nil }
         (record.tag, record.isEstimate) = (tags.add(tag), record.tat > axis)
         _ = buckets.insert(id, record)
-        // The others end by themselves within seconds.
+        // Keys with slack need no note: their buckets are full again within seconds.
         if parameters.slack(of: named.terms) == 0 { addedRecords += 1 }
         return record
     }
 
-    /// The record of a live key; nil for any other. If only the log's replica knows the key, it is created from that.
+    /// The record of a live key, or nil. If only the log's replica knows the key, the record is created from its bound.
     mutating func record(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> BucketRecord? {
         if let at = buckets.find(id) { return buckets[at] }
         guard let logged = loggedRecord(of: id, log: log, axis: axis) else { return nil }
@@ -122,14 +122,14 @@ extension Tenure {
         return record
     }
 
-    /// A live key's bucket where no request names its terms. It has the record's rate, and no limit of its burst.
+    /// A live key's bucket, for work without a request. It has the record's rate, and the largest possible burst.
     mutating func bucket(of id: BucketID, log: borrowing RangeState, axis: AxisTime) -> OwnedBucket? {
         guard record(of: id, log: log, axis: axis) != nil, var bucket = storedBucket(id) else { return nil }
         bucket.bound = log.bounds.bound(id)
         return bucket
     }
 
-    /// The same without its bound, and only if the key has a record.
+    /// Like ``bucket(of:log:axis:)``, but without the bound, and only if the key has a record.
     func storedBucket(_ id: BucketID) -> OwnedBucket? {
         guard let at = buckets.find(id) else { return nil }
         let tag: LimitTag = tags[buckets[at].tag]
@@ -155,10 +155,10 @@ extension Tenure {
         return max(bound, log.wideFloor + wide) + parameters.margin
     }
 
-    /// Moves a bucket beyond what earlier tenures could hand out without a bound under its terms. Its record may have
-    /// begun with other ones.
+    /// Moves a bucket beyond the slack that a crashed owner may have handed out. This is checked at each opening, since
+    /// the slack depends on the terms, and the record may have been created under other terms.
     mutating func passSlack(of bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime) {
-        // This saves a division, since no slack is longer.
+        // No slack is longer than the quiet time, so this usually saves a division.
         guard log.floor + ClusterParameters.quietTime + parameters.margin > axis else { return }
         let start: AxisTime = slackEnd(of: bucket.terms, log: log)
         guard start > max(bucket.tat, axis) else { return }
@@ -191,21 +191,22 @@ extension Tenure {
             let noted: Int = log.bounds.notes.epoch == epoch ? log.bounds.notes.tags.keys(of: tag) : 0
             let keys: Int = max(tags.keys(of: tag) + noted, log.bounds.tags.keys(of: tag))
             let isFast: Bool = tag.emissionInterval <= ClusterParameters.quietTime
-            // Its keys must count here for as much as among all, or a flood would leave nothing for the others.
+            // Count a limit's records as the total does, or a flood under one limit would leave nothing for the others.
             let records: Int = min(keys, tags.keys(of: tag) + log.bounds.shortLivedCount)
             return KeyBudget.Use(keys: keys, records: isFast ? keys : records)
         }
     }
 
-    /// Lets the records in the next `steps` cells give up what a note cannot say. They then wait for the log more
-    /// often, and fewer of their tokens may come back.
+    /// Saves memory: drops from the records in the next `steps` cells what a note cannot hold, so that notes can
+    /// replace them. These keys then wait for the log more often, and fewer of their tokens may come back.
     mutating func simplifyRecords(_ steps: Int, log: borrowing RangeState, axis: AxisTime) {
-        // A record from an earlier tenure's bound is a margin beyond it. Until the axis has gained as much on that
-        // tenure's last cover, such a bound would lengthen the pause of an empty bucket.
+        // A record made from an earlier tenure's bound starts a margin beyond that bound. Wait until the axis is a
+        // margin past that tenure's last cover, or the new bound would lengthen the pause of an empty bucket.
         guard axis >= log.floor - parameters.horizon + parameters.margin else { return }
         var ids: [BucketID] = []
         let awaited: Set<BucketID> = awaitedKeys()
-        // What a crash has cost drains by itself. As a bound, it would pause its key after the next one.
+        // Leave out the cost of a crash, which drains by itself. In a bound, it would pause the key after the next
+        // crash.
         let start: AxisTime = max(axis, log.floor + parameters.margin)
         buckets.forEach(inCells: sweptCells..<sweptCells + min(steps, buckets.size)) { id, record in
             if record.tat - start > ClusterParameters.quietTime, !awaited.contains(id) { ids.append(id) }

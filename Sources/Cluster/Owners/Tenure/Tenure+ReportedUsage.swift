@@ -2,16 +2,16 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// A short allowance is not settled, so its bucket counts it as used until it expires. Under a slower rate, that could
-// take days. So the owner also follows what holders report as spent, and a conversion goes by that
-// (docs/internals/proof.md, "Rules that change").
+// A short allowance is not settled, so its bucket counts all of it as used until it expires. Converted to a slower
+// rate, its unused tokens could take days to drain. So the owner also counts what holders report as spent, and a
+// conversion uses that count (docs/internals/proof.md, "Rules that change").
 
 extension Tenure {
     /// What a key with short allowances is known to have used.
     struct ReportedUsage: BitwiseCopyable {
-        /// Its `tat` if each token had been spent when the owner heard of it.
+        /// The key's `tat` if each token had been spent when the owner heard of it.
         var tat: AxisTime
-        /// By when all that its short allowances can admit has been reported.
+        /// By this axis time, holders should have reported all that they have spent of the short allowances.
         var completeAt: AxisTime
     }
 
@@ -22,9 +22,9 @@ extension Tenure {
         var until: AxisTime
     }
 
-    /// Notes an allowance before its bucket's record has changed.
+    /// Starts or extends the count for a key that lends `allowance`. Call it before the record changes.
     mutating func awaitReports(on allowance: Allowance, of bucket: OwnedBucket, axis: AxisTime) {
-        // A new record knows nothing of its key's earlier ones.
+        // The record has not lent yet, so any count is left over from an earlier record of the key.
         if !bucket.record.hasLent, let at = reported.find(bucket.id) { reported.remove(at: at) }
         guard !allowance.isLong(at: axis) else { return }
         let completeAt: AxisTime = allowance.end + Holder.reportingTime
@@ -36,14 +36,14 @@ extension Tenure {
         }
     }
 
-    /// Notes that so much of a bucket's time was spent, or given back if it is negative.
+    /// Counts `time` as spent, or as given back if it is negative.
     mutating func noteSpent(_ time: Int64, of id: BucketID, _ record: BucketRecord, axis: AxisTime) {
         guard record.hasLent, let at = reported.find(id) else { return }
         let known: AxisTime = max(reported[at].tat, axis)
         reported[at].tat = known + min(time, max(0, record.tat - known))
     }
 
-    /// Takes a holder's word that it has spent so many tokens of its allowances.
+    /// Notes a holder's report that it has spent `tokens` of its allowances.
     mutating func noteReported(_ tokens: Int64, of named: NamedBucket, axis: AxisTime) {
         guard let id = recordID(of: named) else { return }
         let rate = LimitTag(rule: 0, terms: named.terms)
@@ -55,7 +55,8 @@ extension Tenure {
         }
     }
 
-    /// Nil if the owner does not know. Reports may be lost, so it is never more than short allowances can hold.
+    /// A key's lent time that nobody has reported as spent; nil if the key has no count. Reports may be lost, so the
+    /// result is capped at what short allowances can hold.
     func unreportedTime(of bucket: OwnedBucket, axis: AxisTime) -> UnreportedTime? {
         guard bucket.record.hasLent, let at = reported.find(bucket.id) else { return nil }
         let lent: Int64 = shownTat(of: bucket, axis: axis) - max(reported[at].tat, axis)
@@ -64,7 +65,7 @@ extension Tenure {
             until: min(reported[at].completeAt, axis + HeldSpan.longLife))
     }
 
-    /// What the next owner needs to go on counting.
+    /// The counts that a release passes to the next owner.
     func knownUsage(axis: AxisTime) -> [Handover.Usage] {
         var usage: [Handover.Usage] = []
         reported.forEach { id, _ in
@@ -75,7 +76,7 @@ extension Tenure {
         return usage
     }
 
-    /// Goes on counting for the last owner. Holders repeat the reports that it has not taken.
+    /// Continues the last owner's count. Holders repeat the reports that the last owner has not taken.
     mutating func inherit(_ usage: Handover.Usage, log: borrowing RangeState, axis: AxisTime) {
         guard var bucket = bucket(of: usage.key, log: log, axis: axis), reported.find(usage.key) == nil else { return }
         (bucket.record.loans, bucket.record.isEstimate) = (.something, true)

@@ -2,7 +2,8 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// Tokens that come back.
+// Tokens that come back: the rest of an allowance, a turn that is given up, or a caller's negative quantity. The `tat`
+// falls, or the time waits in ``ReturnedSpans`` (docs/internals/proof.md, "Tokens that come back").
 
 extension Tenure {
     /// How many allowance requests a bucket refuses after a caller has given tokens back. The owner learns late what
@@ -50,7 +51,7 @@ extension Tenure {
         return spent
     }
 
-    /// The same without the usage from earlier tenures, while that may include allowances.
+    /// Like ``spentTime(of:axis:)``, but without inherited usage that may still include allowances.
     func ownSpentTime(of bucket: OwnedBucket, axis: AxisTime) -> Int64 {
         max(0, spentTime(of: bucket, axis: axis) - earlier.doubtfulTime(of: bucket.id, axis: axis))
     }
@@ -94,7 +95,7 @@ extension Tenure {
         returned.isEmpty ? bucket.tat : bucket.tat - returned.time(of: bucket.id, upTo: bucket.tat, at: axis)
     }
 
-    /// Where a bucket's usage would end without the returned time above `limit`, such as a gap below a late turn.
+    /// Where a bucket's usage would end without the returned time above `limit`, such as free time below a late turn.
     func end(of bucket: OwnedBucket, withoutGapsAbove limit: AxisTime, axis: AxisTime) -> AxisTime {
         guard bucket.tat > max(limit, axis) else { return max(bucket.tat, axis) }
         return max(limit, shownTat(of: bucket, axis: axis) + returned.time(of: bucket.id, upTo: limit, at: axis))
@@ -108,8 +109,7 @@ extension Tenure {
         if start < end { returned.add(ReturnedSpans.Part(start: start, free: end, end: end), to: &bucket, at: axis) }
     }
 
-    /// Moves a quiet key's spent span back into its record, so that it leaves its place among the returned spans to
-    /// others.
+    /// Moves a quiet key's spent span back into its record, to make room in ``returned`` for other keys.
     mutating func keepSpent(of id: BucketID, in record: inout BucketRecord, axis: AxisTime) {
         let parts = returned.parts(of: id, at: axis)
         guard parts.count == 1, parts[0].free == parts[0].end,
@@ -132,23 +132,24 @@ extension Tenure {
 
     /// The result of trying to give a request a dead turn.
     enum Reuse {
-        /// It is admitted, and its span ends here.
+        /// The request is admitted, and its span ends at `end`.
         case admitted(end: AxisTime)
-        /// It can be admitted when the log covers the bucket up to here.
+        /// The request can be admitted when the log covers the bucket up to `end`.
         case uncovered(end: AxisTime)
         case nothing
     }
 }
 
 extension WaitingGroup {
-    /// Such a request needs a span of its own, since returned time may have expired when it is due.
+    /// Whether the requests may wait for a turn. A turn needs a new span, since returned time may expire before it is
+    /// due.
     var mayWaitForTurn: Bool { purpose == .take && time > 0 && maximumWait > 0 }
 }
 
 extension OwnedBucket {
-    /// Records which part of these requests' spans may be returned. The spans begin at `start`.
+    /// Adds the spans of admitted requests, which begin at `start`, to the record's spent span.
     mutating func note(_ group: WaitingGroup, from start: AxisTime, axis: AxisTime) {
-        // Requests that wait use their tokens later. Only their holder can give those up.
+        // Leave out the turns: their tokens are not spent until they are due, and may still be given up.
         let empty: AxisTime = terms.emptyTat(at: axis)
         let end: AxisTime =
             group.purpose == .charge || tat <= empty ? tat : start + (empty - start) / group.time * group.time

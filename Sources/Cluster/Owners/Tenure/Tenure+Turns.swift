@@ -2,11 +2,12 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-// A request that waits gets the next span of its bucket, and its turn comes when that span ends within the burst. Until
-// then its tokens do not count as spent, so nothing moves them (docs/internals/proof.md, "Waiting").
+// A request that may wait gets the next span of its bucket, even beyond the burst. Its turn is due when that span ends
+// within the burst. At `10/s` with an empty bucket, three requests for one token are due in 0.1, 0.2 and 0.3 s. Until
+// then their tokens do not count as spent, so nothing moves them (docs/internals/proof.md, "Waiting").
 
 extension Tenure {
-    /// Notes the first requests of a group, which were just admitted. The span of the last one ends at `end`.
+    /// Records the turns of a group's first `count` requests, which were just admitted. The last span ends at `end`.
     mutating func noteTurns(
         _ count: Int64, of waiter: Waiter, upTo end: AxisTime, in bucket: OwnedBucket, axis: AxisTime
     ) {
@@ -44,7 +45,7 @@ extension Tenure {
         return .admitted(end: dead.end)
     }
 
-    /// Ends a turn that nobody has used, and returns its time. Nil if it knows no such turn.
+    /// Gives up an unused turn, and returns the virtual time of its tokens; nil if the turn is not known.
     mutating func giveUpTurn(_ id: UInt64, of bucket: inout OwnedBucket, log: borrowing RangeState, axis: AxisTime)
         -> Int64?
     {
@@ -66,7 +67,7 @@ extension Tenure {
         bucket.record.mayFall || lentTime(of: bucket.id, axis: axis) > 0
     }
 
-    /// Counts the turns that have come as spent. Otherwise time that comes back below them would expire there.
+    /// Counts the turns that are due as spent, so that they can move down into returned time before that expires.
     mutating func spendPassedTurns(axis: AxisTime) {
         for turn in turns.takePassed(at: axis) where turn.end > axis {
             guard var bucket = storedBucket(turn.key), mayGetTimeBack(bucket, axis: axis) else { continue }
@@ -75,7 +76,7 @@ extension Tenure {
         }
     }
 
-    /// Waits go on while an axis falls back.
+    /// Takes over the turns of the last tenure. They may come early by `lag`, since the axis has fallen back that far.
     mutating func inherit(turns inherited: [Handover.Turn], lag: AxisLag?) {
         for var turn in inherited where turn.end <= storedBucket(turn.key)?.tat ?? .never {
             turn.lag = min(turn.lag + max(1, lag?.time ?? AxisLag.longest), AxisLag.longest)

@@ -3,17 +3,19 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-/// One range while this process owns it: its epoch, its axis and its buckets.
+/// One range while this process owns it: its epoch, its axis and its buckets (design, section 3).
 ///
-/// A tenure decides. It admits requests, lends allowances, and says what the log must cover first; the ``Owner`` turns
-/// that into messages and proposals. In all functions `log` is what this node's own replica has applied of the range,
-/// and `axis` is the tenure's axis now.
+/// A tenure decides. It admits requests, lends allowances, and says what the log must cover first. The ``Owner`` turns
+/// these decisions into messages and proposals. For example, at `10/s` and axis 100.0, a request for 4 tokens of a full
+/// bucket gets the span [100.0, 100.4), and the key's `tat` becomes 100.4. Start reading at `Tenure+Granting.swift`.
+///
+/// In all functions, `log` is what this node's own replica has applied of the range, and `axis` is the axis now.
 struct Tenure: ~Copyable {
     enum Phase {
         /// The range belongs to another process, or to nobody.
         case none
         case serving
-        /// It is being given back: nothing is granted in this epoch ever again, whatever becomes of the proposal.
+        /// The range is being released. Nothing is granted in this epoch again, even if the release fails.
         case releasing
     }
 
@@ -23,18 +25,18 @@ struct Tenure: ~Copyable {
         var bucket: NamedBucket
         var group: WaitingGroup
         var since: ClockTime
-        /// Whether a bound has been asked for them.
+        /// Whether the tenure has asked the log for a bound for these requests.
         var hasAsked = false
-        /// They cannot pass before the log has taken this many of the tenure's bounds; 0 if that is not known.
+        /// The requests cannot pass before the log has applied this many of the tenure's bounds; 0 if unknown.
         var neededBounds: UInt64 = 0
-        /// For a reset or a return that was carried out: the used virtual time that its verdict shows, and the number
-        /// of bounds that make it last.
+        /// Set for a reset or a return of tokens that is done, and waits for its lowered bound. `used` is the usage
+        /// that the verdict shows. The verdict is sent when the log has applied `bounds` bounds.
         var lowering: (used: Int64, bounds: UInt64)?
 
-        /// Whether its tokens are back already. The next owner must not be asked, or they would count twice.
+        /// Whether this is a return of tokens that is done. Repeating it at the next owner would return them twice.
         var isReturned: Bool { lowering != nil && group.purpose != .reset }
 
-        /// The verdict about a reset or a return that lasts.
+        /// The verdict about a reset or a return, once the log has the lowered bound.
         func confirmation(at axis: AxisTime) -> Verdict {
             Verdict(looking: group, at: axis, tat: axis + (lowering?.used ?? 0))
         }
@@ -44,7 +46,7 @@ struct Tenure: ~Copyable {
             AdmissionID(conversation: conversation, ticket: group.firstTicket &+ UInt64(k), axis: axis)
         }
 
-        /// Takes out its first request, and returns the verdict that admits it to a place within the bucket.
+        /// Removes the first request, and returns the verdict that admits it with a span that ends at `end`.
         mutating func takeFirst(endingAt end: AxisTime, shown: AxisTime, axis: AxisTime) -> Verdict {
             defer { (group.firstTicket, group.count) = (group.firstTicket + 1, group.count - 1) }
             var verdict = Verdict(
@@ -55,9 +57,10 @@ struct Tenure: ~Copyable {
     }
 
     var phase = Phase.none
-    /// The log index of the assignment that started it; 0 while there is none.
+    /// The log index of the `assign` entry that began the tenure; 0 if there is no tenure.
     let epoch: UInt64
-    /// Whether it began before ``Format/keys``. Then each limit of a key has a record of its own, and bounds only rise.
+    /// Whether the tenure began before ``Format/keys``. A legacy tenure has a record for each limit of a key, and its
+    /// bounds only rise (docs/internals/owners.md, "Legacy tenures").
     let isLegacy: Bool
     /// When it began.
     let since: ClockTime
@@ -68,17 +71,18 @@ struct Tenure: ~Copyable {
     var isCovered = false
     var buckets = KeyedTable<BucketRecord>(capacity: .max)
     var tags = LimitTags()
-    /// The number of cells of ``buckets`` that sweeps have looked at, which says where the next one begins.
+    /// The number of cells of ``buckets`` that sweeps have visited. The next sweep continues there.
     var sweptCells: Int = 0
-    /// The records that were added since the last tick, and that may give way to notes.
+    /// The number of records added since the last tick that a sweep may replace by notes.
     var addedRecords: Int = 0
-    /// At most this many keys of earlier tenures have a bound and no record yet. Their places are taken too.
+    /// An upper limit for the keys that have a bound from an earlier tenure, and no record yet. They count for the
+    /// budget.
     var unopenedKeys: Int = 0
     /// The keys whose records were made from their notes since the last tick. Those notes are out of date.
     var revived: [BucketID] = []
     /// The full buckets are removed when there are this many records.
     var sweepsAtCount = Tenure.fewBuckets
-    /// When they were last removed to make room for a new key.
+    /// When full buckets were last removed to make room for a new key.
     var sweptAt = AxisTime.never
     var shares = FairShare()
     var returned = ReturnedSpans()
@@ -87,14 +91,15 @@ struct Tenure: ~Copyable {
     var crashCosts = CrashCosts()
     /// From this axis time on, nobody can spend a span of this tenure.
     var lentUntil: AxisTime = .never
-    /// It has written down the keys of the rules that have moved to the log up to this entry.
+    /// The tenure has proposed the exact bounds for all moves of rules up to this log entry.
     var movedUpTo: LogIndex = 0
     /// When expired returned time is dropped next.
     var nextExpiry = AxisTime.never
+    /// The recent spending of busy keys, and of keys whose bounds may have to fall.
     var activities = KeyedTable<Activity>(capacity: .max)
     /// The long allowances of the keys in ``activities``.
     var longAllowances = LentSpans(capacity: 4 * Tenure.maximumActivities)
-    /// The keys among those whose rate has changed since they lent.
+    /// The keys in ``activities`` that still have allowances out under an earlier rate.
     var earlierLoans: [BucketID: EarlierLoans] = [:]
     /// The keys that have lent short allowances, and have not been full since.
     var reported = KeyedTable<ReportedUsage>(capacity: .max)
@@ -102,7 +107,7 @@ struct Tenure: ~Copyable {
     var nextReview = AxisTime.never
     /// When the leader last asked for the range.
     var wantedAt = AxisTime.never
-    /// Keys that may be written down under another rate than their rule has now.
+    /// Keys whose records or bounds may still be in an earlier rate of their rule.
     var outdated: [BucketID] = []
 
     /// Whether something was granted since the last cover was proposed.
@@ -134,8 +139,8 @@ struct Tenure: ~Copyable {
     /// The state of the range for its release, sorted by identity: the `tat` of each key whose bound is not exact. A
     /// legacy tenure lists all buckets that are not full, and the floors.
     ///
-    /// The next owner adds the margin to all of them. This tenure has done so already, and hands out nothing after the
-    /// release. So subtract the margin here. Otherwise each handover would cost another margin.
+    /// The next owner adds the margin to each `tat`. That is needless after a release, because this tenure hands out
+    /// nothing more. So the margin is subtracted here, or each handover would cost every key another margin.
     func exactState(log: borrowing RangeState, axis: AxisTime) -> (tats: [Bound], floors: [AxisTime]) {
         let margin = parameters.margin
         // Without a record, a bucket starts at its bound.
@@ -160,11 +165,11 @@ struct Tenure: ~Copyable {
         }
     }
 
-    /// The bound of a quiet, slow key is at most this far ahead, in nanoseconds. A large table does not correct that in
-    /// its release, which would otherwise list millions of keys and not end in time.
+    /// The most that the bound of a quiet, slow key is ahead of its `tat`, in nanoseconds. The release of a large table
+    /// leaves such bounds as they are. It would otherwise list millions of keys, and not end in time.
     static let negligibleLookAhead: Int64 = 2 * CoverBatches.maximumCommitTime
 
-    /// Most keys of a large table are quiet, and the log has their `tat` already.
+    /// Whether the log's bound is close enough to the key's `tat`, so that a release can omit the key.
     private func hasExactBound(
         _ id: BucketID, _ record: BucketRecord, isLarge: Bool, log: borrowing RangeState, axis: AxisTime
     ) -> Bool {

@@ -2,22 +2,22 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-/// The requests that wait for their turn in a tenure. A turn never moves.
+/// The turns that waiting requests have got in one tenure. A turn never moves.
 ///
-/// If its caller leaves while a later turn waits, a turn is *dead*: its tokens stay used, and the next request that
-/// waits may get it.
+/// If the caller of a key's last turn leaves, the tokens go back to the bucket. If a later turn waits, the abandoned
+/// turn is *dead* instead: its tokens stay used, and the next request that may wait can get it.
 struct Turns {
-    /// By the key's identity, in ascending order.
+    /// Each key's turns, in ascending order.
     private var lists: [BucketID: [Handover.Turn]] = [:]
     private var count: Int = 0
-    /// Until then, a request may wait that has no note.
+    /// Until this axis time, there may be waiting turns that ``lists`` lacks.
     var incompleteUntil: AxisTime = .never
 
-    /// Further turns of a range stay used if they are given up.
+    /// The maximum number of turns in a range. Further turns are not recorded, and stay used if they are given up.
     private static let maximumCount: Int = Handover.maximumReservations
 
     var isEmpty: Bool { count == 0 }
-    /// Short waits leave room for those that can be given up.
+    /// Short waits may fill only half of the table. The rest is for long waits, which callers may give up.
     var hasRoomForShortWait: Bool { count < Turns.maximumCount / 2 }
 
     subscript(key: BucketID) -> [Handover.Turn] { count == 0 ? [] : lists[key] ?? [] }
@@ -35,8 +35,8 @@ struct Turns {
         count += 1
     }
 
-    /// Notes that nobody waits for a turn. Returns the time of its tokens, and the places that are free now: none while
-    /// a later turn waits, and else its own and those of the dead turns before it. Nil if the turn is not known.
+    /// Gives up a turn. Returns the time of its tokens and the spans that are free now; nil if the turn is not known.
+    /// The turn's span is freed with the dead turns right before it. While a later turn waits, nothing is freed.
     mutating func giveUp(_ id: UInt64, of key: BucketID, axis: AxisTime) -> (time: Int64, freed: [AxisSpan])? {
         guard let at = self[key].lastIndex(where: { $0.id == id && $0.hasName && $0.end > axis }) else { return nil }
         return update(key) { list in
@@ -54,7 +54,8 @@ struct Turns {
 
     /// The first dead turn that a request for `time` can have in a bucket of this `tolerance`.
     ///
-    /// After a handover, the turns behind it may come early by its lag. The bucket must have room for that.
+    /// After a handover, later turns may come early by the axis lag. So the request and the lag together must fit the
+    /// burst.
     func firstDead(of key: BucketID, for time: Int64, tolerance: Int64, axis: AxisTime) -> Handover.Turn? {
         self[key].first { (turn: Handover.Turn) -> Bool in
             guard turn.isDead, turn.due > axis, turn.due + tolerance == turn.end else { return false }
@@ -73,14 +74,14 @@ struct Turns {
         }
     }
 
-    /// Takes out the turns that have come. An inherited one stays until it has drained: the node that gave it up may
-    /// have been down when it was due.
+    /// Removes and returns the turns that are due. An inherited turn stays until the axis has passed its span, since
+    /// its refund may come late from a node that was down.
     mutating func takePassed(at axis: AxisTime) -> [Handover.Turn] {
         lists.keys.sorted().flatMap { take(of: $0) { ($0.lag > 0 ? $0.end : $0.due) <= axis } }
     }
 
-    /// The turns of some keys for a release, and until when others may wait. If any of these keys' is missing, nobody
-    /// can tell what waits behind them.
+    /// The turns of `keys` for a release, and until when omitted turns may wait. If the list may be incomplete, its
+    /// turns get the longest lag, since unknown turns may wait behind them.
     func handover(of keys: [BucketID], limit: Int, axis: AxisTime) -> ([Handover.Turn], AxisTime) {
         var all: [Handover.Turn] = keys.flatMap { self[$0] }
         let named: Set<BucketID> = Set(keys)
