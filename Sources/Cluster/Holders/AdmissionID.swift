@@ -1,7 +1,7 @@
 package import MillraceLimiterCore
 
-/// Names one admission of a verdict. Both ends of a conversation can work it out, so no message carries it. A holder
-/// gives up a turn by it, and the simulator finds out when an admission that a caller hears of was decided.
+/// The name of one admission in a verdict. Both ends of a conversation can compute it, so no verdict carries it. A
+/// holder uses it to give up a turn, and the simulator to find out when an admission was decided.
 package struct AdmissionID: Hashable, Sendable {
     package let value: UInt64
 

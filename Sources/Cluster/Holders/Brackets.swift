@@ -1,7 +1,9 @@
 import MillraceLimiterCore
 
-/// What a holder knows of each range's axis. It spends allowances by the upper limit, so never too early (design,
-/// section 4).
+/// A holder's upper limit of each range's axis. It spends allowances by this limit, so it never spends a span that the
+/// axis has passed (design, section 4).
+///
+/// If a report left 30 ms ago and its answer read 100.0, the axis is now at most 100.03, plus the drift.
 struct Brackets {
     private var all: [Holder.Bracket] = Array(repeating: Holder.Bracket(), count: RangeID.count)
     /// How many times the tables have been emptied, as in ``HeldSpan/generation``.
@@ -10,7 +12,7 @@ struct Brackets {
     /// How far an axis may be ahead of its bracket before the bracket is replaced, in nanoseconds.
     private static let maximumClockError: Int64 = 10_000_000
 
-    /// Its epoch is 0 if nothing is known.
+    /// A range's bracket. Its epoch is 0 if nothing is known.
     subscript(range: RangeID) -> Holder.Bracket { all[range.index] }
 
     /// Narrows a range's bracket. When the report was first `sent`, the axis was at most the answer's reading.
@@ -20,10 +22,10 @@ struct Brackets {
     ) {
         var bracket: Holder.Bracket = self[reading.range]
         let base: Int64 = reading.axis.ns - drift.longest(sent.ns) + 1
-        // The axis is ahead of the bracket, so one of the clocks stopped or ran at the wrong rate. The old bracket
+        // If the axis is ahead of the bracket, one of the clocks has stopped or run at the wrong rate. The old bracket
         // would stay wrong until the owner changes, so a new one begins.
         let known = AxisTime(ns: bracket.base + drift.longest(now.ns))
-        // A client hears only its node's bracket, which gains on its own if the node's clock is faster.
+        // A client hears only its node's bracket. That gains on the client's bracket if the node's clock is faster.
         let age: Int64 = isClient ? drift.longest(max(0, now - bracket.since)) : 0
         let isContradicted: Bool = reading.axis - known > Brackets.maximumClockError + (drift.longest(age) - age)
         if reading.epoch == bracket.epoch, !isContradicted {

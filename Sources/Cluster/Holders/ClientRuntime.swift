@@ -30,7 +30,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var isTickDue = false
     private var outputs = ClientOutputs()
     private var isLeaving = false
-    /// The node is about to stop. Only it can take back what it has lent, so the client stays until then at the latest.
+    /// Set when the node is about to stop. The client stays until this time at most, to return its allowances.
     private var goesAt: ClockTime?
     /// Until when a client that moves to another node waits for this one to take its allowances back.
     private var returnsUntil: ClockTime?
@@ -186,7 +186,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func route(_ request: PendingRequest, sink: Int, now: ClockTime) {
-        // These wait for a node that takes them.
+        // These calls wait until the client has a node that takes calls.
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
         guard passesCalls || waits, var call = holder.named(request) else {
@@ -310,7 +310,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             && (holder.hasReturnedAll || now >= returnsUntil ?? now)
     }
 
-    /// Whether all from before ``leave(now:)`` is answered or acknowledged: requests, usage and returned tokens.
+    /// Whether all requests, usage and returned tokens from before ``leave(now:)`` are answered or acknowledged.
     public var hasLeft: Bool { isLeaving && holder.hasToldAll && waitingCount == 0 }
 
     public var waitingCount: Int { holder.waitingCount + passed.count }
@@ -357,7 +357,7 @@ public struct ClientOutputs: Sendable {
     public var wantedSlots: [SlotID] = []
     /// The rules in force from now on, if they have changed.
     public var directory: RuleDirectory?
-    /// Which keys the client has to record, or none; nil if that has not changed.
+    /// A change of the recording: the highest sample number to record, or `.some(nil)` to stop. Nil if nothing changed.
     public var recording: UInt32??
     /// Whether the client should go to another node, because this one is about to stop.
     public var isToldToGo = false

@@ -1,6 +1,6 @@
 import MillraceLimiterCore
 
-/// How fast a holder is asked for a key's tokens. It sizes its allowances by that.
+/// How fast a holder's callers ask for a key's tokens. The holder sizes its allowances by this demand.
 struct Demand {
     /// The time constant of ``level``, in nanoseconds.
     private static let memory: Double = 50_000_000
@@ -28,10 +28,10 @@ struct Demand {
     /// Whether next to nothing has been asked for lately.
     var isNegligible: Bool { level <= 0.001 && asked <= .zero }
 
-    /// Whether it has had about five requests in a row. Fewer say nothing of the next one, whatever they cost.
+    /// Whether the key has had about five requests in a row. Fewer do not predict the next one, whatever they cost.
     var isBusy: Bool { requests > 4 }
 
-    /// Notes that so many requests have asked for this many nanoseconds of virtual time.
+    /// Notes that `more` requests have asked for `time` nanoseconds of virtual time in all.
     mutating func add(_ time: Int64, requests more: Int64) {
         asked += time
         if time > 0 { requests += Float(more) }

@@ -3,7 +3,8 @@ public import MillraceLimiterCore
 // Answers from owners. The holder accepts exactly one answer per report and one verdict per request.
 
 extension Holder {
-    /// Takes an owner's answer. Late, repeated and unknown ones are ignored: their tokens are lost, which is safe.
+    /// Takes an owner's answer. Late, repeated and unknown answers are ignored. Their allowances are lost, which is
+    /// safe.
     public mutating func receive(_ answer: Answer, store: some AllowanceStore, now: ClockTime) {
         guard let i = conversations.firstIndex(where: { $0.id == answer.conversation }) else { return }
         for item in answer.items { keys.prefetchIdentities(near: item.id) }
@@ -21,7 +22,8 @@ extension Holder {
                 by: reading, sent: conversations[i].firstSent, isClient: role.isClient, drift: drift, store: store,
                 now: now)
         }
-        // An owner reads the axes of the ranges that it serves.
+        // An answer has a reading for each range that its owner serves. The usage in other ranges must be reported
+        // again.
         let served: UInt64 = answer.readings.reduce(0) { $0 | $1.range.bit }
         for item in asked where served & item.range.bit == 0 { keepUnheard(item.used, of: item.id, in: item.range) }
         var next: Int = 0
@@ -49,7 +51,7 @@ extension Holder {
         let interval = terms?.emissionInterval ?? 0
         let tolerance = terms?.room(for: .normal) ?? 0
         let axis = bracket.base + scaled
-        // A `tat` may change through any node. So a quiet key's requests go to the owner until they keep being refused.
+        // Other nodes may lower the `tat`. So a quiet key is refused locally only once its requests keep being refused.
         let isEmpty: Bool = item.tat.ns + interval > axis + tolerance
         let isExact: Bool = isQuiet && item.allowance == nil && keys.shortfall(item.id)?.persists(now: now) == false
         // A record is needed only if there is something to spend, or if the next request will be refused.
@@ -90,12 +92,14 @@ extension Holder {
         confirmWaits(of: take(verdicts, in: i, store: store, now: now), store: store)
     }
 
-    /// An allowance in the same answer was lent after the verdict.
+    /// Lets the table give long waits for these buckets. It skips buckets with a loan, since an allowance in the same
+    /// answer was lent after the verdict.
     private func confirmWaits(of buckets: [BucketID], store: some AllowanceStore) {
         for id in buckets where loans[id] == nil { store.withTable(for: id) { $0.confirmWaits(of: id) } }
     }
 
-    /// Returns the buckets that have refused with a long wait, which no borrowed tokens have shortened.
+    /// Decides the requests that these verdicts answer. Returns the buckets that have refused with a long wait, which
+    /// no borrowed tokens have shortened.
     private mutating func take(_ batch: VerdictBatch, in i: Int, store: some AllowanceStore, now: ClockTime)
         -> [BucketID]
     {
@@ -114,7 +118,8 @@ extension Holder {
                 case .decided:
                     if waiting.request.purpose == .reset { forget(reset: waiting.request, store: store, now: now) }
                     var decision = decision(waiting.request, verdict, number: k, now: now)
-                    // Others now wait longer than the table knows, unless this verdict has come with an answer.
+                    // This turn makes later requests wait longer than the table knows. An answer would correct that,
+                    // but a verdict may come alone.
                     if decision.isAllowed, decision.resetAfter > waiting.request.bucket.terms.room(for: .normal) {
                         let (id, scaled): (BucketID, Int64) = (waiting.request.bucket.id, drift.longest(now.ns))
                         store.withTable(for: id) { $0.doubtRefusals(of: id, scaled: scaled) }
@@ -179,7 +184,7 @@ extension Holder {
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
         }
-        // A single turn may lie anywhere in the bucket. Then the other `tat` gives the bucket's state.
+        // A reused turn may lie anywhere in the bucket. Then `refusalTat` has the bucket's real state.
         let tat: AxisTime = verdict.tat(of: number, time: time)
         let shown: AxisTime = verdict.count > 1 || request.cost == 0 ? tat : max(tat, verdict.refusalTat)
         var decision = bucket.decision(allowed: true, cost: request.cost, tat: shown, at: verdict.axis)
@@ -199,7 +204,7 @@ extension Holder {
 }
 
 extension Verdict {
-    /// How long a request that it refuses must wait.
+    /// How long a request must wait after this verdict has refused it.
     func wait(of request: PendingRequest) -> Int64 {
         max(0, (Amount(refusalTat - axis) + (request.time ?? 0) - request.bucket.room).value)
     }

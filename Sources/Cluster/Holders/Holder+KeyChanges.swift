@@ -1,7 +1,7 @@
 import MillraceBasics
 package import MillraceLimiterCore
 
-// An operator has changed a key. What this holder knows of it must not outlive the change.
+// When an operator resets or blocks a key, or changes its plan, the holder drops what it has cached of that key.
 
 extension Holder {
     /// Drops the allowances and refusals that a committed request has made void.
@@ -26,7 +26,7 @@ extension Holder {
                     forget(id, isReset: !isBlock, store: store, now: now)
                 }
             }
-            // Behind an account, nobody reaches the allowances of a blocked key's rate.
+            // Under a rule with accounts, each request checks the block first, so the allowances can stay.
             if isBlock, directory.rules[place].rule.hasAccounts { continue }
             for rate in directory.rates(ofRule: place, key: item.key) {
                 forget(rate.id, isReset: !isBlock, store: store, now: now)
@@ -34,7 +34,8 @@ extension Holder {
         }
     }
 
-    /// Drops what it knows of a key that its owner has reset, under any limit that callers have brought for it.
+    /// Drops what the holder knows of a key that its owner has reset, under every limit that callers have brought for
+    /// it.
     mutating func forget(reset request: PendingRequest, store: some AllowanceStore, now: ClockTime) {
         // The log tells all nodes of the reset of a rule's key.
         guard request.bucket.ruleHash == 0 else { return }

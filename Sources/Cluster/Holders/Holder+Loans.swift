@@ -1,8 +1,8 @@
 package import MillraceLimiterCore
 
-// A holder tells the owner which parts of an allowance are spent, and returns the rest when the key has gone quiet. An
-// owner can only close the gap that the rest leaves if it knows that the spans above are spent. It also needs to know
-// them where callers may give tokens back.
+// A holder settles a long allowance: it tells the owner which parts are spent, and returns the rest when the key has
+// gone quiet. The `tat` can fall by that rest only if the owner knows that the spans above it are spent. Short
+// allowances are settled too if callers may give tokens back (docs/internals/owners.md, "Holders").
 
 extension Holder {
     /// Whether the owner should hear what is spent of a bucket's allowances, however soon they expire.
@@ -17,7 +17,7 @@ extension Holder {
             known.due = due
             return known
         }
-        // The bracket is ahead of the axis, and the owner must not count on a settlement that never comes.
+        // The bracket is ahead of the axis. So add a margin, or the owner could await a settlement that never comes.
         let isLong = allowance.isLong(at: axis - HeldSpan.longLife / 8)
         guard let bucket = keys.bucket(id), isLong || reportsSpending(of: bucket) else { return nil }
         return Loans.Loan(bucket: bucket, key: keys[id]!.key.array, due: due)
@@ -62,8 +62,8 @@ extension Holder {
             && verdict.wait(of: waiting.request) <= max(Loans.returningTime, waiting.request.maximumWait)
     }
 
-    /// Lets `body` take spans out of a bucket's allowances for a client, which will settle them. What was spent before
-    /// is settled here, since it could not be told from them afterwards.
+    /// Lets `body` take spans out of a bucket's allowances for a client, which will settle them. The spans spent so far
+    /// are settled first, since afterwards they would look the same as the lent ones.
     package mutating func takeOut<Result>(
         of id: BucketID, store: some AllowanceStore, now: ClockTime, _ body: (inout AllowanceTable) -> Result
     ) -> Result {

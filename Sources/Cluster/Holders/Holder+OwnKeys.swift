@@ -22,7 +22,7 @@ extension Holder {
         return WaitingGroup(firstTicket: 0, count: 1, time: time, maximumWait: 0, priority: request.bucket.priority)
     }
 
-    /// Takes the owner's verdict. Without one, the request goes into the next report.
+    /// Takes the owner's verdict. If it is nil, the request goes into the next report.
     package mutating func finish(_ request: PendingRequest, sink: Int, verdict: Verdict?, now: ClockTime) {
         guard let verdict else { return route(waiting(request, sink: sink, now: now), now: now) }
         decide(request, sink: sink, arrived: now, decision(request, verdict, number: 0, now: now))

@@ -16,8 +16,9 @@ extension Holder {
     /// nothing any more.
     package mutating func follow(_ moved: UInt64, now: ClockTime) {
         owners.changed(moved, now: now)
-        // Resend the former owner's requests to the new one. If the old one admitted them, those tokens are lost, which
-        // is safe. A former owner may still answer until there is a new one, since returns cannot be repeated.
+        // Send the former owner's requests to the new owner. If the former owner has admitted them, those tokens are
+        // lost, which is safe. Until there is a new owner, keep waiting for the verdicts, since a return cannot be
+        // repeated.
         let stranded = tickets.all { waiting in
             let range = waiting.request.bucket.range
             return moved & range.bit != 0 && waiting.askedOf != owners[range]

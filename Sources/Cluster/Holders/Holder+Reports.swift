@@ -57,7 +57,7 @@ extension Holder {
         let heldBack = settleAhead(i, store: store, now: now)
         var items = askWaiting(i, now: now)
         conversations[i].queue.insert(contentsOf: heldBack, at: 0)
-        // The owner takes what is not settled off a refusal's wait.
+        // Settle what is spent first, since the owner shortens a refusal's wait by all that is still lent.
         for place in items.indices where !loans.isEmpty { settleSpent(of: items[place].id, store: store, now: now) }
         reportUsage(i, in: &items)
         reportSettled(i, in: &items, now: now)
@@ -104,7 +104,7 @@ extension Holder {
         while place >= 0, items[place].id == bucket.id, items[place].terms != bucket.terms { place -= 1 }
         if place >= 0, items[place].id == bucket.id { return place }
         var item = ReportItem(range: bucket.range, id: bucket.id, terms: bucket.terms)
-        // For a client's bucket, the node looks them up.
+        // A client names no predecessors: its node looks them up.
         item.predecessors = role.isClient ? [] : predecessors(of: bucket, key: request.keyBytes, now: now)
         item.name = name(bucket, key: request.keyBytes)
         item.key = identity(of: bucket, key: request.keyBytes)
@@ -141,8 +141,8 @@ extension Holder {
         conversations[i].usage.removeFirst(used)
     }
 
-    /// The virtual time that a key will be asked for in the next tenth of a second. Nil if the key is quiet, or
-    /// that is less than two tokens, which are too few for an allowance.
+    /// The virtual time that a key will be asked for in the next tenth of a second. Nil if the key is quiet, or if the
+    /// time is less than two tokens, which are too few for an allowance.
     mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, now: ClockTime) -> Double? {
         let figures = keys.update(id) { entry in
             entry.refresh(now: now)

@@ -12,8 +12,8 @@ extension Holder {
         if accept(request, { _ in waiting }, now: now) != nil { route(waiting, now: now) }
     }
 
-    /// Returns a request's cost in virtual time. If no owner can be asked, it decides the request and returns nil. Only
-    /// then does it need the request's record.
+    /// Returns a request's cost in virtual time. If no owner can be asked, it decides the request and returns nil.
+    /// `waiting` makes the request's record, which is needed only in that case.
     @inline(__always)
     mutating func accept(_ request: PendingRequest, _ waiting: (inout Holder) -> Waiting, now: ClockTime) -> Int64? {
         guard waitingCount < Holder.maximumWaiting else {
@@ -21,7 +21,7 @@ extension Holder {
             return nil
         }
         guard let time = request.time else {
-            // Such a request comes from a shadow rule or a plan whose burst is smaller than its cost.
+            // The cost exceeds the burst. That happens under a shadow rule, or under a plan with a smaller burst.
             keys.ask(request.bucket, key: request.keyBytes, asked: 0, now: now)
             keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
             decide(waiting(&self), Decision(outcome: .limited, limit: request.bucket.burst))
@@ -135,14 +135,14 @@ extension Holder {
 
     mutating func decide(_ request: PendingRequest, sink: Int, arrived: ClockTime, _ decision: Decision) {
         var decision: Decision = decision
-        // A client reports to watchers what it has not passed to its node.
+        // A client tells its watchers of the requests that it has not passed to its node as whole calls.
         note(&decision, about: request, tells: sink >= 0 || sink == Holder.callSink, arrived: arrived)
         request.question.interpret(&decision)
         decided.append(Decided(sink: sink, number: request.number, decision: decision, arrived: arrived))
         decided[decided.count - 1].ruleVersion = request.bucket.ruleVersion
     }
 
-    /// Counts a decision, and makes it the one that its caller gets.
+    /// Counts a decision, and adjusts it for the caller. For example, a shadow rule's refusal becomes an admission.
     mutating func note(_ decision: inout Decision, about request: PendingRequest, tells: Bool, arrived: ClockTime) {
         switch decision.outcome {
         case .allowed: counters.admitted += 1
@@ -163,10 +163,10 @@ extension Holder {
 }
 
 extension PendingRequest {
-    /// Whether one token bucket decides it alone.
+    /// Whether one token bucket at an owner decides the request alone.
     var asksOnlyItsRate: Bool { !bucket.asksAccount && !mayBeBlocked && joint == nil && idempotencyKey == nil }
 
-    /// Makes it a request under a later version of its rule, since owners decide only by the version in force.
+    /// Moves the request to a later version of its rule, since owners decide only by the version in force.
     fileprivate mutating func move(to successor: RequestedBucket) {
         let (isShadow, isWatched) = (bucket.isShadow, bucket.isWatched)
         (bucket, closed) = (successor, 0)

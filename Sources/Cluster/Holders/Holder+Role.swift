@@ -26,7 +26,8 @@ extension Holder {
         /// held the span for a while.
         var allowanceDivisor: Int64 { isClient ? 8 : 2 }
 
-        /// What it may decide alone. Only nodes have shares, since the number of clients is not known.
+        /// The holder's shares under `onIsolation: share`. Only nodes have shares, since the number of clients is not
+        /// known.
         var shares: IsolationShares {
             switch self {
             case .node(let count): IsolationShares(nodes: count, capacity: IsolationShares.capacity)

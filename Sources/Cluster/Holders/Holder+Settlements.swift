@@ -1,6 +1,6 @@
 package import MillraceLimiterCore
 
-// Spans of allowances, on their way back to the owner. From there, any node can use them.
+// Settlements on their way to the owner. Each says how much of a span was spent, so that the owner can reuse the rest.
 
 extension Holder {
     /// Makes a report due to each owner for which settlements wait.
@@ -12,7 +12,7 @@ extension Holder {
     mutating func settle(_ allowance: SettledAllowance, now: ClockTime) {
         guard let owner = owners[allowance.bucket.range] else { return }
         let i = conversation(with: owner, now: now)
-        // Spans that were used up leave room for those that bring tokens back.
+        // Spans that were used up may fill only half of the queue. The rest is for spans that bring tokens back.
         let limit = allowance.rest.time > 0 ? Holder.maximumSettled : Holder.maximumSettled / 2
         if conversations[i].settled.count < limit { conversations[i].settled.append(allowance) }
     }
@@ -90,9 +90,9 @@ extension Holder {
 }
 
 extension Holder.Waiting {
-    /// Whether the owner should hear of its bucket's settlements first.
+    /// Whether the owner must get the bucket's settlements before this request.
     fileprivate var followsSettlements: Bool { !wasHeldBack && (request.cost == 0 || needsLoanBack) }
-    /// Whether the owner should have all that this holder has borrowed of its bucket.
+    /// Whether the holder must return its loan of the bucket before the owner decides this request.
     fileprivate var needsLoanBack: Bool {
         request.purpose == .giveBack || request.purpose == .charge || endsLoan
             || request.cost > 1 && request.maximumWait > Loans.returningTime

@@ -29,7 +29,7 @@ extension Holder {
 }
 
 extension AllowanceTable {
-    /// Nil if too few tokens are here, or if only the owner can serve the request.
+    /// Admits a request from the table. Nil if the table has too few tokens, or if only the owner can serve it.
     fileprivate mutating func admit(_ request: PendingRequest, scaled: Int64) -> Decision? {
         guard request.purpose == .take, request.cost > 0, request.closed == 0, let time = request.time else {
             return nil

@@ -40,7 +40,7 @@ extension Holder {
     public mutating func distrustClock(store: some AllowanceStore) {
         brackets.distrustClock(store: store)
         for number in accounts.asked.keys() { accounts.asked[known: number].mayLend = false }
-        // Their answers would be bracketed by a clock reading from before the jump.
+        // The answers to reports in flight would be bracketed by a clock reading from before the jump.
         for i in conversations.indices where conversations[i].outstanding != nil { abandon(i) }
     }
 

@@ -2,39 +2,39 @@ package import MillraceAccounts
 import MillraceBasics
 package import MillraceLimiterCore
 
-// A request that waits for its turn has its tokens already. They go back if its caller disconnects, or if this node
-// stops before the turn comes. An embedded client keeps its own turns, so that they outlive its node.
-// A call with an idempotency key is never undone: its repeat gets the rest of its wait.
+// A request that waits for its turn has its tokens already. The holder gives the turn up if the caller disconnects, or
+// if this process stops before the turn is due. An embedded client keeps its own turns, so that they outlive its node.
+// The turn of a call with an idempotency key is never given up: its repeat gets the rest of the wait.
 
 extension Holder {
-    /// A request that waits.
+    /// The turn of a request that waits.
     struct Turn {
         var number: UInt64
         var due: ClockTime
-        /// Then a stop lets it come.
+        /// Whether the turn is so short that a stopping node waits for it.
         var isShort: Bool
-        /// What the log hears if it is given up. The log outlives the owners.
+        /// The operation that gives the turn up. It goes to the log, which outlives the owners when a cluster stops.
         var givenUp: GivenUpTurn?
-        /// What an embedded client has counted itself. It may belong to an allowance.
+        /// The tokens that an embedded client has counted in the key's quotas, perhaps from an allowance.
         var counted: AccountResult?
         /// Whether its caller has disconnected.
         var isAbandoned: Bool = false
     }
 
-    /// The turns of this process's own callers. Some of them may have come.
+    /// The turns of this process's own callers. Some may be past their due time.
     struct Turns {
         fileprivate var list: [Turn] = []
-        /// The numbers of a client's passed calls are lower.
+        /// The last number given to a turn. It starts high, since a client's passed calls use the low numbers.
         fileprivate var lastNumber: UInt64 = 1 << 62
         fileprivate var sweepsAtCount: Int = 0
-        /// Later ones are given up.
+        /// Set when the process stops. Turns that are due after this time are given up.
         fileprivate var last: ClockTime?
         fileprivate var hasAbandoned: Bool = false
-        /// At a node, the turns of its clients by their numbers. At a client, what its node has said of them by their
-        /// names. Each stays only until its decision is passed on.
+        /// The turns that a node passes to its clients: by number at the node, and by name at the client. Each stays
+        /// only until its decision is passed on.
         fileprivate var inTransit: [UInt64: GivenUpTurn] = [:]
 
-        /// Whether some have yet to be given up.
+        /// Whether the process stops, and still has turns to give up.
         var areEnding: Bool { last != nil && !list.isEmpty }
 
         fileprivate mutating func add(_ turn: Turn, now: ClockTime) {
@@ -75,7 +75,7 @@ extension Holder {
         keep(turn, for: waiting, now: now)
     }
 
-    /// The same for a turn that the log has given.
+    /// Notes the log's turn for the request that was just decided, if it has one.
     mutating func noteTurn(inLog result: AccountResult, of waiting: Waiting, now: ClockTime) {
         guard result.view.answer.rate != nil, hasTurn(waiting.request, now: now) else { return }
         let (id, account): (UInt64, BucketID) = (UInt64(result.view.answer.time), result.view.account.id)
@@ -114,9 +114,9 @@ extension Holder {
         name == 0 ? nil : turns.inTransit.removeValue(forKey: name)
     }
 
-    /// At a client, takes the same from its node.
+    /// At a client, keeps what its node has sent for giving up a turn. The decision follows.
     mutating func expect(_ turn: GivenUpTurn, named name: UInt64) {
-        // The decisions about these have come too late, or never.
+        // A full table holds turns whose decisions came too late, or never.
         if turns.inTransit.count >= SharedAllowances.maximumTurns { turns.inTransit = [:] }
         turns.inTransit[name] = turn
     }
@@ -146,8 +146,8 @@ extension Holder {
         turns.hasAbandoned = true
     }
 
-    /// Returns whether it has given up any. `now` must be read after the front ends were told. `logTime` is the
-    /// cluster's time in this node's replica.
+    /// Gives up the abandoned turns, and the late turns of a stopping process. Returns whether there were any. `now`
+    /// must be read after the front ends were told. `logTime` is the cluster's time in this node's replica.
     package mutating func giveUpTurns(logTime: Int64, store: some AllowanceStore, now: ClockTime) -> Bool {
         guard turns.hasAbandoned || turns.areEnding else { return false }
         let last: ClockTime? = turns.last
@@ -158,7 +158,7 @@ extension Holder {
         let ended: [Turn] = turns.list.filter(hasEnded)
         turns.list.removeAll { last != nil || hasEnded($0) }
         turns.hasAbandoned = false
-        // The latest first, so that each finds no later turn of this process.
+        // Give up the latest turn first, since tokens come back only if no later turn waits.
         for turn in ended.reversed() {
             if var givenUp = turn.givenUp {
                 if !turn.isAbandoned { givenUp.stoppedAt = logTime }
@@ -178,7 +178,7 @@ extension Holder {
 }
 
 extension GivenUpTurn {
-    /// What undoes the turn with this id. `bucket` has given it: an owner's, or the key's account in the log.
+    /// The operation that gives up the turn `id`. `bucket` is an owner's bucket, or the key's account in the log.
     fileprivate init(
         _ id: UInt64, for request: PendingRequest, of key: BucketID, from bucket: BucketID, quotas: AccountReturn?
     ) {
@@ -190,7 +190,8 @@ extension GivenUpTurn {
 }
 
 extension PendingRequest {
-    /// Whether even a short turn comes back if its caller leaves. A faster plain rate could have too many of them.
+    /// Whether even a short turn is given up if its caller leaves. That is not so at an owner if the request refills in
+    /// under a millisecond and its key has no account, since there could be too many turns.
     var keepsShortTurns: Bool {
         maximumWait > 0 && purpose == .take && (bucket.isAccount || time ?? 0 >= 1_000_000)
     }

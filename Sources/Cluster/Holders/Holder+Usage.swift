@@ -50,7 +50,7 @@ extension Holder {
         unheardUsage.append((range, AllowanceTable.Usage(id: id, used: used, refused: 0)))
     }
 
-    /// Keeps what a former owner has not confirmed. If it has long been silent, no owner waits for that any more.
+    /// Keeps the usage that a former owner has not confirmed. After a long silence, it is too late for the next owner.
     mutating func keepUnheard(of conversation: Conversation, now: ClockTime) {
         guard now - (conversation.unansweredSince ?? now) < Holder.reportingTime else { return }
         for item in conversation.outstanding?.items ?? [] { keepUnheard(item.used, of: item.id, in: item.range) }

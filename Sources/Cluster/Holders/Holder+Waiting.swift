@@ -12,17 +12,17 @@ extension Holder {
         @exclusivity(unchecked) var notBefore = ClockTime(ns: 0)
         /// The owner that was asked; nil before that.
         @exclusivity(unchecked) var askedOf: NodeProcessID?
-        /// Whether it has skipped a report in order to travel with its bucket's settlement.
+        /// Whether the request has skipped a report in order to travel with its bucket's settlement.
         @exclusivity(unchecked) var wasHeldBack: Bool = false
-        /// Whether it is asked again, after this holder has returned its bucket's loan.
+        /// Whether the request is asked a second time, after this holder has returned its bucket's loan.
         @exclusivity(unchecked) var endsLoan: Bool = false
-        /// Set if it is only a step of a call.
+        /// Set if the request is one step of an ``OpenCall``.
         @exclusivity(unchecked) var step: OpenCall.Step?
 
         fileprivate init(_ request: PendingRequest) { self.request = request }
 
-        /// Readies it to be sent again when the outcome of the first attempt is unknown. Taking tokens twice is safe.
-        /// Giving them back twice is not, so that kind of request becomes read-only.
+        /// Readies the request to be sent again when the outcome of the first attempt is unknown. Taking tokens twice
+        /// is safe. Giving them back twice is not, so a return becomes a read.
         func repeated() -> Waiting {
             if request.purpose == .giveBack { (request.purpose, request.cost) = (.take, 0) }
             return self
@@ -46,7 +46,7 @@ extension Holder {
         return waiting
     }
 
-    /// Lets a later request have the record of one that is answered.
+    /// Keeps the record of an answered request for reuse.
     mutating func retire(_ waiting: Waiting) {
         waiting.step = nil
         spareRequests.add(waiting)

@@ -1,8 +1,13 @@
 import MillraceBasics
 public import MillraceLimiterCore
 
-/// A holder's conversations with owners: requests that the table could not decide, reports to the owners, and what
-/// their answers bring (design, sections 4 and 5).
+/// The part of a node or an embedded client that handles misses: the requests that its allowance table cannot decide
+/// (design, sections 4, 5 and 8).
+///
+/// `submit` sends each miss to its rule's home. For a rule at the owners, the request waits in the owner's queue,
+/// leaves with the next report (`reportsDue`), and is decided by a verdict (`receive`). For a rule in the log, it
+/// becomes an operation (`takeAccountOperations`). Either answer may bring an allowance for the table. `takeDecided`
+/// returns the decisions.
 ///
 /// It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
 public struct Holder: ~Copyable {
@@ -16,7 +21,7 @@ public struct Holder: ~Copyable {
         var outstanding: Report?
         var firstSent = ClockTime(ns: 0)
         var lastSent = ClockTime(ns: 0)
-        /// The buckets whose keys were reset or blocked since then. The answer's word about them is ignored.
+        /// The buckets whose keys were reset or blocked since ``firstSent``. The answer's items for them are ignored.
         var outdated: Set<BucketID> = []
         var verdictsSeen: UInt64 = 0
         /// The time since which reports have not been answered.
@@ -29,7 +34,7 @@ public struct Holder: ~Copyable {
         var usage: [AllowanceTable.Usage] = []
         /// The settlements for the next reports.
         var settled: [SettledAllowance] = []
-        /// Whether they need a report of their own. That happens at most once per tick.
+        /// Whether the settlements need a report of their own. That happens at most once per tick.
         var isSettlementDue = false
         /// The readings of the last answer. There are none after a report was given up.
         var readings: [AxisReading] = []
@@ -45,7 +50,7 @@ public struct Holder: ~Copyable {
         package var epoch: UInt64 = 0
         package var base: Int64 = 0
         package var tag: UInt16 = 0
-        /// How far it was above the last reading of the axis: about a round trip, or less.
+        /// How far the bracket was above the last reading of the axis: about a round trip, or less.
         package var width: Int64 = 0
         /// When that reading came.
         package var readAt = ClockTime(ns: 0)
@@ -80,7 +85,7 @@ public struct Holder: ~Copyable {
     var accounts = OpenAccounts()
     var calls = OpenCalls()
     var spareRequests = SpareObjects<Waiting>()
-    /// Names it to the log, which shares a busy key among its holders. It is never 0.
+    /// This holder's name in the log, which shares a busy key among its holders. It is never 0.
     let borrower: UInt64
     /// Whether a client sends empty reports, to tell a node that waits for the log from one that has stopped.
     var probesNode: Bool = false
@@ -88,7 +93,7 @@ public struct Holder: ~Copyable {
     var tickets = Tickets()
     /// Requests whose range has no known owner.
     var unrouted: [Waiting] = []
-    /// Spent tokens that no owner has taken note of, because their range was changing hands.
+    /// Spent tokens that no owner has heard of, because their range was changing its owner.
     var unheardUsage: [(range: RangeID, use: AllowanceTable.Usage)] = []
     /// Refunds that may not have reached an owner, oldest first.
     var lateRefunds: [(range: RangeID, refund: Refund)] = []
@@ -97,14 +102,15 @@ public struct Holder: ~Copyable {
     var nextLook = ClockTime(ns: .min)
     var owners = RangeOwners()
     var brackets = Brackets()
-    /// Whether owners keep one record for each key, and so need to know its ``KeyIdentity``.
+    /// Whether owners keep one record for each key, and so need its ``KeyIdentity``. True from log format 11 on.
     package var namesKeys = false
-    /// Whether the log counts a call at once and keeps reservations, and owners know plans and take turns back.
+    /// Whether the log has format 12 or later. Then it counts a call in one step and keeps reservations, and owners
+    /// know plans and take turns back.
     package var knowsCalls: Bool = false
-    /// Whether it is a client's, and connected to a node that takes calls.
+    /// Whether this is an embedded client whose node takes whole calls.
     var passesCalls: Bool = false
     var loans: Loans
-    /// Whether it asks for allowances. It stops before it leaves.
+    /// Whether the holder asks for allowances. It stops asking before it leaves.
     var borrows = true
     var keys: HotKeys
     var shares: IsolationShares
@@ -200,7 +206,7 @@ public struct Holder: ~Copyable {
     /// The decisions made since the last call.
     public mutating func takeDecided() -> [Decided] { decided.takeAll() }
 
-    /// Takes the memory of a list that is no longer needed.
+    /// Reuses the memory of a list that is no longer needed.
     package mutating func reuse(_ list: inout [Decided]) { decided.reuse(&list) }
 
     /// Reports the decisions since the last call to their buckets' watchers.

@@ -31,7 +31,7 @@ struct HotKeys {
     private var entries: [Entry?]
     /// The identity of each entry. With many quiet keys, most look-ups find another key and touch only this.
     private var ids: [BucketID]
-    /// The range of each entry. It is all that the limits which callers bring for one key have in common.
+    /// The range of each entry. A key's buckets under different limits have different identities, but the same range.
     private var ranges: [RangeID]
 
     /// `capacity` is a power of two, and at least 2.

@@ -1,23 +1,26 @@
 package import MillraceLimiterCore
 
-/// The buckets whose allowances a holder settles with their owners, span by span (design, section 5).
+/// The buckets whose allowances a holder settles with their owners, span by span (docs/internals/owners.md, "Holders").
+///
+/// At `1/min`, an allowance of 10 tokens ends at least ten minutes ahead of the axis, so it does not expire soon. If
+/// the holder spends 3, it returns the other 7 half a second after its last allowance of that bucket.
 package struct Loans {
     struct Loan {
         var bucket: RequestedBucket
         var key: [UInt8]
         /// The spans last seen in the table.
         var spans: [HeldSpan] = []
-        /// When what is left goes back, unless another allowance comes before.
+        /// When the rest goes back, unless another allowance comes first.
         var due: ClockTime
     }
 
     /// How long a holder keeps what is left after the last allowance, in nanoseconds.
     static let keepingTime: Int64 = 500_000_000
-    /// By when it is back with its owner, even if a node has lent it on to a client at the last moment.
+    /// The time in which a loan is back with its owner, even if a node has lent it on to a client at the last moment.
     package static let returningTime: Int64 = 2 * (keepingTime + 2 * lookInterval)
-    /// By when nobody can spend it, even if its holders were paused.
+    /// The time after which nobody can spend a loan, even if its holders were paused.
     package static let longestLife: Int64 = returningTime + 2 * AllowanceTable.freshTime
-    /// How often it looks for loans that are due, in nanoseconds.
+    /// How often the holder looks for loans that are due, in nanoseconds.
     private static let lookInterval: Int64 = 100_000_000
 
     private var loans: [BucketID: Loan] = [:]
@@ -27,7 +30,8 @@ package struct Loans {
 
     init(capacity: Int) { self.capacity = capacity }
 
-    /// How long to wait for a bucket of which so much is borrowed. That is too short if those tokens get spent.
+    /// Shortens a refused caller's `wait` by the `borrowed` time, which may come back, but not below ``returningTime``.
+    /// The result is too short if the borrowed tokens get spent.
     package static func wait(_ wait: Int64, borrowed: Int64) -> Int64 {
         max(wait - borrowed, min(wait, returningTime))
     }

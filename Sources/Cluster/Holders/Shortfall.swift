@@ -1,6 +1,7 @@
 import MillraceLimiterCore
 
-/// Who gets less of a key at a node than it asks for. The node competes for the bucket with their weight.
+/// The recent refusals of one key at a node, for its own callers and its clients. The node competes for the bucket with
+/// the total weight of those who were refused.
 struct Shortfall {
     /// The total weight of the unsatisfied clients, and until when that counts.
     private var clients: UInt32 = 0
@@ -14,7 +15,7 @@ struct Shortfall {
         if !isOfClient { callersUntil = now + Report.presenceLasts }
     }
 
-    /// Whether somebody keeps asking in vain.
+    /// Whether the key's requests keep being refused.
     func persists(now: ClockTime) -> Bool { now < persistsUntil || clients > 0 && now < clientsUntil }
 
     /// Records the total weight of the unsatisfied clients.

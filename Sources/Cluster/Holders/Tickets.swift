@@ -4,7 +4,7 @@ import MillraceLimiterCore
 /// takes one verdict at most.
 struct Tickets {
     private var waiting = WorkTable<UInt64, Holder.Waiting>()
-    /// Those of decided requests stay until there are many of them.
+    /// The tickets' deadlines. Those of decided requests stay until there are many of them.
     private var deadlines = Deadlines()
     /// All lower tickets were given out.
     private(set) var next: UInt64 = 1
@@ -28,7 +28,7 @@ struct Tickets {
 
     /// A ticket whose deadline has come. Its request may have been decided in time, or sent again under another one.
     mutating func nextOverdue(at now: ClockTime) -> UInt64? {
-        // Nearly all are decided in time. A new heap is cheaper than taking their deadlines out one by one.
+        // Nearly all requests are decided in time. A new heap is cheaper than removing their deadlines one by one.
         if deadlines.count > 4 * waiting.count + 64 {
             deadlines.removeAll()
             for ticket in waiting.keys() { deadlines.insert(ticket, at: waiting[known: ticket].deadline) }

@@ -2,7 +2,9 @@ import MillraceAccounts
 import MillraceBasics
 package import MillraceLimiterCore
 
-// The allowances of busy accounts: when they begin, when they are renewed, and how the rest goes back.
+// Loans from the log: when they begin, when they are renewed, and how the rest goes back. A key that spends 400 tokens
+// a second here borrows 100. The holder renews the loan when half of its tokens or of its life are gone
+// (docs/internals/log.md, "Loans").
 
 extension Holder {
     /// How often allowances and waiting requests are looked at, in nanoseconds.
@@ -21,7 +23,7 @@ extension Holder {
     ) {
         let id: BucketID = view.account.id
         var answer: AccountAnswer { view.answer }
-        // The log has counted from a moment after this process asked.
+        // Count the loan's life from when this process asked. The log counts from later, so the holder stops first.
         let until: ClockTime = asked.since + answer.life
         let isTake: Bool =
             asked.requests.isEmpty
@@ -83,7 +85,7 @@ extension Holder {
     /// Returns the tokens of calls that have not passed.
     mutating func sendUnused(store: some AllowanceStore, now: ClockTime) {
         for unused in accounts.unused.takeAll() {
-            // The table would add up the tokens of several calls, and forget whose were paid with credits.
+            // Credits go back directly. The table would add up several calls, and forget which were paid with credits.
             if let undoing = unused.undoing, unused.view.answer.particulars?.contains(where: { $0.credits > 0 }) == true
             {
                 accounts.send(.putBack(undoing), OpenAccounts.Asked(concernsLoan: true, since: now))
@@ -169,7 +171,7 @@ extension Holder {
 }
 
 extension AccountView {
-    /// What puts back tokens that its answer has counted; nil if the log need not hear of them.
+    /// The operation that returns `tokens` which this answer has counted; nil if the log need not hear of them.
     func returning(_ tokens: Int64, after before: Int64? = nil) -> AccountReturn? {
         guard tokens > 0 && hasQuotas || answer.lent > 0 else { return nil }
         return AccountReturn(tokens, after: before, of: account.id, account.accountLimits, countedBy: answer)

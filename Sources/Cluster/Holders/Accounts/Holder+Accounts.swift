@@ -26,7 +26,7 @@ extension Holder {
         return nil
     }
 
-    /// Reads a quiet account without opening it. Nil if the read must take its turn in the account's queue.
+    /// Reads a quiet account from the node's replica, without opening it. Nil if the read must go through the queue.
     mutating func read(_ request: PendingRequest, from replica: Replica, now: ClockTime) -> AccountView? {
         let (bucket, key): (RequestedBucket, KeyBytes) = (request.bucket, request.keyBytes)
         guard !role.isClient, bucket.isAccount, reachesLog(now: now), let policy = directory?.policy(of: bucket),
@@ -73,7 +73,7 @@ extension Holder {
         return (first, accounts.unsent.takeAll())
     }
 
-    /// Takes the memory of a list that is no longer needed.
+    /// Reuses the memory of a list that is no longer needed.
     package mutating func reuse(_ list: inout [AccountOperation]) { accounts.unsent.reuse(&list) }
 
     private mutating func serve(_ id: BucketID, store: some AllowanceStore, now: ClockTime) {
@@ -99,13 +99,13 @@ extension Holder {
         }
     }
 
-    /// The log must have all that is left here, or it might refuse requests that fit.
+    /// Returns all that this holder has left of an account. Otherwise the log might refuse requests that fit.
     mutating func returnAll(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
         endLoan(of: id, store: store, now: now)
         sendReturned(store.withTable(for: id) { $0.accounts.returned.takeAll() }, now: now)
     }
 
-    /// Decides a request from its account's allowance. Returns false if that cannot.
+    /// Decides a request from its account's allowance. Returns false if the log must decide.
     private mutating func serve(_ waiting: Waiting, from store: some AllowanceStore, now: ClockTime) -> Bool {
         let request: PendingRequest = waiting.request
         guard request.purpose == .take, request.cost > 0, request.bucket.mayBeLent, !waiting.hasID else { return false }
@@ -220,7 +220,7 @@ extension Holder {
         return .rule(rule, plan: policy.plan(ofAddress: key.array))
     }
 
-    /// Takes the answer to an operation. Those to operations that were given up are ignored, which only loses tokens.
+    /// Takes the answer to an operation. If the operation was given up, the answer is ignored, which only loses tokens.
     package mutating func receive(
         _ answer: AccountAnswer, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
@@ -258,14 +258,14 @@ extension Holder {
         }
         let view: AccountView = view(
             of: account, asked: bucket, key: accounts.open[at: at].key, policy, answer, now: now)
-        // This holder knows what has become of its own allowance.
+        // The answer counts this holder's own loan as borrowed, but the holder knows what has become of it.
         if (1..<Int64.max).contains(answer.borrowed), let own = accounts.open[at: at].loan, own.isInWindows(of: answer)
         {
             view.discount(borrowed: own.view.answer.lent)
         }
         let hasTokens: Bool = asked.isOfCall && accounts.open[at: at].loan?.view.answer.lent ?? 0 > 0
         decide(asked, by: view, besideLoan: hasTokens, now: now)
-        // A call has left its permit's allowance alone if that had enough.
+        // If the allowance had enough tokens for this permit of a call, it was not returned, and stays.
         let keepsLoan: Bool =
             asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && accounts.hasLoan(of: account.id)
         if bucket.mayBeLent, !keepsLoan { beginLoan(view, asked, store: store, now: now) }
@@ -285,7 +285,7 @@ extension Holder {
             answer: answer, heardAt: now)
     }
 
-    /// Takes an answer that describes no account: about a reservation, or that a call must be sent again.
+    /// Takes an answer without an account's state: one about a reservation, or one that asks to send a call again.
     private mutating func takeWord(_ answer: AccountAnswer, for waiting: Waiting, now: ClockTime) {
         accounts.waitingCount -= 1
         if answer.isRepeat, let call = waiting.step?.call { return replay(call, answer, now: now) }
@@ -318,7 +318,7 @@ extension Holder {
                 take(result, for: waiting, now: now)
             } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
             {
-                // Its caller was not let through. A reservation in the log is ended as a whole.
+                // The caller has timed out, so the tokens go back. A reservation in the log ends as a whole.
                 if waiting.step?.call?.reservation == nil || !knowsCalls {
                     accounts.unused.append(AccountResult(view: view, spent: before, tokens: tokens))
                 }
@@ -354,7 +354,7 @@ extension RequestedBucket {
 }
 
 extension Holder.Waiting {
-    /// Whether its call passes, although the log has not answered it in time.
+    /// Whether the request's call passes by `onIsolation`, although the log has not answered in time.
     fileprivate var passesAlone: Bool { step?.call?.refusing.isEmpty ?? (request.bucket.onIsolation == .allow) }
 
     /// Whether the log can decide both as one group.

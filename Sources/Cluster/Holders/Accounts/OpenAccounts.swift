@@ -18,7 +18,7 @@ struct OpenAccounts {
         var operationsWithRequests: Int = 0
         /// The number of operations in flight that belong to calls for several permits. They wait for no round.
         var callOperations: Int = 0
-        /// Whether one of those asks for an allowance.
+        /// Whether one of the ``callOperations`` asks for an allowance.
         var isBorrowing: Bool = false
         /// Its allowance in the table; nil if there is none.
         var loan: Loan?
@@ -27,7 +27,7 @@ struct OpenAccounts {
 
     struct Loan {
         var view: AccountView
-        /// When the next one is asked for, if this one is still in use.
+        /// When to ask for the next loan, if this one is still in use.
         var renewAt: ClockTime
         /// When it was last seen in use.
         var usedAt: ClockTime
@@ -47,9 +47,9 @@ struct OpenAccounts {
         /// Whether the holder has or gets tokens that must go back before it leaves.
         var concernsLoan: Bool = false
         var since: ClockTime
-        /// False if the clock may have stopped since then, so that an allowance would have no known end.
+        /// False if the clock may have stopped after ``since``, so that an allowance would have no known end.
         var mayLend: Bool = true
-        /// Whether it counts together with its neighbours.
+        /// Whether the log decides it together with the other operations of its call.
         var isOfCall: Bool = false
         let inPlace = InPlace()
     }

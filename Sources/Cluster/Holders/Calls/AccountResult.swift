@@ -1,25 +1,25 @@
 import MillraceAccounts
 import MillraceLimiterCore
 
-/// What an account has said about one request.
+/// The result of one request to an account, from the log or from an allowance.
 struct AccountResult {
     var view: AccountView
     /// The tokens that were counted between the view's answer and this request.
     var spent: Int64
-    /// The tokens that were counted for it; fewer than 0 if it has given some back.
+    /// The tokens that were counted for the request; negative if it has given tokens back.
     var tokens: Int64 = 0
     var isRefused: Bool = false
     /// Whether a rate in the log had too few tokens for it.
     var isOverRate: Bool = false
     /// Whether an allowance has decided, and so has counted the request for the list of busy keys.
     var isLent: Bool = false
-    /// Whether the log counted an allowance of this holder as used, which has gone back since.
+    /// Whether the log counted this holder's own allowance as used, although the allowance has gone back since.
     var metOwnLoan: Bool = false
 
-    /// What puts its tokens back into its quotas.
+    /// The operation that returns the request's tokens to its quotas.
     var undoing: AccountReturn? { view.hasQuotas ? view.returning(tokens, after: spent) : nil }
 
-    /// The decision about its request. `owners` is that of a rate which is not in the log.
+    /// The decision about the request. `owners` is the owner's decision if the rate is not in the log.
     func decision(about request: PendingRequest, owners: Decision? = nil, now: ClockTime) -> Decision {
         if isRefused { return refusal(of: request, owners: owners, now: now) }
         let after: Int64 = view.answer.isAfterCall ? 0 : (Amount(spent) + tokens).value
@@ -50,7 +50,7 @@ struct AccountResult {
         return decision
     }
 
-    /// What the repeat of a call that has passed is told: where the key stands today.
+    /// The answer to the repeat of a call that has passed. It shows the key's present state.
     func replay(of request: PendingRequest, now: ClockTime) -> Decision {
         var rate: Decision? = view.loggedRate(admitting: 0, as: request.bucket, after: 0, now: now)
         if request.purpose == .charge, var logged = view.answer.rate {

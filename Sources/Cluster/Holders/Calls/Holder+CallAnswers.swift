@@ -1,7 +1,7 @@
 import MillraceAccounts
 import MillraceLimiterCore
 
-// Tells the caller of a call that has all its answers.
+// Makes the caller's answer once all steps of a call are answered.
 
 extension Holder {
     /// Answers a call that the log has decided in one operation.
@@ -43,7 +43,8 @@ extension Holder {
             return noteAdmission(admission, of: call.waiting, from: bucket, in: call, now: now)
         }
         let decisions: [Decision] = call.permits.enumerated().map { i, permit in
-            // Reserved tokens are reported when they are used, and a refusal if it has made the difference.
+            // Watchers hear of reserved tokens when those are used, and of a refusal only if this permit alone caused
+            // it.
             let tells: Bool = isAdmitted ? call.reservation == nil : refusing == [i]
             var decision: Decision = failure ?? permit.decision(now: now)
             note(&decision, about: permit.request, tells: tells, arrived: now)
@@ -129,7 +130,8 @@ extension Holder {
         noteTraffic(of: result.view, key: request.keyBytes, admitted: result.tokens, refused: 0, now: now)
     }
 
-    /// An owner's bucket counts its own admissions.
+    /// Counts an account's traffic for the list of busy keys. If the rate is at an owner, its verdicts count the
+    /// admissions.
     mutating func noteTraffic(of view: AccountView, key: KeyBytes, admitted: Int64, refused: Int64, now: ClockTime) {
         let admitted: Int64 = view.rate == nil ? admitted : 0
         guard admitted > 0 || refused > 0 else { return }

@@ -5,7 +5,7 @@ import MillraceLimiterCore
 // Sends a call to its home, and takes it through the stages of an ``OpenCall`` if it needs several answers.
 
 extension Holder {
-    /// Takes a call that is more than a request to an owner.
+    /// Takes a call that needs more than one request to an owner: an account, several permits or an idempotency key.
     mutating func begin(_ asked: PendingRequest, sink: Int, now: ClockTime) {
         counters.requests += UInt64(asked.joint?.permits.count ?? 1)
         var request: PendingRequest = asked
@@ -95,7 +95,8 @@ extension Holder {
         }
     }
 
-    /// A call that is refused already only looks at its rates, for their waits.
+    /// Asks the owners for the permits' tokens. A call that is refused already only reads its rates, to get their
+    /// waits.
     private mutating func askOwners(for call: OpenCall, now: ClockTime) {
         call.stage = .rates
         let isRefused: Bool = !call.refusing.isEmpty

@@ -4,8 +4,8 @@ import MillraceLimiterCore
 // What the holder of an embedded client does for the calls that its node decides.
 
 extension Holder {
-    /// The call by its names, if its node must decide it: a node repeats a reservation's end or a call with an
-    /// idempotency key safely, and only a node can move a rule to the log.
+    /// The call in the form that goes to the node; nil if the client decides it itself. The node takes the calls that
+    /// have an idempotency key, make or end a reservation, or would move a rule to the log.
     func named(_ request: PendingRequest) -> NamedCall? {
         guard let directory else { return nil }
         guard let call = request.joint else {
@@ -20,8 +20,8 @@ extension Holder {
         }
     }
 
-    /// Returns what it has borrowed of a call's keys, and forgets what it has heard of its keys. The node must find
-    /// those tokens, and its decision may block a key or return tokens to it.
+    /// Returns the client's loans of a call's keys, and forgets their cached refusals. The node must find those tokens,
+    /// and its decision may block a key or return tokens to it.
     mutating func makeWay(for request: PendingRequest, store: some AllowanceStore, now: ClockTime) {
         let permits: [JointCall.Permit] = request.joint?.permits ?? []
         for bucket in permits.isEmpty ? [request.bucket] : permits.map(\.bucket) where bucket.id != .none {

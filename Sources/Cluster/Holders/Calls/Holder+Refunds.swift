@@ -2,22 +2,22 @@ package import MillraceAccounts
 import MillraceBasics
 package import MillraceLimiterCore
 
-// The log hears that an owner's turn was given up, and a message brings that to the key's owner. While a cluster stops,
-// the log outlives the owners. So a refund that may not have arrived is repeated, also by the node's next process
-// (docs/internals/proof.md, "Waiting").
+// A turn that an owner has given is given up in two steps: an operation tells the log, and then a refund tells the
+// owner. While a cluster stops, the log outlives the owners. So a refund that may not have arrived is repeated, also by
+// the node's next process (docs/internals/proof.md, "Waiting").
 
 extension Holder {
-    /// At least so many of the latest refunds wait to be repeated. None is sent while as many requests wait.
+    /// The number of late refunds that are always kept. None is repeated while this many requests wait.
     private static let maximumLateRefunds: Int = 4_096
 
-    /// Tells a key's owner of a turn that was given up. The log has taken back all else that has ended.
+    /// Sends a refund if `ended` is an owner's turn. For anything else, the log has taken the tokens back itself.
     mutating func refundTurn(_ ended: EndedReservation, store: some AllowanceStore, now: ClockTime) {
         guard let (refund, range) = Refund.of(ended) else { return }
         settleSpent(of: refund.bucket, store: store, now: now)
         send(refund, in: range, now: now)
     }
 
-    /// The same for a turn whose owner may or may not have heard of it.
+    /// Repeats the refund of a turn whose owner may not have heard of it.
     package mutating func repeatRefunds(of ended: EndedReservation, now: ClockTime) {
         guard let (refund, range) = Refund.of(ended) else { return }
         repeatLater(refund, in: range)
@@ -57,7 +57,7 @@ extension Holder {
 }
 
 extension Refund {
-    /// Nil unless it is an owner's turn that has ended.
+    /// Nil unless `ended` is a turn that an owner has given.
     fileprivate static func of(_ ended: EndedReservation) -> (Refund, RangeID)? {
         guard let part = ended.reserved.parts.first, let rate = part.rate, rate.takenAt == .never,
             rate.bucket != part.account

@@ -5,7 +5,7 @@ package import MillraceLimiterCore
 // A reservation is in the log, so any node can end it. The log returns its rest to its quotas and its rates.
 
 extension Holder {
-    /// A call's reservation. The parts of the permits that go to the log with it come `first`, in their order.
+    /// A call's reservation. `first` lists the permits that go to the log with it, and their parts come first.
     func reserved(by call: OpenCall, first: [Int]) -> Reserved {
         let (id, life, caller) = call.reservation!
         let parts: [Reserved.Part] = (first + call.permits.indices.filter { !first.contains($0) }).map {
@@ -30,7 +30,7 @@ extension Holder {
     mutating func send(_ operation: AccountOperation, for call: OpenCall, now: ClockTime) {
         let waiting: Waiting = waiting(
             call.waiting.request, as: OpenCall.Step(.reservation, of: call), of: call.waiting)
-        // Only this node could end it, which is enough if no rule says `deny`.
+        // Without the log, only this node can end the reservation. That is acceptable if no rule says `deny`.
         let isStrict: Bool =
             call.reservation == nil || call.permits.contains { $0.request.bucket.onIsolation == .deny }
         waiting.request.bucket.onIsolation = isStrict ? .deny : .allow
@@ -60,7 +60,7 @@ extension Holder {
         answer(call, Decision(outcome: .allowed, limit: 0), call.end ?? JointAnswer(end: .notOpen))
     }
 
-    /// Takes the log's word that a reservation or a turn has ended.
+    /// Takes the log's answer that a reservation or a turn has ended.
     package mutating func receive(
         _ ended: EndedReservation?, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
@@ -77,7 +77,7 @@ extension Holder {
         calls.answered(step)
     }
 
-    /// Stops refusing by what this holder has heard before a reservation's rest came back.
+    /// Drops the cached refusals of a reservation's keys, since its rest has come back.
     package mutating func expectRest(of ended: EndedReservation, store: some AllowanceStore, now: ClockTime) {
         for part in ended.reserved.parts where ended.actual < part.cost {
             if accounts.open[part.account]?.loan?.view.answer.lent == 0 {
@@ -114,7 +114,7 @@ extension Holder {
         for local in calls.reservations.takeExpired(at: now.ns) { settle(local, actual: .max, now: now) }
     }
 
-    /// Only quotas get the rest of such a reservation.
+    /// Ends a reservation that was kept here. Only its quotas get the rest back, and not its rates.
     private mutating func settle(_ permits: [PermitProgress], actual: Int64, now: ClockTime) {
         for permit in permits {
             var request: PendingRequest = permit.request

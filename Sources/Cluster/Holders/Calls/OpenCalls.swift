@@ -31,7 +31,7 @@ final class OpenCall {
             get { refunds?[0] }
             set { refunds = newValue.map { [$0] } }
         }
-        /// It is rare, and would make all requests larger.
+        /// The refund is boxed in an array, since it is rare and would make all requests larger.
         private var refunds: [Refund]?
 
         init(_ kind: Kind, of call: OpenCall?, permit: Int = 0) {
@@ -48,15 +48,15 @@ final class OpenCall {
     @exclusivity(unchecked) var stage: Stage = .start
     /// The number of steps without an answer.
     @exclusivity(unchecked) var awaited: Int = 0
-    /// Whether the log has said of its last operations that they must be sent again.
+    /// Whether the log has answered that the call's last operations must be sent again.
     var isPostponed: Bool = false
-    /// Whether it has gone to the log a second time, after this holder's own allowance was in its way.
+    /// Whether the call has gone to the log a second time, because this holder's own loan had its tokens.
     var hasAskedAgain: Bool = false
-    /// What was decided about its reservation, or about the end of one.
+    /// The decision about the call's reservation, or about the end of a reservation.
     var verdict: Decision?
-    /// How the reservation has ended, if that is what it asks for.
+    /// How the reservation has ended, if the call ends one.
     var end: JointAnswer?
-    /// The log's answer, if that knew its idempotency key.
+    /// The log's answer, if the log knew the call's idempotency key already.
     var earlier: AccountAnswer?
 
     init(_ waiting: Holder.Waiting, permits: [PermitProgress]) {
@@ -79,8 +79,8 @@ final class OpenCall {
     /// Whether its answer is certain, whatever its remaining stages would say.
     var isOver: Bool { earlier != nil || verdict?.isAllowed == false || !refusing.isEmpty }
 
-    /// A call does not wait for a renewal that is on its way, and that may take its tokens first. If it has, this
-    /// readies the call to be counted once more, and returns true.
+    /// Readies the call to be counted once more if it was refused while this holder's own loan had its tokens. Returns
+    /// whether it did. That can happen because a call does not wait for a renewal that is in flight.
     func forgetRefusalByOwnLoan() -> Bool {
         guard !hasAskedAgain, earlier == nil, case let over = refusing, !over.isEmpty,
             permits.allSatisfy({ $0.alone == nil }), over.allSatisfy({ permits[$0].account?.metOwnLoan == true })
@@ -105,7 +105,8 @@ struct OpenCalls {
     var postponed: [OpenCall] = []
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
-    /// At an embedded client whose node takes no calls, before log format 12, and while the node is cut off.
+    /// The reservations that are kept here: at a client whose node takes no calls, before log format 12, or in
+    /// isolation.
     var reservations = ReservationTable<[PermitProgress]>(capacity: 65_536)
 
     var waitingCount: Int { ready.count + postponed.count }
@@ -138,7 +139,7 @@ extension Holder.Waiting {
         return id
     }
 
-    /// What its refusal means for its call.
+    /// What a refusal of this request means for its call.
     var need: JointCall.Need {
         guard let step, step.kind == .count, let call = step.call else {
             return request.bucket.isShadow ? .optional : .required

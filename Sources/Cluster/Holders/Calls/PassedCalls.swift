@@ -10,9 +10,9 @@ struct PassedCalls {
     private struct Pending {
         let call: NamedCall
         let since: ClockTime
-        /// Nil once it has its answer.
+        /// Nil once the caller has its answer.
         var caller: Submitted?
-        /// The requests that wait for the tokens that this end returns.
+        /// For the end of a reservation: the requests that wait for the tokens that it returns.
         var followers: [Submitted] = []
 
         var isEnd: Bool { if case .end = call.kind { true } else { false } }
@@ -22,7 +22,7 @@ struct PassedCalls {
     private var unsent: Set<UInt64> = []
     private var sent: Set<UInt64> = []
     private var deadlines = Deadlines()
-    /// The last end of each bucket, while requests may wait for it.
+    /// For each bucket, the number of the last pending end of a reservation. Later requests for the bucket wait for it.
     private var lastEnds: [BucketID: UInt64] = [:]
     private var followerCount: Int = 0
     private var lastNumber: UInt64 = 0
@@ -76,7 +76,7 @@ struct PassedCalls {
         return due.map { .call(number: $0, pending[$0]!.call) }
     }
 
-    /// Returns the call that it answers; nil if nobody waits for that.
+    /// Takes the node's reply, and returns the call that it answers; nil if no caller waits for it.
     mutating func receive(_ reply: CallReply, to number: UInt64, now: ClockTime) throws(ClientViolation)
         -> PendingRequest?
     {
@@ -130,7 +130,7 @@ struct PassedCalls {
         }
     }
 
-    /// Its followers wait no longer.
+    /// Removes a call, and releases its followers.
     private mutating func remove(_ number: UInt64) -> Pending {
         var call: Pending = pending.removeValue(forKey: number)!
         unsent.remove(number)

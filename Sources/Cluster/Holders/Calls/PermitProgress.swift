@@ -5,11 +5,11 @@ import MillraceLimiterCore
 struct PermitProgress {
     let request: PendingRequest
     let need: JointCall.Need
-    /// What its account has said last; nil if it was not asked.
+    /// The last result from the permit's account; nil if that was not asked.
     var account: AccountResult?
     /// Whether that was the log's decision, and not just a read.
     var isCounted: Bool = false
-    /// What its owner has said.
+    /// The owner's decision about the permit's rate.
     var rate: Decision?
     /// The verdict that has brought the tokens of its rate, and their bucket.
     var admission: (id: AdmissionID, bucket: BucketID)?
@@ -27,7 +27,8 @@ struct PermitProgress {
     /// Whether its plan and its block must be read before its owner is asked.
     var needsRead: Bool { !request.bucket.isInLog && (request.bucket.isAccount || request.mayBeBlocked) }
 
-    /// The token bucket that it must pass at an owner; nil if its plan has no rate, or if the log has that.
+    /// The token bucket that the permit must pass at an owner; nil if its plan has no rate, or if the rate is in the
+    /// log.
     var ownersBucket: RequestedBucket? {
         guard !request.bucket.isInLog, alone == nil else { return nil }
         return needsRead ? account?.view.rate(for: request.bucket) : request.bucket

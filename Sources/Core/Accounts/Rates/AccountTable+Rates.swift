@@ -14,11 +14,11 @@ extension AccountTable {
     enum RateOpening {
         case none
         case open(RateRuling)
-        /// Its rule has not arrived in the log yet.
+        /// The rule, or this range of it, has not arrived in the log yet.
         case atOwners
     }
 
-    /// `plan` is the one that decides.
+    /// Opens the bucket of a request's key. `plan` is the plan that decides the request.
     func openRate(for request: AccountRequest, _ call: CallTerms, plan: PlanID, at clock: ClusterClock) -> RateOpening {
         let (now, rule): (Int64, UInt64) = (clock.refill.time, request.limits.rule ?? 0)
         var standing: RateStanding?
@@ -80,7 +80,7 @@ extension AccountTable {
         }
     }
 
-    /// Takes the plan that a key has after an operator has stored or removed one.
+    /// Converts a key's bucket to the plan that it has after an operator has stored or removed one.
     mutating func followPlan(_ plan: PlanID, of account: BucketID) {
         guard var bucket = rates.bucket(of: account, at: clock.refill.time) else { return }
         follow(&bucket, of: account, plan: plan.number)
@@ -88,7 +88,7 @@ extension AccountTable {
         rates.store(bucket, as: account)
     }
 
-    /// Fills a key's bucket. While usage may still come from the owners, a cell must say that it is void.
+    /// Fills a key's bucket. While the key may still inherit usage from the owners, a cell must remember the reset.
     mutating func resetRate(of account: BucketID, rule: UInt64) {
         guard let home = homes[rule], mayInherit(rule) else { return rates.store(nil, as: account) }
         let now: Int64 = clock.refill.time
@@ -113,7 +113,8 @@ extension AccountTable {
         }
     }
 
-    /// Takes over a key. Call it right after a batch, whose time is later than all that its owner has handed out.
+    /// Takes over a key's usage from its owner. Call it right after a batch, whose time is later than the owner's
+    /// grants.
     package mutating func inherit(_ key: Inheritance) {
         let now: Int64 = clock.refill.time
         let full = RateCell(tat: now, rate: key.rate, rule: key.rule, plan: key.plan)
@@ -125,7 +126,8 @@ extension AccountTable {
         rates.store(bucket, as: key.account)
     }
 
-    /// Notes that the log has these rules' keys of one range. For `doubt` nanoseconds, other usage may turn up.
+    /// Notes that the log has taken over these rules' keys in one range. For `doubt` more nanoseconds, requests may
+    /// bring usage that had no bound.
     package mutating func tookOver(_ rules: [UInt64], from range: RangeID, doubt: Int64) {
         let until: Int64 = doubt > 0 ? clock.refill.time + min(doubt, Limit.maximumTolerance) : 0
         for rule in rules { homes.arrived(rule, from: range, inheritsUntil: until) }

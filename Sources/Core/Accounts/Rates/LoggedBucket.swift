@@ -13,7 +13,7 @@ struct RateCell: Hashable, Sendable, BitwiseCopyable {
     var rule: UInt64
     /// The ``PlanID/number`` of the plan whose rate is in force; 0 if that is not known.
     var plan: UInt32
-    /// Whether it was reset, so that no usage from its time at the owners comes back.
+    /// Whether the key was reset, so that it must not inherit usage from the owners.
     var wasReset: Bool = false
 }
 
@@ -21,8 +21,9 @@ struct RateCell: Hashable, Sendable, BitwiseCopyable {
 ///
 ///     usage = tat - now + lent
 ///
-/// A request passes if the usage and its cost fit the burst. Lent tokens do not drain. What their holder has spent
-/// joins the `tat` when the loan ends, which is later than it was spent, and counting late never admits more.
+/// A request passes if the usage and its cost fit the burst. At `10/s` with a burst of 100, a `tat` 2 s ahead and 15
+/// lent tokens leave 65. Lent tokens do not drain. The spent part of a loan joins the `tat` only when the loan ends,
+/// and counting late never admits more.
 struct LoggedBucket: Sendable {
     var cell: RateCell
     var pledges = Pledges()
@@ -31,7 +32,7 @@ struct LoggedBucket: Sendable {
     /// A stored bucket, as it is at `now`.
     init(_ cell: RateCell, _ pledges: Pledges = Pledges(), at now: Int64) {
         (self.cell, self.pledges, self.now) = (cell, pledges, now)
-        // Nobody has said what became of these, so all their tokens were spent.
+        // A loan that has run out without a return counts as all spent.
         while let loan = self.pledges.loans.first, loan.until <= now {
             add(cell.rate.time(of: self.pledges.loans.removeFirst().tokens), at: loan.until)
         }
@@ -56,7 +57,7 @@ struct LoggedBucket: Sendable {
         return kept
     }
 
-    /// Writes the same tokens down in another rate. Turns keep their times, and stay used from now on.
+    /// Converts the bucket to another rate. Waiting turns keep their due times, and their tokens stay used.
     mutating func putInForce(_ rate: TokenTime) {
         guard rate != cell.rate else { return }
         let (old, now): (TokenTime, Int64) = (cell.rate, now)
@@ -67,10 +68,10 @@ struct LoggedBucket: Sendable {
         pledges.shares = Shares()
     }
 
-    /// Counts at least so much as used, because an owner may have handed it out.
+    /// Raises the usage to at least `time`, because an owner may have handed that out.
     mutating func inherit(_ time: Int64) { cell.tat = max(cell.tat, now + min(time, 2 * Limit.maximumTolerance)) }
 
-    /// Forgets what the key has used. The cell stays until `time`, to say so.
+    /// Forgets what the key has used. The cell stays until `time`, to remember the reset.
     mutating func reset(rememberedUntil time: Int64) {
         (cell.tat, cell.keptUntil, cell.wasReset, pledges) = (now, time, true, Pledges())
     }
@@ -91,7 +92,7 @@ struct LoggedBucket: Sendable {
         pledges.turns.append(turn)
     }
 
-    /// The first turn whose caller has left that a request can have. It goes unchanged, so no later turn moves.
+    /// The first dead turn that a request can have. The request gets the turn unchanged, so no later turn moves.
     func deadTurn(for time: Int64, tolerance: Int64, within wait: Int64, run: UInt64) -> Int? {
         pledges.turns.firstIndex {
             $0.isDead && $0.run == run && time <= $0.time && $0.tolerance == tolerance && $0.due - now <= wait
@@ -110,7 +111,7 @@ struct LoggedBucket: Sendable {
 
     // MARK: Tokens that come back
 
-    /// Ends a loan of which so many tokens were not spent. Returns false if there is no such loan.
+    /// Ends a loan, and counts all but `unspent` of its tokens as used. Returns false if there is no such loan.
     mutating func endLoan(_ id: Int64, unspent: Int64) -> Bool {
         guard let at = pledges.loans.firstIndex(where: { $0.id == id }) else { return false }
         let loan: Pledges.Loan = pledges.loans.remove(at: at)
@@ -119,7 +120,8 @@ struct LoggedBucket: Sendable {
         return true
     }
 
-    /// Takes back a turn, or as much of a reservation's rest as has not drained, unless a later turn waits.
+    /// Takes back a turn, or the part of a reservation's rest that has not drained. Nothing comes back while a later
+    /// turn waits. At `10/s`, a reservation of 100 from a full bucket returns 60 if it is cancelled after 4 s.
     mutating func takeBack(_ tokens: Int64, of id: UInt64) {
         guard let at = pledges.turns.firstIndex(where: { $0.id == id }) else {
             return free(hasTurns ? 0 : cell.rate.time(ofReturned: tokens), of: id)
@@ -135,7 +137,7 @@ struct LoggedBucket: Sendable {
         for i in pledges.places.indices { pledges.places[i].end = min(pledges.places[i].end, cell.tat) }
     }
 
-    /// Tokens drain in the order in which they were taken. So those behind the freed ones move up.
+    /// Frees up to `time` of a place. Tokens drain in the order in which they were taken, so later places end earlier.
     private mutating func free(_ time: Int64, of id: UInt64) {
         guard let at = pledges.places.firstIndex(where: { $0.id == id }) else { return }
         let back: Int64 = max(0, min(time, pledges.places.remove(at: at).end - now, used))

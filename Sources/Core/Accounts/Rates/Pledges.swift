@@ -1,10 +1,10 @@
 import MillraceBasics
 import MillraceLimiterCore
 
-/// What a key's rate has promised beside its `tat`. Most keys have nothing of it. Times are those of the
-/// ``RefillClock``.
+/// What the log keeps beside a key's `tat`: loans, turns, the places of reservations, and shares. Most keys have none.
+/// Times are those of the ``RefillClock``.
 struct Pledges: Sendable {
-    /// The tokens of a reservation or a turn, until they have drained.
+    /// Where the tokens of a reservation or a turn end in virtual time. It is kept until they have drained.
     struct Place: Sendable {
         var id: UInt64
         var end: Int64
@@ -13,11 +13,11 @@ struct Pledges: Sendable {
     /// A call that waits. Its tokens are used already, and its time is final.
     struct Turn: Sendable {
         var id: UInt64
-        /// The virtual time of its tokens, and of the burst that it has waited for.
+        /// `time` is the virtual time of the call's tokens, and `tolerance` that of the burst when the turn was given.
         var time: Int64
         var tolerance: Int64
         var due: Int64
-        /// The clock's run in which it was given. In a later one, its time may be late by what the clock has lost.
+        /// The clock's run in which the turn was given. In a later run, `due` may be late by what the clock has lost.
         var run: UInt64
         /// Whether its caller has left while a later turn waits.
         var isDead: Bool = false
@@ -28,7 +28,7 @@ struct Pledges: Sendable {
         /// The ``AccountAnswer/time`` at which they were lent.
         var id: Int64
         var tokens: Int64
-        /// By when its holder has ended it, unless that has crashed.
+        /// The holder ends the loan before this time, unless it has crashed.
         var until: Int64
         var borrower: UInt64
     }
@@ -39,7 +39,8 @@ struct Pledges: Sendable {
     var loans: [Loan] = []
     var shares = Shares()
 
-    /// With so many, a key gives no turn, and the tokens of its further reservations stay used.
+    /// The maximum number of a key's places. Beyond it, the key gives no turn, and the rest of a reservation stays
+    /// used.
     static let maximumPlaces: Int = 16_384
     static let maximumLoans: Int = 1_024
 

@@ -1,6 +1,8 @@
 import MillraceLimiterCore
 
-/// What a key's rate says to a group of equal requests. It has two steps, since quotas may admit fewer of them.
+/// The decision of a key's rate about a group of equal requests, in two steps. `judge` says how many requests fit.
+/// `carryOut` then counts those that were admitted, which may be fewer: if the rate fits 5 and a quota only 3, it
+/// counts 3.
 struct RateRuling: Sendable {
     /// The bucket under the requests' rate.
     private(set) var bucket: LoggedBucket
@@ -14,7 +16,7 @@ struct RateRuling: Sendable {
     private(set) var isChanged: Bool = false
     /// Whether the key has no cell yet.
     let isNew: Bool
-    /// Whether the key's usage was written down under another rate or plan.
+    /// Whether the key's bucket was stored under another rate, rule or plan.
     private let isOtherRate: Bool
     /// The virtual time of one request.
     private var time: Int64 = 0
@@ -49,9 +51,10 @@ struct RateRuling: Sendable {
         }
         time = needed
         let room: Int64 = isCharge ? terms.tolerance : terms.room(for: call.priority)
-        // A full bucket stores no more tokens, so it must not keep any from a request.
+        // Close no more than leaves room for this request in a full bucket, or the request could never pass.
         if !isCharge { standing.closed = min(bucket.pledges.shares.closed(to: call.borrower, room: room), room - time) }
-        // A turn would use up a reserve. And a loan may be spent just before the turn, so both must fit the burst.
+        // Only a priority that may use the whole bucket can wait, or its turn would take the reserved tokens. A loan
+        // may be spent just before the turn, so the loans and the request together must fit the burst.
         let mayWait: Bool =
             room == terms.tolerance && request.count == 1 && standing.lent + time <= room
             && keepsPlaces && bucket.hasRoomForPlace

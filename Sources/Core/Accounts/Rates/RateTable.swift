@@ -6,7 +6,7 @@ import MillraceLimiterCore
 /// Replicas remove full buckets at different moments, so nothing may depend on whether one is still there.
 struct RateTable: Sendable {
     private var cells: ShardedTable<RateCell> = ShardedTable()
-    /// They count only while their key has a cell.
+    /// The pledges of a key count only while it has a cell.
     private var pledges: [BucketID: Pledges] = [:]
     private var pledgeCount: Int = 0
     /// The number of cells that this replica has of each rule.
@@ -15,7 +15,8 @@ struct RateTable: Sendable {
     /// only a batch has a time.
     var changedRules: Set<UInt64> = []
 
-    /// With so many pledges, no key lends or gives a turn, and the tokens of further reservations stay used.
+    /// The maximum number of pledges. Beyond it, no key lends or gives a turn, and the rest of a reservation stays
+    /// used.
     private static let maximumPledges: Int = 1 << 19
 
     var count: Int { cells.count }

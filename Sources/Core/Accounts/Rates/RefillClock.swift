@@ -3,11 +3,12 @@ package import MillraceLimiterCore
 
 /// The time by which the log's buckets refill (design, "The clock of rates").
 ///
-/// It never gains on real time, so no rate admits too much. It also loses none to an election or an outage.
+/// It never gains on real time, so no rate admits too much. It also keeps counting through an election or an outage.
 ///
-/// A *run* is a stretch in which one leader reads one clock that it trusts. Within a run, this clock is a straight line
-/// of the leader's. So any node can work out a time that the line has reached, even long after the leader has died. The
-/// next run begins at that time. Time that was lost before a run is never made up, since calls were decided meanwhile.
+/// A *run* is a stretch in which one leader reads one clock that it trusts. Within a run, this clock follows the
+/// leader's. So any node can estimate how far the run has come, even long after the leader has died. If the last batch
+/// said 500 s and was applied an hour ago, the next run begins at 4,100 s, less the drift. Time that was lost before a
+/// run is never made up, since calls were decided meanwhile.
 package struct RefillClock: Hashable, Sendable {
     /// What a leader says with each batch.
     package struct Reading: Hashable, Sendable {
@@ -15,7 +16,7 @@ package struct RefillClock: Hashable, Sendable {
         package var run: UInt64
         /// The real time that has passed at least since the run began, in nanoseconds.
         package var elapsed: Int64
-        /// How far earlier runs would have come by now. Only that of the log's last run counts, and only once.
+        /// How far earlier runs would have come by now. Only the estimate of the log's last run counts, and only once.
         package var estimates: [Estimate] = []
 
         package static let maximumEstimates: Int = 32
@@ -27,15 +28,16 @@ package struct RefillClock: Hashable, Sendable {
     package struct Estimate: Hashable, Sendable {
         package var run: UInt64
         package var time: Int64
-        /// False if it rests on one machine's wall clock, because that has rebooted. The log gets only certain ones.
+        /// False if the estimate rests on one machine's wall clock, after a reboot. The log gets only certain
+        /// estimates.
         package var isCertain: Bool
 
         package init(run: UInt64, time: Int64, isCertain: Bool) {
             (self.run, self.time, self.isCertain) = (run, time, isCertain)
         }
 
-        /// The same, after a clock of this process has counted so many nanoseconds. The leader's clock may be slower,
-        /// and the leader has allowed for drift too.
+        /// The estimate after this process's clock has counted `passed` nanoseconds. The drift is subtracted twice, for
+        /// this process's clock and for the leader's.
         package func after(_ passed: Int64, drift: DriftBound) -> Estimate {
             let gain: Int64 = max(0, drift.shortest(max(0, drift.shortest(max(0, passed)))))
             return Estimate(run: run, time: min(Period.latestTime, (Amount(time) + gain).value), isCertain: isCertain)

@@ -1,7 +1,7 @@
 package import MillraceBasics
 package import MillraceLimiterCore
 
-/// What one process knows of the ``RefillClock``. As a leader, it makes the readings from that.
+/// One process's estimates of the ``RefillClock``. While the process leads, it makes each batch's reading from them.
 package struct RefillWatch: Sendable {
     private struct Anchor {
         var estimate: RefillClock.Estimate
@@ -12,11 +12,11 @@ package struct RefillWatch: Sendable {
         }
     }
 
-    /// From the batches that this process has applied, and from the file of the process before it. The replay of old
-    /// batches must not replace the file's.
+    /// `applied` comes from the batches that this process has applied, and `saved` from the previous process's file.
+    /// They are kept apart, so that the replay of old batches does not replace the file's estimate.
     private var applied: Anchor?
     private var saved: Anchor?
-    /// What the other nodes have last told this one as their leader.
+    /// The last estimates that the other nodes have sent to this node as their leader.
     private var heard: [NodeID: [Anchor]] = [:]
     /// The run that this process leads.
     private var own: (run: UInt64, term: UInt64, since: ClockTime)?
@@ -25,12 +25,13 @@ package struct RefillWatch: Sendable {
     /// `seed` differs from that of all other processes.
     package init(seed: UInt64) { numbers = SplitMix64(seed: seed) }
 
-    /// Takes what the last process has stored. It was right at the time `at` of this process's clock.
+    /// Takes the estimate that the previous process has stored. It was right at the time `at` of this process's clock.
     package mutating func resume(from estimate: RefillClock.Estimate, at: ClockTime) {
         saved = Anchor(estimate: estimate, at: at)
     }
 
-    /// Notes the clock after a batch. A batch that was slow to come says less than an earlier one.
+    /// Notes the clock after a batch, unless an earlier batch of the run gives a later estimate because this one was
+    /// slow.
     package mutating func saw(_ clock: RefillClock, drift: DriftBound, now: ClockTime) {
         let known: RefillClock.Estimate? = applied?.estimate(at: now, drift: drift)
         guard known?.run != clock.run || known!.time < clock.time else { return }
@@ -74,7 +75,8 @@ package struct RefillWatch: Sendable {
             voter == leader
                 ? estimates(drift: drift, now: now) : (heard[voter] ?? []).map { $0.estimate(at: now, drift: drift) }
         }
-        // The leader may not have applied the log's last batch yet, so it speaks of every run that anybody knows.
+        // The leader may not have applied the log's last batch yet. So it sends an estimate for every run that a voter
+        // knows.
         let runs: [UInt64] = Set(votes.joined().map(\.run)).sorted()
         reading.estimates = runs.prefix(RefillClock.Reading.maximumEstimates).map {
             RefillWatch.agreed(on: $0, by: votes)

@@ -32,7 +32,8 @@ package struct RuleHomes: Sendable {
         package let since: LogIndex
         /// The ranges whose keys the log has not taken over yet, one bit each.
         package fileprivate(set) var awaited: UInt64
-        /// Until this time of the ``RefillClock``, a key may have usage for which its owner had no bound of this rule.
+        /// Until this time of the ``RefillClock``, a key may have usage from the owners for which this rule had no
+        /// bound.
         fileprivate(set) var inheritsUntil: Int64 = 0
     }
 
@@ -45,7 +46,8 @@ package struct RuleHomes: Sendable {
 
     package subscript(rule: UInt64) -> Home? { homes[rule] }
 
-    /// A rule that no owner has known `isNew`, and has nothing to take over. Returns false if it has moved before.
+    /// Moves a rule to the log. `isNew` says that no owner has served the rule, so there is nothing to take over.
+    /// Returns false if the rule has moved before.
     @discardableResult
     package mutating func move(_ rule: UInt64, for cause: MoveCause, at index: LogIndex, isNew: Bool = false) -> Bool {
         guard homes[rule] == nil else { return false }
@@ -54,7 +56,7 @@ package struct RuleHomes: Sendable {
         return true
     }
 
-    /// The rules that await a range whose owner has followed the log up to this entry.
+    /// The rules that the log can take over in a range, because its owner has followed the log up to `followed`.
     package func due(in range: RangeID, followed: LogIndex) -> [UInt64] {
         moving.filter { homes[$0]!.awaited & range.bit != 0 && homes[$0]!.since <= followed }
     }

@@ -1,16 +1,18 @@
 import MillraceBasics
 import MillraceLimiterCore
 
-/// The holders that go short of one key's rate. They share it by their weights (design, "In the log").
+/// The holders that were refused by one key's rate in the last second. They share the rate by weight
+/// (design, "In the log").
 ///
-/// Each has a score: the virtual time that it has got, divided by its weight. A part of the bucket is closed to a
-/// holder that is ahead of another one. So the other one finds tokens first, and no refill is lost.
+/// Each has a score: the virtual time that it has got, divided by its weight. If two holders of weight 1 have got 30
+/// and 10 tokens, then 20 tokens are closed to the first, but at most half of the bucket. So the second finds tokens
+/// first, and no refill is lost.
 struct Shares: Sendable {
     struct Member: Sendable {
         var holder: UInt64
         var weight: Int64
         var score: Int64
-        /// When it was last noted as short.
+        /// When the holder's last refusal was noted.
         var shortAt: Int64
     }
 
@@ -37,7 +39,7 @@ struct Shares: Sendable {
         for i in members.indices { members[i].score = min(Limit.maximumTolerance, members[i].score - floor) }
     }
 
-    /// Notes a refusal. Returns false if that was known, so that the log need not hear of it.
+    /// Notes that a holder was refused. Returns false if nothing has changed, so that the log need not hear of it.
     mutating func noteShort(_ holder: UInt64, weight: Int64, at now: Int64) -> Bool {
         guard let at = members.firstIndex(where: { $0.holder == holder }) else {
             guard members.count < Shares.maximumMembers else { return false }
