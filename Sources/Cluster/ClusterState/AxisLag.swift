@@ -1,5 +1,5 @@
 /// How far a tenure's axis is behind those of earlier tenures, at most. A node may have stored only an earlier axis
-/// when an outage begins. Its reading then counts, less this time (design, section 4).
+/// when an outage begins. Its reading then counts, less this time (docs/internals/owners.md, "Outages").
 package struct AxisLag: Hashable, Sendable {
     /// The first epoch for which this holds.
     package let since: UInt64

@@ -171,7 +171,7 @@ public struct ReleaseChunk: Hashable, Sendable {
     }
 }
 
-/// An entry of the log, as the state machine reads it (design, section 3).
+/// An entry of the log, as the state machine reads it (docs/internals/log.md, "Entries").
 public enum Command: Hashable, Sendable {
     case genesis(Genesis)
     case rules([RuleChange], RequestID, by: ChangeOrigin = .unknown)

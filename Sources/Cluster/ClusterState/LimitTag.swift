@@ -1,7 +1,7 @@
 public import MillraceLimiterCore
 
 /// The limit under which a key's usage is written down. It says what a nanosecond of the key's virtual time is worth,
-/// and whose part of the memory the key takes (design, section 2).
+/// and whose part of the memory the key takes (docs/internals/owners.md, "Records").
 public struct LimitTag: Hashable, Sendable, BitwiseCopyable {
     /// ``KeyIdentity/rule`` with its highest bit set, or the tolerance if the caller supplied the limit.
     public var limit: UInt64

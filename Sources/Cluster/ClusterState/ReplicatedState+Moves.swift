@@ -2,7 +2,7 @@ package import MillraceAccounts
 package import MillraceBasics
 public import MillraceLimiterCore
 
-// A rule moves from the owners to the log (design, "A rule has one home"):
+// A rule moves from the owners to the log (design, "The move"):
 //
 // 1. An entry flags it. From then on, no owner serves it.
 // 2. Each owner writes the exact bounds of its keys. Its next cover says that it has followed the log to that entry.

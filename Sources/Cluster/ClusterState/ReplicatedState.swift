@@ -32,7 +32,7 @@ public enum Effect: Equatable, Sendable {
 }
 
 /// The replicated state machine: the rules, and what each owner may hand out. Every node applies the same entries in
-/// the same order, and so has the same state. Nothing else changes it (design, section 3).
+/// the same order, and so has the same state. Nothing else changes it (docs/internals/log.md, "Entries").
 public struct ReplicatedState: ~Copyable {
     /// The last entry applied.
     public internal(set) var applied: LogIndex = 0
@@ -48,7 +48,7 @@ public struct ReplicatedState: ~Copyable {
     var ranges: RangeMap<RangeState>
     public internal(set) var slots = SlotTable()
     package internal(set) var accounts = AccountTable()
-    /// The budget for live keys. Owners take no new keys beyond it (design, section 3).
+    /// The budget for live keys. Owners take no new keys beyond it (docs/internals/owners.md, "Memory").
     public internal(set) var maximumKeys = ClusterParameters().initialKeys
     /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
     var lastLegacyEntry = LogIndex.max

@@ -4,7 +4,7 @@ import MillraceClusterState
 import MillraceLimiterCore
 import MillraceOwners
 
-// A node's part in a rule's move to the log (design, "A rule has one home").
+// A node's part in a rule's move to the log (design, "The move").
 
 extension NodeRuntime {
     /// Why the log counts a rule's rates; nil if its owners do.

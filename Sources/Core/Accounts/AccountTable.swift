@@ -367,7 +367,8 @@ package struct AccountTable: ~Copyable {
     }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
-    /// limit may have eight places for each free one, and the last 64th is only for rules (design, section 3).
+    /// limit may have eight places for each free one, and the last 64th is only for rules
+    /// (docs/internals/owners.md, "Memory").
     package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
         let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
         guard free < budget / 2 else { return free > 0 }

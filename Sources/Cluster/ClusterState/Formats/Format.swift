@@ -1,7 +1,7 @@
 /// The format of the log's entries and of snapshots.
 ///
 /// Nodes of different versions share one log during a rolling upgrade. So a format is used only after all members have
-/// reported that they support it, and an entry of the log has switched it on (design, section 3).
+/// reported that they support it, and an entry of the log has switched it on (docs/internals/log.md, "Versions").
 ///
 /// Only this folder reads and writes their bytes, in every format. Other code gets values of today's types.
 public enum Format: UInt8, CaseIterable, Comparable, Sendable {

@@ -21,7 +21,7 @@ public struct FormationNotice: Equatable, Sendable {
     }
 }
 
-/// Decides when a new cluster is formed (design, section 3).
+/// Decides when a new cluster is formed (docs/internals/log.md, "A new cluster").
 ///
 /// All nodes on the list must be running, and must say that their disks are empty. Otherwise, nodes that have lost
 /// their disks could form a second cluster beside the first one, and hand out the same tokens again. The first node on

@@ -3,7 +3,7 @@ import MillraceLimiterCore
 import MillraceOwners
 public import Raft
 
-// The cluster's members, and the format of its log (design, section 3).
+// The cluster's members, and the format of its log (docs/internals/log.md, "The cluster").
 
 extension NodeRuntime {
     /// How often the leader repeats a proposal about members or formats that was not committed, in ticks.

@@ -6,7 +6,7 @@ import MillraceOwners
 import Raft
 
 // An outage refills buckets. A node stores how far the axes have come, and its next process tells the log how far they
-// have come since (design, section 4).
+// have come since (docs/internals/owners.md, "Outages").
 
 /// What a new process has measured, until the log has it and the other nodes have answered.
 struct Outage {

@@ -28,7 +28,8 @@ public enum OutageRefill: String, CaseIterable, Sendable {
     case never
 }
 
-/// How far the axes had come at one moment, as a node keeps it for its next process (design, section 4).
+/// How far the axes had come at one moment, as a node keeps it for its next process
+/// (docs/internals/owners.md, "Outages").
 ///
 ///     version   UInt8    1; 2 if it has leftovers; 3 if it also has the clock of rates
 ///     cluster   UInt64

@@ -1,6 +1,7 @@
 import MillraceBasics
 
-/// The identity of a bucket: a keyed 128-bit hash of everything its arithmetic depends on (design, section 2).
+/// The identity of a bucket: a keyed 128-bit hash of everything its arithmetic depends on
+/// (docs/internals/owners.md, "Records").
 ///
 /// The lowest six bits are not part of the hash. They are the bucket's *tolerance class*, the power of two that covers
 /// its `tau`. So a table that forgets a bucket knows which floor to raise without storing anything else.

@@ -1,5 +1,6 @@
 // A rule with quotas or plans has an account for each key, and behind it a token bucket for each plan's rate. All of a
-// key's buckets share one record at the owner, so its usage stays when its plan changes (design, section 10).
+// key's buckets share one record at the owner, so its usage stays when its plan changes
+// (docs/internals/owners.md, "Holders").
 
 extension RuleDirectory {
     /// The same account for a request that names a plan; nil if its rule has no such plan.
