@@ -81,20 +81,17 @@ extension AccountAllowances.Allowance {
         }
         let age: Int64 = now - until + view.answer.life
         // Only the log can give a turn.
-        var isOverRate: Bool =
+        let isOverRate: Bool =
             account.maximumWait == 0
             && view.answer.rate?.refuses(cost, by: account.priority, after: spent, age: age) == true
-        // A blocked key is refused anyway, but its rate may need a longer wait than its block.
-        if isBlocked, let rate = view.answer.rate, !isOverRate {
-            isOverRate =
-                rate.terms.time(of: cost, for: account.priority) == nil
-                || rate.staysShort(of: cost, by: account.priority, for: age + account.maximumWait)
-        }
         guard isBlocked || view.answer.allowsRefusals && (isOverRate || view.remaining(after: spent) < cost) else {
             return .short(view, spent: spent)
         }
         refused += 1
-        return .refused(view, spent: spent, isOverRate: isOverRate)
+        // The request is refused anyway, but its rate may need a longer wait than its block or its quota.
+        let needsLonger: Bool? = view.answer.rate?.lacks(
+            cost, by: account.priority, after: spent, elapsed: age + account.maximumWait)
+        return .refused(view, spent: spent, isOverRate: isOverRate || needsLonger == true)
     }
 
     fileprivate mutating func note(unused: Int64, isRefused: Bool) {

@@ -43,6 +43,12 @@ package struct RateStanding: Hashable, Sendable, BitwiseCopyable {
             ? usage(after: spent, elapsed: 0) + closed > room : usage(after: spent, elapsed: age) - lent > room
     }
 
+    /// Whether a request does not fit after so many more tokens and so much time, unless lent tokens come back.
+    package func lacks(_ cost: Int64, by priority: Priority, after spent: Int64, elapsed: Int64) -> Bool {
+        guard let time = terms.time(of: cost, for: priority) else { return true }
+        return usage(after: spent, elapsed: elapsed) + closed + time > terms.room(for: priority)
+    }
+
     /// Whether the bucket will still have too few tokens after so many nanoseconds, unless some come back.
     package func staysShort(of cost: Int64, by priority: Priority, for time: Int64) -> Bool {
         terms.time(of: cost, for: priority).map { usage + closed + $0 - time > terms.room(for: priority) } ?? false
