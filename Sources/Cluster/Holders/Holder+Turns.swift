@@ -171,9 +171,15 @@ extension Holder {
 
     package mutating func giveUp(_ turn: GivenUpTurn, store: some AllowanceStore, now: ClockTime) {
         accounts.send(.giveUp(turn), OpenAccounts.Asked(concernsLoan: true, since: now))
-        // A node does this when it applies the operation.
-        guard role.isClient, let rate = turn.tokens?.rate else { return }
-        expectRest(of: EndedReservation(reserved: rate, actual: 0), store: store, now: now)
+        guard let rate = turn.tokens?.rate else { return }
+        let ended = EndedReservation(reserved: rate, actual: 0)
+        // A node expects the rest when it applies the operation. It tells the owner at once as well, since the caller's
+        // retry would overtake the log, and miss its own dead turn. An owner takes a turn back only once.
+        if role.isClient {
+            expectRest(of: ended, store: store, now: now)
+        } else {
+            refundTurn(ended, store: store, now: now)
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 import MillraceLimiterCore
 
-// A call that waits for its turn is undone once all its callers have left without it
-// (docs/internals/proof.md, "Waiting").
+// A turn whose caller has left goes back (docs/internals/proof.md, "Waiting"). In entries of log format 12, the repeats
+// of a call share its turn, and that goes back once all their callers have left.
 
 extension AccountTable {
     /// Notes that a repeat gets its first call's turn.
