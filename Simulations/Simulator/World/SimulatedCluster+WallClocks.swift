@@ -13,7 +13,7 @@ extension SimulatedCluster {
     var earliestWall: Int64 { time + nodes.reduce(Int64.max) { min($0, $1.wallOffsets.lowerBound) } }
 
     /// Whether the cluster's clock may have missed an outage. While it ignores a leap of the wall clocks, it has only
-    /// the time that its leaders' processes have counted.
+    /// the clock of rates. That measures no outage in which machines reboot, or their wall clocks go back.
     var mayHaveMissedAnOutage: Bool {
         hasStartedSinceJump && nodes.contains { $0.process?.runtime.clockOffset ?? 0 < -ClusterClock.tolerance }
     }

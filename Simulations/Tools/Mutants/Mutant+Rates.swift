@@ -47,7 +47,7 @@ extension Mutant {
         Mutant(
             "rates.spent-loan-is-forgotten",
             "A loan ends, and what was spent of it does not count.",
-            .remove("take(cell.rate.time(of: loan.tokens - unspent))", in: loggedBucket)),
+            .expression("loan.tokens - unspent", becomes: "Int64(0)", in: loggedBucket)),
         Mutant(
             "rates.loan-counts-whole",
             "A loan ends, and its unspent tokens stay used.",
@@ -80,7 +80,7 @@ extension Mutant {
         Mutant(
             "rates.believes-one-wall-clock",
             "A leader that has rebooted measures the outage by its own wall clock alone.",
-            .expression("min(Amount(estimate.time), byWall)", becomes: "Amount(estimate.time)", in: refillClock)),
+            .expression("votes.count / 2", becomes: "0", in: refillWatch)),
         Mutant(
             "rates.clock-gains",
             "A leader takes its clock for slow, and not for fast.",

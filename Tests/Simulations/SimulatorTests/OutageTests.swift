@@ -47,4 +47,27 @@ struct OutageTests {
             #expect(cluster.verdict().isEmpty)
         }
     }
+
+    @Test func aWindowEndsDuringAnOutageWhileTheClusterIgnoresItsWallClocks() throws {
+        let tariff = Tariff(name: "short", windows: [Tariff.Window(tokens: 1, kind: .duration, length: 20 * second)])
+        var options = SimulatedCluster.Options()
+        options.rules = [try tariff.rule()]
+        let cluster = SimulatedCluster(seed: 1, options: options)
+        cluster.form()
+        let key = cluster.newKey(tariff)
+        func ask() -> Decision.Outcome? {
+            let request: QuotaLedger.Request? = cluster.ask(key, at: 0)
+            cluster.run(for: second)
+            return request?.decision?.outcome
+        }
+        #expect(ask() == .allowed)
+        for i in cluster.nodes.indices { cluster.jumpWallClock(of: i, by: 365 * Tariff.day) }
+        cluster.run(for: 2 * second)
+        #expect(ask() == .limited)
+        for i in cluster.living { cluster.crash(i, parts: 3) }
+        cluster.run(for: 20 * second)
+        for i in cluster.nodes.indices { cluster.start(i) }
+        try #require(cluster.run(atMost: 10 * second) { $0.isServedOnce })
+        #expect(ask() == .allowed)
+    }
 }

@@ -67,7 +67,7 @@ struct WholeBurstTests {
     }
 
     @Test(.slow, arguments: Tier.sample(0..<3), [false, true])
-    func aCrashLocksNobodyOut(victim: Int, atClient: Bool) throws {
+    func aCrashRefusesNobody(victim: Int, atClient: Bool) throws {
         let cluster = try cluster(seed: 4)
         let (place, keys) = (atClient ? 3 : (victim + 1) % 3, (0..<12).map { _ in cluster.newKey(locking) })
         for round in 0..<12 {
@@ -75,11 +75,10 @@ struct WholeBurstTests {
             for key in keys { for _ in 0..<6 { cluster.ask(key, at: place) } }
             cluster.run(for: 7 * Self.second / 10)
         }
-        let refused = keys.filter { $0.requests.contains { $0.decision?.outcome == .limited } }
-        #expect(!refused.isEmpty && !keys.contains(where: isBlocked))
-        for key in refused {
+        #expect(!keys.contains { $0.requests.contains { $0.decision?.outcome == .limited } })
+        for key in keys {
             try ask(20, of: key, at: [place], in: cluster)
-            #expect(isBlocked(key), "six seconds later, the rule locks out again")
+            #expect(isBlocked(key), "a caller over its rate is still locked out")
         }
     }
 
