@@ -294,7 +294,6 @@ extension SplitMix64 {
                 firstTicket: group.firstTicket, count: count, outcome: chance(oneIn: 4) ? .isolated : .decided,
                 admitted: chance(oneIn: 2) ? count : 0, axis: AxisTime(ns: max(0, time().ns) >> 1), tat: tat)
             verdict.refusalTat = chance(oneIn: 2) ? tat : time()
-            verdict.epoch = chance(oneIn: 2) ? 0 : TestHolder.epoch
             verdicts.append(verdict)
         }
         return Answer(

@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test("A client reserves tokens on both sides of an open reservation, and gives back what it did not use")
-    func receipts() throws {
+    func reservations() throws {
         let rule = try Rule(name: "llm", limit: limit(1_000, per: 86_400 * second, burst: 1_000))
         let cluster = cluster(seed: 21, clients: 1, [rule])
         for (cost, actual, time): (Int64, Int64, Int64) in [(450, 10, 300), (100, 100, 900), (890, 90, 50)] {
@@ -37,7 +37,7 @@ import Testing
                 client: 0, [(rule: "llm", key: "k", cost: cost)], .reserve(actual: actual, after: time * millisecond))
             cluster.run(for: 250 * millisecond)
         }
-        #expect(cluster.decide(0, rule: "llm", key: "k", cost: 0)?.remaining == 800 && cluster.marks[.receipt] == 1)
+        #expect(cluster.decide(0, rule: "llm", key: "k", cost: 0)?.remaining == 800)
         judge(cluster)
     }
 

@@ -82,7 +82,7 @@ import Testing
                     ticket += 10
                     var group = WaitingGroup(
                         firstTicket: ticket, count: 9, time: time, maximumWait: pick([0, Rule.maximumDelay]))
-                    group.gathers = cluster.draws.chance(permille: 300, .tests)
+                    group.mayRefund = cluster.draws.chance(permille: 300, .tests)
                     group.priority = pick(Priority.allCases)
                     return group
                 }

@@ -160,18 +160,7 @@ struct PassedCallTests {
         #expect(told.inFormat11 == nil && (try? told.validateFromClient()) == nil)
     }
 
-    @Test func anEarlierClientHearsNothingOfIdleTime() {
-        func messages(refill: Verdict.Refill?) -> [ClientMessage] {
-            var verdict = Verdict(firstTicket: 1, count: 1, outcome: .decided)
-            verdict.refill = refill
-            let batch = VerdictBatch(first: 1, verdicts: [verdict])
-            let answer = Answer(conversation: 2, number: 3, readings: [], items: [], verdicts: batch)
-            return [.verdicts(conversation: 2, batch), .answer(answer)]
-        }
-        #expect(messages(refill: .init(fullIn: 7, idleBeforeToken: 1)).map(\.inFormat11) == messages(refill: nil))
-    }
-
-    @Test func changedMessagesAreRefusedOrKeepTheirBytes() throws {
+    @Test func changedMessagesAreRefusedOrKeepTheirMeaning() throws {
         let client = try Client()
         client.reserve()
         client.submit(Call(taking: [client.permit("api"), client.permit("login")]))
@@ -188,7 +177,7 @@ struct PassedCallTests {
             var bytes: [UInt8] = originals[n % originals.count]
             generator.change(&bytes)
             guard let message = try? ClientCodec.decode(bytes[...]) else { continue }
-            #expect(ClientCodec.encode(message) == bytes)
+            #expect(message.isFaithful(to: bytes))
             guard case .call(_, let call) = message else { continue }
             if call.resolved(in: client.runtime.directory!, caller: 1) != nil { valid += 1 }
         }

@@ -31,15 +31,16 @@ struct SavedAxesTests {
         #expect(seconds(boot: 8, clock: 5, wall: 5_030, .sameBoot) == nil)
     }
 
-    @Test(arguments: [0, 2]) func anyDamageIsNoticed(leftovers: Int) throws {
+    @Test(arguments: [0, 2], [false, true]) func anyDamageIsNoticed(leftovers: Int, hasRates: Bool) throws {
         var (saved, batch) = (
             saved,
             AccountBatch(proposer: NodeProcessID(node: NodeID(1), incarnation: 2), number: 3, after: 4, operations: [])
         )
         batch.deadline = 0
         saved.leftovers = Array(repeating: batch, count: leftovers)
-        // Earlier releases can read a file without any.
-        #expect(saved.encoded[0] == (leftovers == 0 ? 1 : 2))
+        if hasRates { saved.refill = RefillClock.Estimate(run: 5, time: 6 * second, isCertain: true) }
+        // An earlier release can read the file while the log has its format.
+        #expect(saved.encoded[0] == (hasRates ? 3 : leftovers == 0 ? 1 : 2))
         let bytes = saved.encoded
         #expect(try SavedAxes(decoding: bytes) == saved)
         for i in bytes.indices {

@@ -124,7 +124,7 @@ struct CoverBatchTests {
             proposals = world.flush(isTick: true)
             world.now = world.now + 10_000_000
         }
-        #expect(ticks == 1 + Int(Owner.batchingTime / 10_000_000))
+        #expect(ticks == 1 + Int(DueCovers.batchingTime / 10_000_000))
         #expect(covers(proposals).flatMap(\.bounds).count == 1)
     }
 
@@ -135,7 +135,7 @@ struct CoverBatchTests {
         /// Lets the batching time pass, commits what is proposed, and returns the bounds in it.
         func commit() -> [Bound] {
             var proposals = world.flush(isTick: true)
-            world.now = world.now + Owner.batchingTime
+            world.now = world.now + DueCovers.batchingTime
             proposals += world.flush(isTick: true)
             for command in proposals { world.apply(command) }
             return covers(proposals).flatMap(\.bounds)

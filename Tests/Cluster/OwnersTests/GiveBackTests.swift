@@ -56,20 +56,20 @@ import Testing
         #expect(owner.ask(holder: 1, count: 10) == 1)
     }
 
-    /// Takes tokens that stay with their holder.
-    private func reserve(_ tokens: Int64, at owner: TestOwner) {
-        var group = WaitingGroup(firstTicket: 1, count: 1, time: tokens * owner.token, maximumWait: 0)
-        group.gathers = true
-        #expect(owner.report(holder: 8, [group]).verdicts.first?.admitted == 1)
+    /// Borrows an allowance, and returns its tokens.
+    private func borrow(at owner: TestOwner) throws -> Int64 {
+        let lent = try #require(owner.report(holder: 8, want: 6 * owner.token).allowance).length / owner.token
+        try #require(lent > 2)
+        return lent
     }
 
-    @Test("Tokens on both sides of a reservation come back, again and again, and never those of the reservation")
-    func aroundAReservation() throws {
+    @Test("Tokens on both sides of an allowance come back, again and again, and never those of the allowance")
+    func aroundAnAllowance() throws {
         let owner = try TestOwner(tokens: 1, burst: 100)
-        #expect(owner.ask(holder: 1, count: 30) == 30)
-        reserve(20, at: owner)
-        #expect(owner.ask(holder: 1, count: 100) == 50)
-        for (given, free): (Int64, Int64) in [(60, 60), (100, 80), (100, 80)] {
+        #expect(owner.ask(holder: 1, count: 50) == 50)
+        let lent = try borrow(at: owner)
+        #expect(owner.ask(holder: 1, count: 100) == 50 - lent)
+        for (given, free): (Int64, Int64) in [(60, 60), (100, 100 - lent), (100, 100 - lent)] {
             giveBack(given, to: owner)
             #expect(owner.ask(holder: 1, count: 100) == free)
         }
@@ -77,15 +77,15 @@ import Testing
 
     @Test("A request that waits gets no returned time, which would have expired when it is due")
     func waiting() throws {
-        let owner = try TestOwner(tokens: 1, burst: 10)
-        #expect(owner.ask(holder: 1, count: 5) == 5)
-        reserve(5, at: owner)
-        giveBack(5, to: owner)
-        let group = WaitingGroup(firstTicket: 1, count: 2, time: 3 * owner.token, maximumWait: 20 * owner.token)
+        let owner = try TestOwner(tokens: 1, burst: 100)
+        #expect(owner.ask(holder: 1, count: 50) == 50)
+        let lent = try borrow(at: owner)
+        giveBack(50, to: owner)
+        let group = WaitingGroup(firstTicket: 1, count: 2, time: 49 * owner.token, maximumWait: 20 * owner.token)
         let verdicts = owner.report(holder: 2, [group]).verdicts
-        // The first passes at once. The second waits for three new tokens, although two old ones are left.
+        // The first passes at once. The second waits for 49 new tokens, although an old one is left.
         #expect(verdicts.map(\.admitted) == [1, 1] && verdicts.map(\.firstTicket) == [1, 2])
-        #expect(verdicts.map { ($0.tat - $0.axis) / owner.token } == [8, 13])
+        #expect(verdicts.map { ($0.tat - $0.axis) / owner.token - lent } == [49, 99])
     }
 
     @Test("1,024 callers that give back wait for a holder's report, and not for long")

@@ -24,19 +24,6 @@ struct InheritanceTests {
         #expect(bench.take(1) == 0)
     }
 
-    /// The request is due after one second, or after a tenth of one. The reservation ends before or after that.
-    @Test(arguments: [(0.0, 0), (0.9, 0), (0, 2), (0.9, 2)] as [(Double, Double)])
-    func aReservationComesBackOnlyOnceTheRequestBehindItIsDue(asked: Double, refunded: Double) {
-        let bench = OwnerBench(seconds: 1, burst: 10)
-        bench.take(6) { $0.reservation = 1 }
-        bench.wait(seconds: asked)
-        #expect(bench.take(5) { $0.maximumWait = 2_000_000_000 } == 1)
-        bench.wait(seconds: refunded)
-        bench.refund(6)
-        bench.wait(seconds: max(1, asked + refunded) + 3 - asked - refunded)
-        #expect(bench.used == (refunded > 0 ? 2 : 7))
-    }
-
     @Test func tokensOfARequestThatWaitsDoNotComeBackBeforeItIsDue() {
         let bench = OwnerBench(seconds: 1, burst: 10)
         for _ in 0..<2 { bench.take(10) { $0.maximumWait = 10_000_000_000 } }
@@ -54,10 +41,9 @@ struct InheritanceTests {
         // This gets the idle range a cover.
         bench.take(1, keys: 1..<2)
         let lent: Allowance = try #require(bench.report { $0.want = 200_000_000 }.items.first?.allowance)
-        bench.take(300) { $0.reservation = 1 }
-        bench.take(100)
+        bench.take(400)
         bench.handOver()
-        bench.refund(300)
+        bench.take(-300)
         #expect(lent.length == 200_000_000 && bench.used == 120)
         bench.take(-1_000)
         #expect(bench.used == 20)
@@ -67,37 +53,33 @@ struct InheritanceTests {
     func aReleaseThatCannotNameAllSpansHoldsReturnsBack(excess: UInt64) {
         let bench = OwnerBench(seconds: 1, burst: 100)
         bench.take(50)
-        bench.take(1, keys: 1..<UInt64(Handover.maximumPieces) + 1 + excess) { $0.gathers = true }
+        // Each of these keys has one span that is not spent: that of a turn.
+        let others: Range<UInt64> = 1..<UInt64(Handover.maximumPieces) + 1 + excess
+        bench.take(100, keys: others)
+        bench.take(1, keys: others) { $0.maximumWait = 2_000_000_000 }
         bench.handOver()
         bench.take(-50)
         #expect(bench.used == (excess == 0 ? 0 : 50))
     }
 
-    @Test func anEarlierTenureTakesNoRepeatedRefund() {
+    @Test func anEarlierTenureTakesNoTurnBack() {
         let bench = OwnerBench(seconds: 1, burst: 10)
-        bench.take(6) { $0.reservation = 1 }
-        bench.refund(6, epoch: bench.state.epoch(of: bench.range) + 1)
-        #expect(bench.used == 6)
-        bench.refund(6)
-        #expect(bench.used == 0)
-    }
-
-    @Test func aRefundThatItsRepeatHasOvertakenBringsNothing() {
-        let bench = OwnerBench(seconds: 3_600, burst: 20)
-        bench.take(6) { $0.reservation = 1 }
         bench.take(10)
-        bench.refund(6)
-        bench.handOver()
-        bench.refund(6, drainTime: 6 * 3_600_000_000_000)
+        let turn: UInt64 = bench.takeTurn(6)
+        bench.giveUp(turn, epoch: bench.state.epoch(of: bench.range) + 1)
+        #expect(bench.used == 16)
+        bench.giveUp(turn)
         #expect(bench.used == 10)
     }
 
-    @Test func eachAttemptOfACallGetsItsRefund() {
-        let bench = OwnerBench(seconds: 3_600, burst: 20)
+    @Test func aTurnComesBackOnceAlsoAfterAHandover() {
+        let bench = OwnerBench(seconds: 1, burst: 10)
+        bench.take(10)
+        let turn: UInt64 = bench.takeTurn(6)
         for _ in 0..<2 {
-            bench.take(6) { $0.reservation = 1 }
-            bench.refund(6)
-            #expect(bench.used == 0)
+            bench.handOver()
+            bench.giveUp(turn)
+            #expect(bench.used == 10)
         }
     }
 

@@ -80,10 +80,8 @@ struct LenderTests {
         }
     }
 
-    private func group(_ first: UInt64, _ count: UInt32, tokens: Int64 = 1, gathers: Bool = false) -> WaitingGroup {
-        var group = WaitingGroup(firstTicket: first, count: count, time: tokens * Node.token, maximumWait: 0)
-        group.gathers = gathers
-        return group
+    private func group(_ first: UInt64, _ count: UInt32, tokens: Int64 = 1) -> WaitingGroup {
+        WaitingGroup(firstTicket: first, count: count, time: tokens * Node.token, maximumWait: 0)
     }
 
     @Test func aLentSpanLeavesTheNodesTable() throws {
@@ -129,44 +127,6 @@ struct LenderTests {
         let forwarded = try #require(toOwner.first?.report.items.first)
         #expect(forwarded.waiting.map(\.count) == [10])
         #expect(forwarded.name == nil)
-    }
-
-    @Test func gatheredRequestsComeWithTheirSpans() throws {
-        let node = try Node()
-        let answer = try #require(node.report(1, [node.item([group(1, 2, tokens: 5, gathers: true)])]))
-        let verdicts = answer.verdicts.verdicts
-        #expect(verdicts.map(\.epoch) == [2, 2])
-        #expect(verdicts.map { $0.tat.ns - node.start } == [905 * Node.token, 910 * Node.token])
-        #expect(node.held == 30)
-    }
-
-    /// A client can put back what it has gathered, even in a range that it has not heard of before.
-    @Test func aClientCanPutBackWhatItGathered() throws {
-        let node = try Node()
-        let store = Store()
-        var client = Holder(.client(), seed: 3, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
-        client.directory = node.directory
-        client.connected(to: NodeProcessID(node: NodeID(1), incarnation: 1), entropy: 1, now: ClockTime(ns: 0))
-        var request = PendingRequest(bucket: node.bucket, key: Array("k".utf8), cost: 4, number: 8)
-        request.gathers = true
-        client.submit(
-            request, sink: 0,
-            now: ClockTime(ns: 1))
-        let report = client.reportsDue(store: store, now: ClockTime(ns: 1))[0].report
-        let answer = node.lender.receive(
-            report, from: ClientID(1), holder: &node.holder, store: node.store, applied: 20,
-            now: ClockTime(ns: 10))
-        client.receive(
-            verdicts: try #require(answer).verdicts, conversation: report.conversation, store: store,
-            now: ClockTime(ns: 20))
-        let span = try #require(client.takeDecided().first?.span)
-        #expect(span.start.ns == node.start + 900 * Node.token && span.time == 4 * Node.token)
-        let scaled = client.drift.longest(20)
-        let isTaken = store.table.putBack(span, of: node.bucket.id, scaled: scaled)
-        let held = store.table.held(node.bucket.id, scaled: scaled)
-        #expect(isTaken && held == 4 * Node.token)
-        // The client's bracket must be at least as wide as the node's.
-        #expect(span.base + scaled >= node.start)
     }
 
     @Test func aClientIsToldToRepeatARequestForAnUnknownRule() throws {
@@ -301,8 +261,7 @@ struct LenderTests {
             decision.remaining = outcome == .allowed ? 500 : 1
             decision.retryAfter = retry
             node.lender.decided(
-                Holder.Decided(sink: Holder.clientSink, number: 1, decision: decision, span: nil), holder: node.holder,
-                now: ClockTime(ns: 15))
+                Holder.Decided(sink: Holder.clientSink, number: 1, decision: decision), now: ClockTime(ns: 15))
             guard case .verdicts(let conversation, let batch) = node.lender.takePending().first?.message else {
                 Issue.record("no verdict")
                 continue

@@ -92,12 +92,15 @@ final class OwnerBench {
         return Int(owner.counters.admitted - before)
     }
 
-    /// Cancels reservation 1, as a holder does that does not know what became of its first attempt. Only
-    /// that one has a `drainTime`.
-    func refund(_ cost: Int64, epoch: UInt64? = nil, drainTime: Int64 = 0) {
+    /// Takes tokens of the first key that are due within a minute, and returns the id of their turn.
+    func takeTurn(_ cost: Int64) -> UInt64 {
+        take(cost) { $0.maximumWait = 60_000_000_000 }
+        return owner.tenures[range].turns[id(0)].last!.id
+    }
+
+    func giveUp(_ turn: UInt64, epoch: UInt64? = nil) {
         let refund = Refund(
-            key: id(0), bucket: id(1 << 40), reservation: 1, cost: cost, unused: cost, takenAt: AxisTime(ns: 0),
-            drainTime: drainTime, epoch: epoch ?? state.epoch(of: range))
+            key: id(0), bucket: id(1 << 40), turn: turn, cost: 1, epoch: epoch ?? state.epoch(of: range))
         report { $0.refunds = [refund] }
     }
 

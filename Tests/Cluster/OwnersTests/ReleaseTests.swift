@@ -49,7 +49,7 @@ struct ReleaseTests {
         _ = state.apply(.covers([cover], RequestID(incarnation: 7, number: 1)), at: 3)
         owner.release(first, state: state, now: now)
         owner.release(second, state: state, now: now)
-        #expect(owner.served == (buckets < Owner.maximumReleasedBuckets ? 0 : second.bit))
+        #expect(owner.served == (buckets < Releases.maximumBuckets ? 0 : second.bit))
         // It goes ahead once the log has the first release.
         for (i, command) in owner.flush(state: state, now: now, isTick: false).proposals.enumerated() {
             owner.applied(state.apply(command, at: 4 + UInt64(i)), state: state, now: now)

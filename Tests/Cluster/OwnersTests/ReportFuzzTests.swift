@@ -78,26 +78,20 @@ struct ReportFuzzTests {
                 time: random.pick([terms.emissionInterval, terms.tolerance]),
                 maximumWait: random.pick([0, 0, Rule.maximumDelay]), priority: random.pick(Priority.allCases))
             switch group.purpose {
-            case .take:
-                group.gathers = random.chance(oneIn: 2)
-                if random.chance(oneIn: 6) { group.time = 0 }
+            case .take: if random.chance(oneIn: 6) { group.time = 0 }
             case .charge: (group.time, group.maximumWait) = (group.time + terms.maximumDebt / 2, terms.maximumDebt)
             case .reset: group.time = 0
             case .giveBack: break
             }
-            (group.mayRefund, group.awaitsCalls) = (!random.chance(oneIn: 4), random.chance(oneIn: 4))
-            group.quotaLeft = random.pick([nil, nil, nil, .min, 0, group.time, .max])
-            group.refusedTime = random.pick([nil, nil, .min, 0, 1_000_000, .max])
-            group.reservation = random.pick([0, 0, 1, 2])
-            if random.chance(oneIn: 4) { group.claim = IdempotencyKey("\(random.below(4))") }
+            group.mayRefund = !random.chance(oneIn: 4)
             return group
         }
 
         private mutating func refund(of item: ReportItem) -> Refund {
-            Refund(
-                key: item.key!.id, bucket: item.id, reservation: random.pick([0, 1, 2]), cost: random.number(),
-                unused: random.number(), takenAt: AxisTime(ns: random.number()), drainTime: random.number(),
-                epoch: random.number())
+            let turns: [UInt64] = bench.owner.tenures[bench.range].turns[item.key!.id].map(\.id)
+            return Refund(
+                key: item.key!.id, bucket: item.id, turn: random.pick(turns + [0, 1]), cost: random.number(),
+                epoch: random.chance(oneIn: 2) ? 0 : random.number())
         }
     }
 
@@ -106,29 +100,5 @@ struct ReportFuzzTests {
             var liar = Liar(seed: UInt64(seed))
             #expect(throws: Never.self, "seed \(seed)") { for _ in 0..<100 { try liar.step() } }
         }
-    }
-
-    @Test("A permit's span counts once, however often it is settled", arguments: [false, true])
-    func repeatedSpans(changesRate: Bool) throws {
-        let bench = OwnerBench(seconds: 1, burst: 1)
-        let interval = Limit.maximumTolerance / 4
-        bench.terms = BucketTerms(emissionInterval: interval, tolerance: 4 * interval, unit: 1, isExact: false)
-        let first = bench.terms
-        #expect(bench.take(1) == 1)
-        #expect(bench.take(2) { ($0.gathers, $0.mayRefund) = (true, true) } == 1)
-        let look = WaitingGroup(firstTicket: 1, count: 1, time: 0, maximumWait: 0)
-        let end = try #require(bench.report { $0.waiting = [look] }.verdicts.verdicts.last).tat
-        if changesRate {
-            bench.terms = OwnerBench.terms(seconds: 1_000, burst: 4)
-            #expect(bench.take(1) == 1)
-        }
-        let (last, reading) = (bench.terms, try #require(bench.report { _ in }.readings.first))
-        bench.terms = first
-        let span = SettledSpan(start: end - 2 * interval, end: end, used: 0)
-        bench.report {
-            $0.settlement = Settlement(asOf: reading, spans: Array(repeating: span, count: Settlement.maximumSpans))
-        }
-        bench.terms = last
-        #expect(bench.used == (changesRate ? 2 : 1))
     }
 }

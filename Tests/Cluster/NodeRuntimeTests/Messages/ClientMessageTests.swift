@@ -95,7 +95,7 @@ struct ClientMessageTests {
             generator.change(&bytes)
             guard let message = try? ClientCodec.decode(bytes[...]) else { continue }
             taken += 1
-            if ClientCodec.encode(message) != bytes { Issue.record("\(bytes)") }
+            if !message.isFaithful(to: bytes) { Issue.record("\(bytes)") }
             // If it decodes, the check of its numbers must not trap.
             try? message.validateFromClient()
             try? message.validateFromNode()

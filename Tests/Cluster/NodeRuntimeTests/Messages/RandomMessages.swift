@@ -137,13 +137,9 @@ extension SplitMix64 {
         var group = WaitingGroup(
             firstTicket: number(), count: number(UInt32.self) & 0x001f_ffff, purpose: pick(Purpose.allCases),
             time: number(), maximumWait: number())
-        if chance(oneIn: 2) { group.claim = IdempotencyKey("\(below(1_000))") }
-        (group.gathers, group.mayRefund, group.awaitsCalls) = (chance(oneIn: 2), chance(oneIn: 2), chance(oneIn: 2))
+        group.mayRefund = chance(oneIn: 2)
         group.priority = chance(oneIn: 2) ? .critical : .normal
-        if chance(oneIn: 2) { group.quotaLeft = number(Int64.self) }
-        if chance(oneIn: 2) { group.refusedTime = number(Int64.self) }
         group.closed = chance(oneIn: 2) ? 0 : number()
-        group.reservation = chance(oneIn: 2) ? 0 : number()
         return group
     }
 
@@ -168,11 +164,8 @@ extension SplitMix64 {
         let tat = axis()
         var verdict = Verdict(
             firstTicket: number(), count: number(UInt32.self) >> 1,
-            outcome: Verdict.Outcome(rawValue: UInt8(below(8)))!, admitted: number(), axis: axis(), tat: tat)
+            outcome: Verdict.Outcome(rawValue: UInt8(below(7)))!, admitted: number(), axis: axis(), tat: tat)
         verdict.refusalTat = chance(oneIn: 2) ? tat : axis()
-        verdict.epoch = chance(oneIn: 2) ? 0 : number()
-        verdict.refill = chance(oneIn: 2) ? nil : .init(fullIn: number(), idleBeforeToken: number())
-        verdict.doubt = [.refill, .all, .nothing][Int(below(3))]
         return verdict
     }
 }

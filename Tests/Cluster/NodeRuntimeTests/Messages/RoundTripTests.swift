@@ -5,8 +5,7 @@ import Raft
 import TestSupport
 import Testing
 
-/// An encoded message decodes to the same message. Other bytes are refused, or they are the only encoding of another
-/// message.
+/// An encoded message decodes to the same message. Other bytes are refused, or they encode another message.
 struct RoundTripTests {
     @Test("Every kind of message can be encoded and decoded", arguments: 0..<SplitMix64.kinds)
     func everyKind(kind: Int) throws {
@@ -51,7 +50,7 @@ struct RoundTripTests {
         }
     }
 
-    @Test("A changed message causes an error at worst; if it still decodes, it encodes to the same bytes")
+    @Test("A changed message causes an error at worst; if it still decodes, it keeps its meaning")
     func mutations() throws {
         var (refused, taken) = (0, 0)
         var valid: [UInt8] = []
@@ -67,7 +66,7 @@ struct RoundTripTests {
                 continue
             }
             taken += 1
-            if PeerCodec.encode(message) != bytes { Issue.record("\(bytes)") }
+            if !message.isFaithful(to: bytes) { Issue.record("\(bytes)") }
         }
         #expect(
             refused > FuzzRun.share(of: 1_000) && taken > FuzzRun.share(of: 1_000), "\(refused) refused, \(taken) taken"
@@ -85,7 +84,7 @@ struct RoundTripTests {
                 bytes[1] = UInt8(generator.chance(oneIn: 2) ? 1 + generator.below(20) : 32 + generator.below(4))
             }
             guard let message = try? PeerCodec.decode(bytes[...]) else { continue }
-            if PeerCodec.encode(message) != bytes { Issue.record("\(bytes)") }
+            if !message.isFaithful(to: bytes) { Issue.record("\(bytes)") }
         }
     }
 }

@@ -1,0 +1,99 @@
+import MillraceAccounts
+import MillraceClusterState
+import MillraceLimiterCore
+import MillraceSimulator
+import Testing
+
+@testable import MillraceNodeRuntime
+
+/// Three nodes, and callers that make any kind of call for the key "k".
+final class Script {
+    let cluster: SimulatedCluster
+
+    /// The log keeps an earlier format until ``upgrade()``, because one node is down and might not know a later one.
+    init(seed: UInt64 = 1, _ rules: [Rule], format: Format = .newest, refills: OutageRefill = .always) {
+        var options = SimulatedCluster.Options()
+        options.outageRefill = refills
+        cluster = SimulatedCluster(seed: seed, options: options)
+        if format < .newest {
+            while cluster.leader == nil, cluster.time < 10 * second { cluster.run(for: millisecond / 20) }
+            cluster.crash((cluster.leader! + 1) % 3, parts: 3)
+            cluster.form()
+            if format > .fixedMembers {
+                cluster.act(cluster.leader!) { runtime, _ in _ = runtime.propose(Command.upgrade(to: format)) }
+            }
+            cluster.run(for: second)
+        }
+        cluster.form()
+        cluster.change(cluster.leader!, rules.map { .put($0) })
+        cluster.scriptAnswers = ScriptAnswers()
+        #expect(self.format == format)
+    }
+
+    var format: Format { cluster.nodes[cluster.leader!].process!.runtime.state.format }
+
+    func home(of rule: String = "r") -> MoveCause? {
+        cluster.nodes[cluster.leader!].process!.runtime.home(ofRule: rule)
+    }
+
+    func upgrade() {
+        cluster.startAll()
+        cluster.run(for: second)
+        #expect(format == .newest)
+    }
+
+    /// The owner of the key, and a living node that is not.
+    var owner: Int { cluster.owner(rule: "r", key: "k") }
+    var other: Int { cluster.living.first { $0 != owner }! }
+
+    func permit(_ cost: Int64, rule: String = "r", at node: Int? = nil) -> JointCall.Permit {
+        var bucket: RequestedBucket = cluster.bucket(node ?? cluster.living[0], rule: rule, key: "k")!
+        bucket.listsLimits = true
+        return JointCall.Permit(bucket: bucket, key: Array("k".utf8), cost: cost)
+    }
+
+    func call(_ cost: Int64, rule: String = "r", id: String? = nil, at node: Int? = nil) -> Call {
+        let permit: JointCall.Permit = permit(cost, rule: rule, at: node)
+        return Call(taking: cost, from: permit.bucket, key: permit.key).idempotent(
+            by: id.flatMap { IdempotencyKey($0) })
+    }
+
+    @discardableResult
+    func decide(_ call: Call, at node: Int? = nil) -> Decision {
+        defer { #expect(cluster.failures == []) }
+        return cluster.answers(to: [call], at: node ?? cluster.living[0])[0].decision
+    }
+
+    @discardableResult
+    func take(_ cost: Int64, rule: String = "r", id: String? = nil, at node: Int? = nil) -> Decision {
+        decide(call(cost, rule: rule, id: id, at: node), at: node)
+    }
+
+    /// What the key has used of each of its limits; the rate comes first.
+    func used(rule: String = "r") -> [Int64] {
+        let look: Decision = take(0, rule: rule)
+        return look.account?.limits.map(\.used) ?? [look.limit - look.remaining]
+    }
+
+    /// Takes tokens at each node until it admits no more, and returns how many have passed.
+    func takeAll(at nodes: [Int]? = nil) -> Int64 {
+        var passed: Int64 = 0
+        for node in nodes ?? cluster.living {
+            for cost in [32, 8, 1] as [Int64] {
+                while passed < 1_000, take(cost, at: node).isAllowed { passed += cost }
+            }
+        }
+        return passed
+    }
+
+    /// Makes a call, and lets it run for so long. Its answer comes from ``finishBegun(after:)``.
+    func begin(_ call: Call, at node: Int, for time: Int64) {
+        cluster.begin([call], from: 1, at: node)
+        cluster.run(for: time)
+    }
+
+    func finishBegun(after time: Int64) -> Decision? {
+        cluster.run(for: time)
+        return cluster.scriptAnswers!.decided.removeValue(forKey: 1)?.decision
+    }
+}
