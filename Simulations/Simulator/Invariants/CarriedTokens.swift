@@ -52,7 +52,7 @@ final class CarriedTokens: Invariant {
             guard let place = places.first(where: { books.ledgers[$0].version == version.number }) else { continue }
             let ledger = books.ledgers[place]
             let end = versions[(index + 1)...].map(\.since).min() ?? .max
-            // In one event, a call may take and return a span several times. The books lack that order.
+            // The books lack the order within one event, so returns come first.
             let admitted = ledger.admitted.filter { $0.time < end || $0.span < 0 }
                 .sorted { ($0.time, $0.span.signum(), $0.number) < ($1.time, $1.span.signum(), $1.number) }
             guard let first: Int64 = admitted.first.map({ min($0.time, end) }) else { continue }
