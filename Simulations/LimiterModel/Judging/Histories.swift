@@ -21,7 +21,7 @@ package struct Histories {
     /// Whether there are few enough for another race, which multiplies them.
     package var areFew: Bool { judges.count <= 32 }
 
-    package var hasBusyKeys: Bool { judges[0].hasBusyKeys }
+    package var hasBusyKeys: Bool { judges[0].doubts.hasBusyKeys }
 
     package func isNearAnEnd(_ time: Double) -> Bool { judges.contains { $0.isNearAnEnd(time) } }
 
@@ -30,7 +30,7 @@ package struct Histories {
     }
 
     package mutating func willCrash(after call: Model.Call) {
-        for i in judges.indices { judges[i].willCrash(after: call) }
+        for i in judges.indices { judges[i].doubts.willCrash(after: call) }
     }
 
     package func closesWindowOfTurn(during times: ClosedRange<Double>) -> Bool {
@@ -62,7 +62,7 @@ package struct Histories {
     package mutating func check(_ calls: [Concurrent], at time: Double) -> String? {
         for i in judges.indices {
             judges[i].advance(to: time)
-            for call in calls where call.metFault { judges[i].mayLoseTokens(of: call.call) }
+            for call in calls where call.metFault { judges[i].doubts.mayLoseTokens(of: call.call) }
         }
         // By the calls that they have seen, one bit each.
         var reached: [[Judge]] = [judges]

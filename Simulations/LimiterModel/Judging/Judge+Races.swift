@@ -18,17 +18,8 @@ extension Judge {
         } else {
             judges = afterUnanswered(call.call)
         }
-        for i in judges.indices where call.metFault { judges[i].homes.interruptMoves() }
+        for i in judges.indices where call.metFault { judges[i].doubts.homes.interruptMoves() }
         return judges
-    }
-
-    /// Notes that a fault has met a call. An owner may lose its tokens, even if it has answered.
-    mutating func mayLoseTokens(of call: Model.Call) {
-        var permits: [Model.Permit] = call.permits
-        if case .throttle(let key, _, let cost) = call { permits = [Model.Permit("", key, cost: abs(cost))] }
-        for permit in permits where !homes.isInLog(permit.name) {
-            doubts[permit.name, default: Doubt()].more += Double(permit.cost)
-        }
     }
 
     /// The judges for what a call without an answer may have done: nothing, only a move, or all.
@@ -36,10 +27,10 @@ extension Judge {
         var moved: Judge = self
         moved.moveRules(for: call)
         return [self, moved]
-            + moved.readings(for: call).flatMap { reading in
+            + moved.doubts.readings(for: call, in: moved.model).flatMap { reading in
                 var done: Judge = moved
                 done.model = reading.apply(call, to: moved.model).model
-                done.addDoubts(after: call, before: moved.model)
+                done.doubts.follow(call, from: moved.model, to: done.model)
                 // With an id, its tokens stay for its repeat.
                 return call == call.plain ? done.afterLateCount(since: moved.model) : [done]
             }
@@ -49,7 +40,7 @@ extension Judge {
     private func afterLateCount(since earlier: Model) -> [Judge] {
         var kept: Judge = self
         for (name, key) in model.keys {
-            kept.doubts[name, default: Doubt()].fewer += max(0, key.bucket.used - earlier[name].bucket.used)
+            kept.doubts.add(fewer: max(0, key.bucket.used - earlier[name].bucket.used), to: name)
         }
         var returned: Judge = kept
         for (name, key) in model.keys {
@@ -89,15 +80,10 @@ extension Judge {
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations == other.model.reservations,
-            lateReturns == other.lateReturns, homes.hasSameRules(as: other.homes),
+            lateReturns == other.lateReturns, doubts.homes.hasSameRules(as: other.doubts.homes),
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
-        doubts.merge(other.doubts) {
-            Doubt(
-                fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more),
-                seconds: max($0.seconds, $1.seconds),
-                unlogged: max($0.unlogged, $1.unlogged), hadTurns: $0.hadTurns || $1.hadTurns)
-        }
+        doubts.merge(other.doubts)
         return true
     }
 }

@@ -1,48 +1,16 @@
 /// Compares a cluster's answers with the model's.
 ///
-/// Quotas, plans and blocks must be equal. A rate may differ by what drains while a call is under way, and by what a busy
-/// key's holders have borrowed. At the owners, it may also differ by the costs that docs/operating/failures.md lists.
+/// Quotas, plans and blocks must be equal. A rate may differ by the judge's ``Doubts``.
 package struct Judge {
-    /// How far a key's usage of its rate may be from the model's. It ends when the bucket has been full.
-    struct Doubt {
-        /// In tokens.
-        var fewer: Double = 0
-        var more: Double = 0
-        /// What crashes have cost, in seconds of whichever rate is in force.
-        var seconds: Double = 0
-        /// The tokens that it had used at a crash, if they were too few for the log to have them.
-        var unlogged: Double = 0
-        /// The part of `more` that short allowances may have, and when a slower rate has got it back.
-        var lent: Double = 0
-        var returnsAt: Double = .infinity
-        /// Whether calls have waited. A crash of their owner then keeps their turns.
-        var hadTurns: Bool = false
-    }
-
     var model = Model()
     var lateReturns: Set<LateReturn> = []
-    var homes = Homes()
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
     /// How long the next call has taken. Its retry time counts from its answer.
     var callDuration: Double = 0
-    /// Whether the next call's node decides it from what it knows of busy keys. That moves no rule, and changes no rate.
+    /// Whether the next call's node decides it alone, as for a busy key. That moves no rule, and changes no rate.
     private var isDecidedAlone: Bool = false
-    var doubts: [Model.Name: Doubt] = [:]
-    /// The fastest rate that each reservation's key has had since.
-    private var fastest: [Int: Double] = [:]
-    /// What the log may have covered ahead for the keys that the last call has given another rate.
-    private var outdatedCovers: [Model.Name: Double] = [:]
-    /// The model's last turn at each restart, which may have changed the leader.
-    private var lastTurnsAtRestarts: Set<Int> = []
-    /// When each key's bucket was last not full.
-    private var usedUntil: [Model.Name: Double] = [:]
-    /// The keys that were in use at the last crash, so that the log may have covered tokens ahead for them.
-    private var usedAtCrash: Set<Model.Name> = []
-    /// The tokens that keys have taken of their rates.
-    private var recent: [(name: Model.Name, tokens: Double, time: Double)] = []
-    /// The calls of the last ``shortLife`` seconds that came one by one.
-    private var lastCalls: [(name: Model.Name, node: Int?, time: Double)] = []
+    var doubts: Doubts
     /// The tokens of the turns that were given up in the last ``returnTime`` seconds.
     private var returning: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
@@ -50,23 +18,10 @@ package struct Judge {
     /// The ends of the blocks that may have begun up to a second later than the model says.
     private var lateBlocks: Set<Double> = []
 
-    /// What a crash may cost a quiet key at its owner, and how long it can hold back returned tokens, in seconds of refill.
-    private static let crashCost: Double = 6
-    private static let crashDoubt: Double = 15
-    /// The most that a key uses without a word to the log, in seconds of refill.
-    private static let slack: Double = 5
-    /// Allowances that end this soon expire unused. The others are back by then.
-    private static let shortLife: Double = 2
     /// How long the tokens of a turn may be on their way back, in seconds.
     private static let returnTime: Double = 0.1
-    /// Nodes may have borrowed tokens of a key with so many ``lastCalls``.
-    private static let busyCalls: Int = 5
 
-    package init(precision: Double) { self.precision = precision }
-
-    package var hasBusyKeys: Bool { lastCalls.contains { isBusy($0.name) } }
-
-    private func isBusy(_ name: Model.Name) -> Bool { lastCalls.count { $0.name == name } >= Judge.busyCalls }
+    package init(precision: Double) { (self.precision, doubts) = (precision, Doubts(precision: precision)) }
 
     /// Whether a window, a block, a wait or a reservation ends too near to say what a call at this time must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
@@ -77,9 +32,7 @@ package struct Judge {
                 window.taken?.keys.map { $0 + period.length } ?? [window.end, window.end + period.length]
             } + [key.blockedUntil] + key.bucket.turns.map { model.now + $0.dueIn }
         }
-        for turn in model.reservations.values where turn.dueAt > turn.takenAt {
-            ends.append(turn.dueAt)
-        }
+        ends += model.reservations.values.filter { $0.dueAt > $0.takenAt }.map(\.dueAt)
         ends += model.reservations.flatMap { $0 > 0 ? Array($1.finalAt.values) : [] }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
@@ -107,61 +60,15 @@ package struct Judge {
         returning = returning.filter { $0.time > time - Judge.returnTime } + [(permit.name, Double(permit.cost), time)]
     }
 
-    /// Notes that nodes will be killed as soon as this call has been answered.
-    mutating func willCrash(after call: Model.Call) {
-        homes.interruptMoves()
-        // The log has a new rule before it has the new bounds of its keys.
-        guard case .put = call else { return }
-        for (name, tokens) in outdatedCovers { doubts[name]?.more += tokens }
-    }
-
-    /// Notes that nodes were stopped or killed, and serve again at `time`. That costs a quiet key in the log nothing.
+    /// Notes that nodes were stopped or killed, and serve again at `time`.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
-        lastTurnsAtRestarts.insert(model.lastTurn)
-        // They went down soon after the last call.
-        let recent = recent.filter { $0.time > model.now - 5 && (!homes.isInLog($0.name) || mayHaveLoans($0.name)) }
-        let atOwners: [Model.Name] = doubts.keys.filter { !homes.isInLog($0) }
-        if afterCrash {
-            usedAtCrash = usedAtCrash.filter(homes.isInLog).union(
-                atOwners.filter { model[$0].bucket.used > 0 || usedUntil[$0] ?? 0 > model.now - Judge.slack })
-        }
-        for name in atOwners where afterCrash {
-            let bucket: Model.Bucket = model[name].bucket
-            let used: Double = min(bucket.used, Judge.slack * bucket.perSecond)
-            if bucket.used - doubts[name]!.fewer <= (Judge.slack + precision) * bucket.perSecond {
-                doubts[name]!.unlogged = used
-            }
-        }
-        advance(to: time)
-        for name in atOwners {
-            doubts[name]?.seconds += afterCrash ? Judge.crashCost : precision
-            // The reports on them were in the owner's memory.
-            if afterCrash { doubts[name]?.lent = 0 }
-        }
-        guard afterCrash else { return }
-        // A busy key may also lose what it has spent in its busiest two seconds.
-        for name in Set(recent.map(\.name)) {
-            let own = recent.filter { $0.name == name }
-            let sums: [Double] = own.map { first in
-                own.filter { (0...2).contains($0.time - first.time) }.map(\.tokens).reduce(0, +)
-            }
-            doubts[name]?.more += sums.max()!
-        }
-        homes.crashed(at: time)
+        doubts.restarted(at: time, afterCrash: afterCrash, since: model)
+        if time > model.now { model.advance(to: time) }
     }
 
-    /// The log lends nothing under a rule that blocks.
-    private func mayHaveLoans(_ name: Model.Name) -> Bool { isBusy(name) && model.rules[name.rule]?.blockFor == nil }
-
-    /// Notes the rules that a call moves to the log. Their turns count as spent there, and so do their allowances.
+    /// Notes the rules that a call moves to the log. Their turns count as spent there.
     mutating func moveRules(for call: Model.Call) {
-        let moved: Set<String> = homes.follow(call, in: model)
-        for name in doubts.keys where moved.contains(name.rule) {
-            model[name].bucket.spendTurns()
-            let lent: Int = isBusy(name) ? lastCalls.count { $0.name == name } : 0
-            doubts[name]!.more += Double(lent) + precision * model[name].bucket.perSecond
-            (doubts[name]!.lent, doubts[name]!.hadTurns) = (0, false)
-        }
+        for name in doubts.moveRules(for: call, in: model) { model[name].bucket.spendTurns() }
     }
 
     /// The judges for equal calls. A shadow rule does not say how often its rate has let the quotas count. Nor does a
@@ -173,7 +80,9 @@ package struct Judge {
             judge.otherCountFrom = first
             return judge
         }
-        guard call.permits.count > 1, call == call.plain, names(of: call).contains(where: isBusy) else { return all }
+        guard call.permits.count > 1, call == call.plain, names(of: call).contains(where: doubts.isBusy) else {
+            return all
+        }
         all.append(self)
         all[all.count - 1].isDecidedAlone = true
         return all
@@ -185,14 +94,11 @@ package struct Judge {
     ) -> String? {
         defer { (otherCountFrom, isDecidedAlone, callDuration) = (.max, false, 0) }
         advance(to: time)
-        for name in names(of: call) { doubts[name] = doubt(of: name) }
+        doubts.track(names(of: call), at: model.now)
         if !isDecidedAlone { moveRules(for: call) }
-        let isBusy: Bool = names(of: call).contains(where: isBusy)
-        // A node knows what has become of its own allowances.
-        let isLent: Bool = names(of: call).contains { name in
-            self.isBusy(name) && lastCalls.contains { $0.name == name && (node == nil || $0.node != node) }
-        }
-        if isAlone, answers.count == 1 { lastCalls += names(of: call).map { ($0, node, time) } }
+        let wasBusy: Bool = names(of: call).contains(where: doubts.isBusy)
+        let isLent: Bool = names(of: call).contains { doubts.mayBeLent($0, toOtherThan: node) }
+        if isAlone, answers.count == 1 { doubts.noteCall(for: names(of: call), from: node, at: time) }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted {
             ($0.rank(hasID: call != call.plain), $0.dueIn ?? 0) < ($1.rank(hasID: call != call.plain), $1.dueIn ?? 0)
@@ -211,7 +117,7 @@ package struct Judge {
             // Tokens that other nodes have borrowed may be missing until they are back, but block nobody.
             let mayLackLoans: Bool =
                 isLent && answer.status == .refused && !answer.blocked.contains(true)
-                && (0...Judge.shortLife).contains(answer.retryAfter)
+                && (0...Doubts.shortLife).contains(answer.retryAfter)
             let isAlone: Bool = isAlone && answers.count == 1 && !isLent
             guard let expected = follow(call, answer, isAlone: isAlone, takesOtherCount: number >= otherCountFrom)
             else {
@@ -220,25 +126,22 @@ package struct Judge {
                 }
                 // Such a refusal does not count either. It names no window's end, but perhaps its rate's wait.
                 var exact: Model = before
-                let wait: Double = max(answer.retryAfter + 2 * precision, Judge.shortLife)
+                let wait: Double = max(answer.retryAfter + 2 * precision, Doubts.shortLife)
                 if isLent, answer.status == .refused, !answer.blocked.contains(true),
                     exact.apply(call, at: model.now).retryAfter > wait,
                     mayLackLoans || names(of: call).contains(where: { opensAfter(wait, $0, since: before) })
                 {
                     for name in names(of: call) { model[name].windows = before[name].windows }
                 }
-                addDoubts(after: call, before: before)
+                doubts.follow(call, from: before, to: model)
                 continue
             }
             if mayLackLoans, expected.status != .neverPasses { continue }
             let which: String = answers.count > 1 ? "answer \(number + 1) of \(answers.count)" : "the answer"
             return "at @\(Int(time)), \(which) is: \(answer)\nthe model says: \(expected)"
         }
-        for name in names(of: call) where answers.count > 1 || !isBusy && self.isBusy(name) {
-            doubts[name]!.more += Judge.shortLife * model[name].bucket.perSecond
-            if doubts[name]!.returnsAt == .infinity, !homes.isInLog(name) {
-                doubts[name]!.lent += Judge.shortLife * model[name].bucket.perSecond
-            }
+        for name in names(of: call) where answers.count > 1 || !wasBusy && doubts.isBusy(name) {
+            doubts.mayHaveLent(name, at: model[name].bucket.perSecond)
         }
         return nil
     }
@@ -252,10 +155,12 @@ package struct Judge {
     private mutating func follow(_ call: Model.Call, _ answer: Model.Answer, isAlone: Bool, takesOtherCount: Bool)
         -> Model.Answer?
     {
-        let readings: [(model: Model, answer: Model.Answer)] = readings(for: call).map { $0.apply(call, to: model) }
+        let readings: [(model: Model, answer: Model.Answer)] = doubts.readings(for: call, in: model).map {
+            $0.apply(call, to: model)
+        }
         let late: Double = names(of: call).map { model[$0].blockedUntil }.contains(where: isLateBlock) ? 1 : 0
         // A look counts allowances as used. They hold fewer tokens than a busy key has just had calls.
-        let lent: Int = lastCalls.count { names(of: call).contains($0.name) && isBusy($0.name) }
+        let lent: Int = names(of: call).map(doubts.mostLent).reduce(0, +)
         let fitting = readings.filter {
             answer.agrees(with: $0.answer, within: 2 * precision, blockLateBy: late, lent: isAlone ? 0 : lent)
         }
@@ -282,8 +187,7 @@ package struct Judge {
         // A shadow rule does not say whether it has taken the tokens.
         for name in names(of: call) {
             let used: [Double] = fitting.map { $0.model[name].bucket.used - first.model[name].bucket.used }
-            doubts[name]!.more += used.max()!
-            doubts[name]!.fewer -= used.min()!
+            doubts.add(more: used.max()!, fewer: -used.min()!, to: name)
         }
         return nil
     }
@@ -310,150 +214,12 @@ package struct Judge {
 
     private func isLateBlock(until end: Double) -> Bool { end > model.now && lateBlocks.contains(end) }
 
-    /// The model itself, and then with the least and the most that each key of a call may have used.
-    func readings(for call: Model.Call) -> [Reading] {
-        // A change of a key may put a faster rate in force, and shows the key a moment later.
-        var changed: Model = model
-        if case .key = call.plain { _ = changed.apply(call, at: model.now) }
-        return names(of: call).reduce([Reading()]) { readings, name in
-            let (doubt, bucket): (Doubt, Model.Bucket) = (doubt(of: name), model[name].bucket)
-            let asked: Double = changed.fastestRate(of: name, in: call)
-            let fastest: Double = max(bucket.perSecond, changed[name].bucket.perSecond)
-            let time: Double = bucket.used > 0 ? precision : 0
-            let least: Double =
-                doubt.fewer + fastest * time + precision * asked + (asked < fastest ? doubt.unlogged : 0)
-            let most: Double = doubt.more + bucket.perSecond * time
-            var extras: [Double] = [0, -least, most + precision * asked]
-            if doubt.seconds > 0 {
-                extras.append(most + max((precision + doubt.seconds) * asked, Judge.loggedCost(of: doubt, to: bucket)))
-            }
-            let choices: [(tokens: Double, lost: [Int])] = lostTurns(of: name).flatMap { lost in
-                extras.map { ($0, lost) }
-            }
-            return choices.flatMap { choice in
-                readings.map { reading in
-                    var new: Reading = reading
-                    (new.extraUsage[name], new.lostTurns[name]) = (choice.tokens, choice.lost)
-                    return new
-                }
-            }
-        }
-    }
-
-    /// Which of a key's dead turns may go to nobody: none, or those from before a restart. After a crash, an owner may
-    /// offer none at all.
-    private func lostTurns(of name: Model.Name) -> [[Int]] {
-        let dead: [Int] = model[name].bucket.turns.filter(\.isDead).compactMap(\.id)
-        let choices: [[Int]] =
-            homes.isInLog(name)
-            ? lastTurnsAtRestarts.map { last in dead.filter { $0 >= last } } : doubt(of: name).seconds > 0 ? [dead] : []
-        return Set(choices + [[]]).sorted { $0.count < $1.count }
-    }
-
-    /// The tokens that the log may have covered ahead at a key's crashes. They stay used under a slower rate.
-    private static func loggedCost(of doubt: Doubt, to bucket: Model.Bucket) -> Double {
-        let each: Double = max(Double(bucket.burst) / 10, bucket.perSecond / 4)
-        return min(doubt.seconds * bucket.perSecond, (doubt.seconds / crashCost).rounded(.up) * each)
-    }
-
-    private func doubt(of name: Model.Name) -> Doubt {
-        var doubt: Doubt = doubts[name] ?? Doubt()
-        doubt.seconds = max(doubt.seconds, homes.lastCrash(of: name) + Judge.crashCost - model.now)
-        return doubt
-    }
-
     func names(of call: Model.Call) -> [Model.Name] { Set(model.names(of: call)).sorted() }
 
     mutating func advance(to time: Double) {
         guard time > model.now else { return }
-        lastCalls.removeAll { $0.time < time - Judge.shortLife }
-        for (name, doubt) in doubts {
-            let bucket: Model.Bucket = model[name].bucket
-            guard bucket.perSecond > 0 else {
-                doubts[name] = nil
-                continue
-            }
-            if bucket.used > 0 { usedUntil[name] = min(time, model.now + bucket.used / bucket.perSecond) }
-            // The refill that a full bucket has had no room for.
-            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
-            let isBack: Bool = time >= doubt.returnsAt
-            doubts[name] = Doubt(
-                fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
-                seconds: max(0, doubt.seconds - max(0, spilled - doubt.more) / bucket.perSecond),
-                unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
-                lent: isBack ? 0 : max(0, doubt.lent - spilled),
-                returnsAt: isBack ? .infinity : doubt.returnsAt,
-                hadTurns: doubt.hadTurns && spilled == 0)
-        }
+        doubts.advance(to: time, since: model)
         model.advance(to: time)
-    }
-
-    mutating func addDoubts(after call: Model.Call, before: Model) {
-        outdatedCovers = [:]
-        for name in doubts.keys {
-            let (old, new) = (before[name].bucket, model[name].bucket)
-            if !new.turns.isEmpty, !homes.isInLog(name) { doubts[name]!.hadTurns = true }
-            if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
-            let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
-            guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }
-            if !homes.isInLog(name) {
-                outdatedCovers[name] = Judge.loggedCost(of: Doubt(seconds: Judge.crashCost), to: old)
-            }
-            // Nobody knows which part of a crash's cost was real usage.
-            let tokens: Double = precision * (old.perSecond + new.perSecond)
-            doubts[name]!.fewer += tokens + doubts[name]!.unlogged
-            doubts[name]!.more += tokens + Judge.loggedCost(of: doubts[name]!, to: old)
-            doubts[name]!.unlogged = 0
-            // Of short allowances, only what the new rate refills in their lifetime may stay used.
-            let mayLackCost: Bool = isSoonAfterCrash(name, at: model.now) && doubt(of: name).seconds > 0
-            let lent: Double = mayLackCost ? 0 : doubts[name]!.lent
-            if doubts[name]!.returnsAt == .infinity {
-                doubts[name]!.lent = max(0, lent - Judge.shortLife * new.perSecond)
-                doubts[name]!.returnsAt = model.now + Judge.shortLife
-            }
-        }
-        for (id, reservation) in model.reservations {
-            fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)
-        }
-        if case .key(let rule, let key, _, .reset) = call, case let name = Model.Name(rule: rule, key: key),
-            homes.isInLog(name), model[name].bucket.used == 0, before[name].bucket.used > 0
-        {
-            doubts[name] = Doubt()
-        }
-        // Nobody knows yet which part of a key's usage is spent, and which is with holders.
-        if case .throttle(_, _, let cost) = call, cost < 0, isSoonAfterCrash(names(of: call)[0], at: model.now) {
-            mayLoseTokens(of: call)
-        }
-        guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
-        let name: Model.Name = reservation.permit.name
-        guard var doubt = doubts[name] else { return }
-        let crashedAt: Double = homes.lastCrash(of: name)
-        if doubt.hadTurns, reservation.takenAt < crashedAt || doubt.seconds >= Judge.crashCost {
-            doubt.more += before[name].bucket.used - model[name].bucket.used
-        }
-        // What has drained of it depends on what was ahead of it.
-        doubt.fewer += precision * fastest[id]! + doubt.more
-        doubt.more += precision * fastest[id]!
-        if !homes.isInLog(name), isSoonAfterCrash(name, at: reservation.takenAt) {
-            // After its owner's crash, a turn counts as the first to drain.
-            let kept: Double = max(0, crashedAt + Judge.crashDoubt - model.now)
-            doubt.more += min(Double(reservation.permit.cost), (model.now - reservation.takenAt + kept) * fastest[id]!)
-        }
-        doubts[name] = doubt
-    }
-
-    private func isSoonAfterCrash(_ name: Model.Name, at time: Double) -> Bool {
-        time < homes.lastCrash(of: name) + Judge.crashDoubt
-    }
-}
-
-extension Model {
-    /// The tokens a second of the fastest rate under which a call sees a key; 0 if it has none.
-    fileprivate func fastestRate(of name: Name, in call: Call) -> Double {
-        if case .throttle(_, let rate, _) = call { return rate.perSecond }
-        var plans: [String?] = call.permits.filter { $0.name == name }.map(\.plan)
-        if case .key(_, _, let plan, _) = call.plain { plans = [plan] }
-        return plans.compactMap { limits(of: name, plan: $0)?.rate?.perSecond }.max() ?? 0
     }
 }
 

@@ -1,5 +1,5 @@
-/// One guess at what the cluster has for some keys. A judge knows neither the exact time of a call, nor what a crash has
-/// cost at the owners. So it puts a call to the model under several readings.
+/// One guess at what the cluster has for some keys. A judge knows neither the exact time of a call, nor what a crash
+/// has cost at the owners. So it puts a call to the model under several readings.
 struct Reading {
     /// How many more tokens of its rate each key has used than the model says. It may be fewer.
     var extraUsage: [Model.Name: Double] = [:]

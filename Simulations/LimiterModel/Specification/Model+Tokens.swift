@@ -134,7 +134,8 @@ extension Model {
     }
 
     /// With `countsRefused`, refused tokens count until a window is used up. They cost no credits. A key counts a call
-    /// once, up to its last permit that is over such a quota. A call that can never pass counts only where it is too large.
+    /// once, up to its last permit that is over such a quota. A call that can never pass counts only in a quota that
+    /// it can never fit.
     private mutating func countRefusals(of all: [Waits], canEverPass: Bool) {
         let over: [Waits] = all.filter { waits in
             waits.quota > 0 && waits.block == 0 && (canEverPass && waits.rate < .infinity || waits.quota == .infinity)

@@ -58,14 +58,16 @@ struct PlanRateTests {
     }
 
     /// Calls at all nodes, of which every `nth` names no plan. Returns how many have passed.
-    private func passing(of count: Int, perSecond: Int64, nth: Int, slow: Model.Rate, at home: Home) -> Int {
+    private func passing(of count: Int, perSecond: Int64, nth: Int, slow: Model.Rate, at home: Home, nodes: Int = 3)
+        -> Int
+    {
         let run = ModelRun(
             Model.Rule("r", rate: slow, plans: ["pro": Model.Plan(rate: .init(100, per: 1))]).counted(by: home))
         let start = run.cluster.time
         return (1...count).count { i in
             run.cluster.run(for: max(0, start + Int64(i) * ModelRun.second / perSecond - run.cluster.time))
             let call = Model.Call.acquire([Model.Permit("r", "k", plan: i % nth == 0 ? nil : "pro")])
-            let isOK = run.answers(to: call, at: i / 40 % 3)[0].status == .ok
+            let isOK = run.answers(to: call, at: i / 40 % nodes)[0].status == .ok
             return isOK && run.cluster.time - start < Int64(count + 1) * ModelRun.second / perSecond
         }
     }
@@ -77,8 +79,12 @@ struct PlanRateTests {
         }
     }
 
-    @Test(.slow, arguments: Home.allCases) func aKeyWithinBothOfItsPlansIsNotRefused(home: Home) {
-        #expect(passing(of: 200, perSecond: 45, nth: 5, slow: Model.Rate(50, per: 1, burst: 10), at: home) == 200)
+    /// In the log, what another node has borrowed under the large burst may fill the small one until it is back.
+    @Test(.slow, arguments: [(Home.owners, 3), (.log, 1)])
+    func aKeyWithinBothOfItsPlansIsNotRefused(home: Home, nodes: Int) {
+        #expect(
+            passing(of: 200, perSecond: 45, nth: 5, slow: Model.Rate(50, per: 1, burst: 10), at: home, nodes: nodes)
+                == 200)
     }
 
     /// An allowance of the fast rate is larger than the slow one's burst.

@@ -26,6 +26,14 @@ struct RateInForceTests {
         #expect(run.look()?.rateRemaining == 1 && run.disagreement == nil)
     }
 
+    @Test func aCallThatBeginsABlockLeavesItsLastPermitsRateInForce() {
+        let run = run(blockFor: 30)
+        run.take(4, plan: "pro")
+        run.call(.acquire([Model.Permit("r", "k", plan: "pro"), Model.Permit("r", "k")]))
+        run.perform(.wait(seconds: 100))
+        #expect(run.look(plan: "pro")?.rateRemaining == 1 && run.disagreement == nil)
+    }
+
     @Test(arguments: [0, ScriptStep.client]) func aCallOverItsQuotaWithASlowerPlan(node: Int) {
         let run = run(quotas: quota(4, in: 30))
         run.take(4, plan: "pro")

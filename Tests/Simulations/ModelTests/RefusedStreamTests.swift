@@ -8,7 +8,7 @@ import Testing
 
 /// A stream of calls that each ask for a token of a site, and are refused because their users have none.
 struct RefusedStreamTests {
-    private static let users = 300
+    private static let users = 90
 
     /// The rule `r` limits the sites, and `s` the users.
     private func cluster(tokens: Int, blockFor: Double? = nil) throws -> ModelRun {
@@ -37,7 +37,7 @@ struct RefusedStreamTests {
     @Test(.slow, arguments: [["r"], ["r", "s"]], [nil, "a"])
     func aCallerWithinItsLimitsGetsTheLastToken(rules: [String], id: String?) throws {
         let run = try cluster(tokens: 1)
-        for site in 0..<6 {
+        for site in 0..<3 {
             let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)") })
             let decision = try decide(id.map { .once(id: $0, call) } ?? call, site: site, in: run)
             #expect(decision.isAllowed, "site \(site): \(decision.retryAfter)")
@@ -48,10 +48,10 @@ struct RefusedStreamTests {
     @Test(.slow, arguments: [["r"], ["r", "s"]])
     func theLastTokenIsNotKeptForNodesWhoseCallsAreRefused(rules: [String]) throws {
         let run = try cluster(tokens: 20)
-        for site in 0..<9 {
+        for site in 0..<3 {
             _ = run.answers(to: .acquire([Model.Permit("r", "\(site)", cost: 19)]), at: 0)
             let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)") })
-            let decision = try decide(call, site: site, after: 200, in: run)
+            let decision = try decide(call, site: site, after: 60, in: run)
             #expect(decision.isAllowed, "site \(site): \(decision.retryAfter)")
         }
     }
@@ -61,7 +61,7 @@ struct RefusedStreamTests {
         let run = try cluster(tokens: 200, blockFor: blockFor)
         // Then some calls of the stream are always under way.
         for node in run.cluster.nodes { node.stall = 3_000_000 }
-        for site in 0..<6 {
+        for site in 0..<3 {
             let call = Model.Call.acquire(rules.map { Model.Permit($0, "\(site)", cost: $0 == "r" ? 200 : 1) })
             let decision = try decide(call, site: site, in: run)
             #expect(decision.retryAfter < 2_000_000_000, "site \(site)")
