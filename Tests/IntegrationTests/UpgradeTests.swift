@@ -43,6 +43,11 @@ extension SystemTests {
                 // Only the new format of the log has this call.
                 #expect(try eventually(within: 30) { try cluster.nodes[0].get("/v1/clock").status == 200 })
                 try check("switched")
+                // The old client goes on asking for a rule that has moved to the log.
+                let moving: HTTPAnswer = try HTTPCall.send(
+                    "POST /v1/reserve", port: cluster.nodes[0].httpPort, body: #"{"rule":"fast","key":"other"}"#)
+                #expect(moving.status == 200, "\(moving)")
+                try check("moved")
                 let admitted: Int = callers.stop().reduce(0) { $0 + $1.admitted }
                 cluster.endAll(with: SIGTERM)
                 try cluster.startAll()

@@ -22,7 +22,10 @@ export class Client {
     work: (reservation: Reservation) => T | Promise<T>,
     options?: ReserveOptions,
   ): Promise<T>;
-  /** Counts tokens that were used without asking. It is refused if the key cannot owe that much. */
+  /**
+   * Counts tokens that were used without asking. It is refused if the key cannot owe that much.
+   * A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
+   */
   charge(rule: string, key: string, cost: number, options?: ChangeOptions & PlanOption): Promise<Charge | Refusal>;
 
   /** Takes one of a key's slots, and renews its lease until it is released. */

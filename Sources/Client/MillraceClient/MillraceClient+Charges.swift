@@ -24,7 +24,7 @@ extension MillraceClient {
     /// ```
     ///
     /// Under a rule with quotas or plans and `onIsolation: deny`, the client repeats a charge that gets no answer. It
-    /// counts once.
+    /// counts once. A rule with `countedBy: owners` gets no repeats.
     ///
     /// Throws as ``tryAcquire(_:key:cost:priority:)`` does.
     public func charge(_ rule: String, key: String, cost: Int) async throws -> ChargeResult {
@@ -42,7 +42,9 @@ extension MillraceClient {
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
         // A call with an id waits for the cluster, which other rules do not want.
-        let makesID: Bool = permit.bucket.isAccount && permit.bucket.onIsolation == .deny
+        let makesID: Bool =
+            permit.bucket.isAccount && permit.bucket.onIsolation == .deny
+            && lookup.directory?.staysWithOwners(permit.bucket) == false
         let call = Call(charging: Int64(cost), to: permit.bucket, key: permit.key)
         let decision: MillraceLimiterCore.Decision = try await once(by: id, makesID: makesID) { id in
             let decision: MillraceLimiterCore.Decision = try await submit(call.idempotent(by: id)).decision

@@ -10,12 +10,13 @@ extension MillraceClient {
     /// Gives a key an allowance that never ends; false if there is no room for it.
     package func preload(_ rule: String, key: String, plan: String? = nil) -> Bool {
         guard let (bucket, drift) = lookup.bucket(rule: rule, key: key, plan: plan) else { return false }
-        return bucket.isAccount ? preload(account: bucket, key: Array(key.utf8), drift) : preload(bucket, drift)
+        return bucket.asksAccount ? preload(account: bucket, key: Array(key.utf8), drift) : preload(bucket, drift)
     }
 
     private func preload(account: RequestedBucket, key: [UInt8], _ drift: DriftBound) -> Bool {
         guard let directory: RuleDirectory = lookup.directory,
-            let tier: AccountPolicy.Tier = directory.policy(of: account)?.tiers.first(where: { $0.id == account.plan })
+            let policy: AccountPolicy = directory.policy(of: account),
+            let tier: AccountPolicy.Tier = policy.tiers.first(where: { $0.id == account.plan })
         else { return false }
         var answer = AccountAnswer()
         (answer.plan, answer.lent) = (tier.id, Quota.maximumTokens)
@@ -25,7 +26,8 @@ extension MillraceClient {
                 unit: quota.period.unit)
         }
         answer.windows = ShortList(windows)
-        let rate: RequestedBucket? = directory.rate(of: account, key: key, plan: tier.id)
+        if account.isInLog { answer.rate = tier.limit.map(policy.standing) }
+        let rate: RequestedBucket? = account.isInLog ? nil : directory.rate(of: account, key: key, plan: tier.id)
         let view = AccountView(
             of: account, rate: rate, tier: tier, answer: answer, heardAt: path.clock())
         path.withTable(for: account.id) { table in

@@ -272,7 +272,9 @@ public final class MillraceClient: Service {
         let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority, id: id)
         // The caller has tried the table already.
         let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
-        let decision = try await ask(call.idempotent(by: id).request).decision
+        let request: PendingRequest = call.idempotent(by: id).request
+        if id != nil { try validate(movesBy: request) }
+        let decision = try await ask(request).decision
         try validate(repeat: decision, about: permit, of: rule, plan: plan)
         try validate(decision, about: permit, of: rule)
         return Decision(rule: rule, core: maximumWait == nil ? try await waitForTurn(decision) : decision)
@@ -300,6 +302,7 @@ public final class MillraceClient: Service {
     /// Submits a call, and waits for its answer.
     func submit(_ call: Call) async throws -> Call.Answer {
         guard let drift = lookup.directory?.drift else { throw MillraceClientError.stopped }
+        try validate(movesBy: call.request)
         switch path.submit(call, drift: drift, now: path.clock()) {
         case .answered(let answer): return answer
         case .pending(let request): return try await ask(request)
@@ -361,6 +364,13 @@ public final class MillraceClient: Service {
             lookup.directory?.rule(of: permit.bucket)?.quotas.contains(where: \.countsRefused) != true
         else { return }
         throw .costAboveBurst(permit.cost, permit.bucket, rule: rule)
+    }
+
+    /// Throws if a call would move a rule that must stay with its owners.
+    private func validate(movesBy request: PendingRequest) throws(MillraceClientError) {
+        do { try lookup.directory?.checkMoves(by: request) } catch {
+            throw MillraceClientError(.countedByOwners, error.description)
+        }
     }
 
     private func validate(_ key: String) throws(MillraceClientError) {

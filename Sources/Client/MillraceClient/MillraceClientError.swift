@@ -12,6 +12,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
                 costAboveBurst
             case tooManyPermits, alreadySettled, reservationExpired, actualAboveReserved, tooManyReservations, queueFull
             case noFreeSlot, slotLost, notAvailable, unknownPlan, refused, outcomeUnknown, idempotencyKeyReused
+            case countedByOwners
         }
 
         private let kind: Kind
@@ -61,6 +62,9 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let outcomeUnknown = Code(kind: .outcomeUnknown)
         /// Another call or cost has succeeded under this idempotency key. Nothing was counted now.
         public static let idempotencyKeyReused = Code(kind: .idempotencyKeyReused)
+        /// The call needs the log, and its rule says `countedBy: owners`. Such a rule takes no idempotency keys, no
+        /// reservations and no calls for several permits.
+        public static let countedByOwners = Code(kind: .countedByOwners)
 
         public var description: String { kind.rawValue }
     }

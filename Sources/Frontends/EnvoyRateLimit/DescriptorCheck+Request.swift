@@ -87,6 +87,11 @@ extension DescriptorCheck {
         guard limit.requests > 0 else { return DescriptorCheck(target: .banned, hits: hits, limit: limit) }
         let end: CallerWindow.End? = tree.counting.end(ofWindow: unit)
         let ruled: (bucket: RequestedBucket, key: [UInt8])? = keyOfRule(for: descriptor, tree: tree, in: directory)
+        if let ruled, end == nil {
+            do { try directory.checkMove(of: ruled.bucket, for: .ownLimit) } catch {
+                throw CallFailure(.invalidArgument, error.description)
+            }
+        }
         // A key of no rule has one window, so each unit needs a key of its own.
         let key: [UInt8] = ruled?.key ?? directory.shortened(descriptor.key(in: domain, unit: end == nil ? nil : unit))
         let tokens = Int64(limit.requests)

@@ -39,6 +39,21 @@ struct RateLimitCheck: Exchange {
     init(_ request: RateLimitRequest, _ use: Use = .take, in directory: RuleDirectory) throws(CallFailure) {
         descriptors = try DescriptorCheck.checks(for: request, in: directory)
         (self.use, drift) = (use, directory.drift)
+        do { try checkMoves(in: directory) } catch { throw CallFailure(.invalidArgument, error.description) }
+    }
+
+    /// Throws if the joint call would move a rule that must stay with its owners. Nothing is counted yet.
+    private func checkMoves(in directory: RuleDirectory) throws(ForbiddenMove) {
+        guard use != .charge, use != .take || descriptors.count > 1 else { return }
+        func bucket(of check: DescriptorCheck) -> RequestedBucket? {
+            guard case .bucket(let bucket, _) = check.target, check.hits > 0, !check.countsAlone || use != .take
+            else { return nil }
+            return bucket.time(of: check.hits) == nil ? nil : bucket
+        }
+        guard descriptors.contains(where: { bucket(of: $0).map(directory.staysWithOwners) == true }) else { return }
+        let permits: [JointCall.Permit] = descriptors.compactMap(bucket).map { .init(bucket: $0, key: [], cost: 1) }
+        let call: Call = use == .take ? Call(taking: permits) : Call(reserving: permits, id: 1, life: 1)
+        try directory.checkMoves(by: call.request)
     }
 
     mutating func proceed(on path: SharedAllowances) -> [PendingRequest] {

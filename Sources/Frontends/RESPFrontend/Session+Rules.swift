@@ -25,6 +25,11 @@ extension Session {
                 .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
         }
         let mayRepeat: Bool = wishes.id != nil && wishes.cost > 0
+        if mayRepeat {
+            do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch {
+                return refuse(.badArguments, "ERR \(error.detail); omit ID, or remove 'countedBy' from the rule")
+            }
+        }
         if let plan = wishes.plan.map({ Session.text($0) }) {
             if let planned = directory.bucket(bucket, plan: plan) {
                 bucket = planned

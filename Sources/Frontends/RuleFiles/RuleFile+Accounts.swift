@@ -11,6 +11,7 @@ extension RuleFile {
         if let header = rule.planHeader { fields.append(("planFrom", "{\"header\":\(quoted(header))}")) }
         if let time = rule.blockFor { fields.append(("blockFor", quoted(DurationText.render(time)))) }
         if let life = rule.unusualLifeOfIds { fields.append(("rememberIdsFor", quoted(life))) }
+        if rule.countedBy != .either { fields.append(("countedBy", quoted(rule.countedBy.name))) }
         return fields
     }
 
@@ -49,6 +50,7 @@ extension RuleFile {
         if let header = rule.planHeader { text += "    planFrom: {header: \(quoted(header))}\n" }
         if let time = rule.blockFor { text += "    blockFor: \(DurationText.render(time))\n" }
         if let life = rule.unusualLifeOfIds { text += "    rememberIdsFor: \(life)\n" }
+        if rule.countedBy != .either { text += "    countedBy: \(rule.countedBy.name)\n" }
     }
 
     private static func yaml(_ plan: Plan) -> String {

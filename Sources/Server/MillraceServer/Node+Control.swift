@@ -1,3 +1,4 @@
+import MillraceAccounts
 public import MillraceAdminAPI
 import MillraceBasics
 import MillraceClusterState
@@ -101,6 +102,16 @@ extension Node: NodeControl {
     }
 
     public func rules() async -> [VersionedRule] { path.directory?.rules ?? [] }
+
+    public func rulesInLog() async -> [String: String] {
+        let names: [String] = await rules().map(\.rule.name)
+        let reasons: [String: String]? = try? await driver.withRuntime { runtime, _ in
+            var reasons: [String: String] = [:]
+            for name in names { reasons[name] = runtime.home(ofRule: name)?.text }
+            return reasons
+        }
+        return reasons ?? [:]
+    }
 
     public func catchUp() async -> Bool {
         guard driver.readiness == nil else { return false }

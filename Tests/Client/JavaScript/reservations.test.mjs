@@ -108,3 +108,11 @@ test("the reservation of a node that was cut off is ended at that node", async (
   await (await client.reserve("llm", "ann", 900)).commit(5);
   assert.deepEqual(nodes.map((node) => node.calls.length).sort(), [0, 0, 2]);
 });
+
+test("a charge drops only its own id for a rule of the owners", async (t) => {
+  const node = await mockNode(t, ({ id }) => (id ? problem(400, "counted-by-owners") : { body: { charged: 5 } }));
+  const client = new Client(node.address, patient);
+  assert.equal((await client.charge("api", "ann", 5)).charged, 5);
+  await assert.rejects(client.charge("api", "ann", 5, { idempotencyKey: "mine" }), { code: "counted-by-owners" });
+  assert.equal(node.calls.length, 3);
+});

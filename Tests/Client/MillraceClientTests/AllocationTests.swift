@@ -10,8 +10,11 @@ struct AllocationTests {
         let client = try MillraceClient(.init(nodes: .list(["127.0.0.1:1"])), logger: quiet)
         let plain: Rule = try rule("a-rule-with-a-long-name", 1_000, burst: 1_000)
         let both: Rule = try rule("both", quota: 10_000, rate: plain.limit, plans: plans(pro: 50_000))
-        let rules: [VersionedRule] = [plain, both, try rule("quota", quota: 10_000)].map {
-            VersionedRule(rule: $0, version: 1)
+        let moved: Rule = try rule("a-rule-that-has-moved", 1_000, burst: 1_000).counted(by: .log)
+        let rules: [VersionedRule] = [plain, moved, both, try rule("quota", quota: 10_000)].map { rule in
+            var versioned = VersionedRule(rule: rule, version: 1)
+            versioned.isInLog = rule.needsLog
+            return versioned
         }
         client.preload(
             RuleDirectory(rules: rules, hash: KeyedHash(secret: (1, 2)), drift: DriftBound(partsPerBillion: 500_000)))
@@ -30,9 +33,10 @@ struct AllocationTests {
         #expect(allocations { _ = [UInt8](repeating: 1, count: 100_000).reversed() as [UInt8] } > 0)
     }
 
-    @Test func aDecisionAllocatesNothing() throws {
+    @Test(arguments: ["a-rule-with-a-long-name", "a-rule-that-has-moved"])
+    func aDecisionAllocatesNothing(name: String) throws {
         let client = try client()
-        let (name, key) = ("a-rule-with-a-long-name", "a key that is too long for a small string")
+        let key: String = "a key that is too long for a small string"
         #expect(client.preload(name, key: key))
         var allowed = 0
         let count = try allocations {

@@ -92,18 +92,15 @@ struct RateLimitMiddlewareTests {
         if let problem { #expect(try await text(of: answer).hasSuffix(problem)) }
     }
 
-    /// Four tokens of 100 seconds are missing, and they drain at the slower rate of another plan.
-    @Test(arguments: [false, true], [0, 200] as [Int64])
-    func theNextTokenWaitsOnlyForItsOwnDelay(listsLimits: Bool, idleFirst: Int64) {
+    /// Four tokens of 100 seconds are missing.
+    @Test(arguments: [false, true]) func theFieldTellsWhenTheNextTokenComes(listsLimits: Bool) {
         let second: Int64 = 1_000_000_000
-        var core = Decision(outcome: .allowed, limit: 5, remaining: 1, resetAfter: 600 * second)
-        var rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 600 * second, window: 500 * second)
-        core.idle = IdleTime(total: 200 * second, beforeNextToken: idleFirst * second)
-        rate.idle = core.idle
+        var core = Decision(outcome: .allowed, limit: 5, remaining: 1, resetAfter: 400 * second)
+        let rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 400 * second, window: 500 * second)
         if listsLimits { core.account = AccountDetails(limits: [rate]) }
         var headers = HTTPFields()
         LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers)
-        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=\#(100 + idleFirst);a=1;w=\#(100 + idleFirst)"#)
+        #expect(headers[.init("RateLimit")!] == #""api";r=1;t=100;a=1;w=100"#)
     }
 
     private static let user = HTTPField.Name("x-user")!

@@ -10,7 +10,7 @@ from decimal import Decimal
 import pytest
 
 from millrace_client import Client, Decision, InvalidCall, Permit, Refused, Unavailable
-from mock_nodes import ALLOWED, DROP, HANG, REFUSED, UNDECIDED, eventually, problem
+from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, UNDECIDED, eventually, problem
 
 
 def test_a_refusal_is_a_false_decision_and_is_not_repeated(connect, mock):
@@ -248,3 +248,12 @@ def test_a_change_whose_state_could_not_be_read_is_a_success(connect, mock):
 def test_errors_survive_pickling(error):
     copy = pickle.loads(pickle.dumps(error))
     assert (type(copy), str(copy), vars(copy)) == (type(error), "text", vars(error))
+
+
+def test_a_charge_drops_only_its_own_id_for_a_rule_of_the_owners(connect, mock):
+    limiter = connect(mock.addresses)
+    mock.answers = [problem(400, "counted-by-owners"), CHARGED, problem(400, "counted-by-owners")]
+    assert limiter.charge("api", "ann", 5)
+    with pytest.raises(InvalidCall):
+        limiter.charge("api", "ann", 5, idempotency_key="mine")
+    assert [request.id is not None for request in mock.requests] == [True, False, True]

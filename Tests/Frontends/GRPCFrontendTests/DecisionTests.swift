@@ -21,7 +21,7 @@ import Testing
             // Three tokens come back in a minute. Each bucket pays for itself.
             let response = try await charge(1, 6, ["user=1", "path=/a", "unknown=1"])
             #expect(response.overallCode == .ok && response.statuses.map(\.limitRemaining) == [0, 4, 0])
-            #expect(server.handler.submitted.filter { $0.purpose == .charge }.map(\.needsDebt) == [false, false])
+            #expect(server.handler.submitted.count { $0.purpose == .charge } == 2)
             #expect(try await client.ask(3, RateLimitRequest(["user=1"])).overallCode == .overLimit)
             server.clock.advance(60_000_000_000)
             #expect(try await client.ask(5, RateLimitRequest(["user=1"])).overallCode == .overLimit)

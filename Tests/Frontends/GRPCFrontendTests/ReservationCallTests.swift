@@ -50,6 +50,22 @@ import Testing
         }
     }
 
+    @Test func callsThatWouldMoveARuleOfTheOwnersAreErrors() async throws {
+        try await TestServer.run { (server, client) async throws in
+            let rules: [Rule] = try #require(server.path.directory).rules.map { $0.rule.counted(by: .owners) }
+            try server.handler.put(rules)
+            var own = RateLimitRequest(["user=1"])
+            (own.descriptors[0].limit.requestsPerUnit, own.descriptors[0].limit.unit) = (5, .day)
+            let answers: [TestClient.Answer] = [
+                try await client.call(1, Self.request(["user=1"], 1), to: Method.reserve.path),
+                try await client.call(3, RateLimitRequest(["user=1", "path=/"]).encoded),
+                try await client.call(5, own.encoded),
+            ]
+            #expect(answers.allSatisfy { $0.code == 3 && $0.text.contains("countedBy: owners") }, "\(answers)")
+            #expect(try await client.ask(7, RateLimitRequest(["user=1", "user=admin"], hits: 3)).overallCode == .ok)
+        }
+    }
+
     @Test(arguments: [(["user=1"], 0), (["user=1", "day=1"], 2)] as [([String], UInt64)])
     func aCommitSaysThatAFinalBillKeepsItsTokens(descriptors: [String], returned: UInt64) async throws {
         try await TestServer.run { (server, client) async throws in

@@ -91,6 +91,10 @@ final class ScriptedControl: NodeControl {
 
     func rules() async -> [VersionedRule] { state.withLock { $0.rules } }
 
+    func rulesInLog() async -> [String: String] {
+        await rules().reduce(into: [:]) { $0[$1.rule.name] = runtime.home(ofRule: $1.rule.name) }
+    }
+
     func catchUp() async -> Bool { isReady == .ready }
 
     func ruleChanges() async -> [PastRuleChange] { state.withLock { $0.changes } }

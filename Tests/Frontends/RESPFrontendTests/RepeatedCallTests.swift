@@ -35,6 +35,15 @@ import Testing
         }
     }
 
+    @Test func aRuleOfTheOwnersTakesNoID() throws {
+        let node = try TestNode()
+        let limit = try Limit(tokens: 1, per: 3_600_000_000_000, burst: 1)
+        try node.limiter.put([Rule(name: "kept", limit: limit).counted(by: .owners)])
+        var conversation = Conversation(node)
+        #expect(conversation.send("MR.ACQUIRE kept k ID a").hasPrefix("-ERR rule 'kept' says countedBy: owners"))
+        #expect(conversation.send("MR.ACQUIRE kept k").hasPrefix("*5|:0|"))
+    }
+
     @Test(arguments: ["ID", "ID ''", "ID a ID b", "ID " + String(repeating: "x", count: 256)])
     func aWrongIDTakesNothing(arguments: String) throws {
         var conversation = Conversation(try TestNode())

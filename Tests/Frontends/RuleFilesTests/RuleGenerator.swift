@@ -33,7 +33,8 @@ extension SplitMix64 {
             by: bool() ? .address : .header(pick(["X-Api-Key", "null", "#", "*"])),
             visitors: VisitorOptions(
                 addressField: pick([nil, "X-Real-IP", "null"]), ipv6Prefix: pick([64, 1, 128]),
-                methods: pick([[], ["POST"], ["put", "NULL"]])))
+                methods: pick([[], ["POST"], ["put", "NULL"]]))
+        ).counted(by: pick(CountedBy.allCases))
     }
 
     mutating func ruleWithAccounts(name: String) -> Rule {

@@ -46,11 +46,13 @@ import Testing
         let full: Rule = try plain.with(quotas: [Quota(tokens: 5, per: .calendar(.day))], blockFor: 1_000_000_000)
             .limiting(to: Concurrency(slots: 2, lease: 10_000_000_000, weights: []))
         let trial: Rule = try Rule(name: "next", limit: plain.limit).trying(beside: "api")
-        let newest: Rule = try full.rememberingIds(for: 600_000_000_000)
+        let billing: Rule = try full.rememberingIds(for: 600_000_000_000)
+        let newest: Rule = billing.counted(by: .log)
         whole.rules = [newest, trial].map { VersionedRule(rule: $0, version: 1) }
         let expected: [Rule] =
             switch dialect {
             case .current: [newest, trial]
+            case .withoutHomes: [billing, trial]
             case .withoutBilling: [full, trial]
             case .withoutAccounts: [try full.with(), trial]
             case .withoutTrials: [try full.with()]

@@ -56,6 +56,9 @@ package final class TestRuntime: PendingRequestHandler {
         return state
     }
 
+    /// Why the log counts a rule; nil if its owners do.
+    package func home(ofRule name: String) -> String? { withNode { $0.runtime.home(ofRule: name)?.text } }
+
     func withNode<Result: Sendable>(_ body: (inout LoneNode) -> Result) -> Result {
         node.withLock { [clock, path] node in
             if node == nil { node = LoneNode(clock: clock, path: path) }

@@ -85,9 +85,10 @@ export class Client {
   async charge(rule, key, cost, options = {}) {
     const { call, fields } = splitChange(options);
     const body = { ...fields, rule, key: checkKey(key), cost: checkCount("cost", cost) };
-    return chargeOf(
-      await this.#cluster.ask({ method: "POST", path: "/v1/charge", expects: ["charged"], body, ...call }),
-    );
+    const request = { method: "POST", path: "/v1/charge", expects: ["charged"], body, ...call };
+    const answer = await this.#cluster.ask(request);
+    if (answer.problem !== "counted-by-owners" || options.idempotencyKey != null) return chargeOf(answer);
+    return chargeOf(await this.#cluster.ask({ ...request, idempotencyKey: undefined }));
   }
 
   /** @type {API.Client["takeSlot"]} */

@@ -3,7 +3,7 @@
 import os
 import ssl
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal, TypedDict, Unpack
 
 from ._answers import Decision, KeyState, Usage, decision_of, key_state_of, usage_of
@@ -117,10 +117,16 @@ class Calls:
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
-        """Counts tokens that were used without asking. It is refused only if the key cannot owe that much."""
+        """Counts tokens that were used without asking. It is refused only if the key cannot owe that much.
+
+        A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
+        """
         body = _permit(rule, key, cost, plan)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
-        return decision_of((yield from self._cluster.ask(call, timeout)))
+        answer = yield from self._cluster.ask(call, timeout)
+        if answer.problem == "counted-by-owners" and idempotency_key is None:
+            answer = yield from self._cluster.ask(replace(call, idempotency_key=None), timeout)
+        return decision_of(answer)
 
     def take_slot(
         self, rule: str, key: str, *, client: str | None = None, wait: float = 0, timeout: float | None = None

@@ -169,7 +169,7 @@ struct SubscriptionTable {
     ) -> Bool {
         // An account keeps its identity when its rule changes, but needs a new division.
         let bucketID = BucketID(
-            high: bucket.id.high, low: bucket.id.low ^ (bucket.isAccount ? bucket.ruleVersion : 0))
+            high: bucket.id.high, low: bucket.id.low ^ (bucket.asksAccount ? bucket.ruleVersion : 0))
         var plane = streams[stream]?[report.name]
         if let known = plane, subscriptions[known]?.bucket != bucketID {
             // The rule has changed.

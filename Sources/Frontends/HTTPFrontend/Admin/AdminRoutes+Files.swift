@@ -24,8 +24,9 @@ extension AdminRoutes {
         do { version = try await control.apply(parts: set.parts, by: caller.name) } catch {
             throw AdminRoutes.problem(error)
         }
-        let warnings: [String]? = set.warnings.isEmpty ? nil : set.warnings.map(\.description)
-        return AdminRoutes.ok(encoding: Answers.Applied(applied: set.rules.count, version: version, warnings: warnings))
+        let all: [String] = set.warnings.map(\.description) + (await warnings(aboutMoved: set.rules))
+        return AdminRoutes.ok(
+            encoding: Answers.Applied(applied: set.rules.count, version: version, warnings: all.isEmpty ? nil : all))
     }
 
     /// Answers `GET /v1/domains`.

@@ -46,14 +46,20 @@ struct AdminRoutes: Sendable {
 
     // MARK: Rules
 
-    func listRules(for caller: Caller) async throws(Problem) -> Response {
+    func listRules(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
+        // Commands of earlier releases refuse a list with fields that they do not know.
+        let homes: String = query.last { $0.name == "homes" }?.value ?? "false"
+        guard let showsHomes = Bool(homes) else {
+            throw .malformed("the parameter 'homes' is '\(homes.prefix(60))'", remedy: "use true or false")
+        }
         let isCurrent = await control.catchUp()
         let rules = await control.rules()
+        let inLog: [String: String]? = showsHomes ? await control.rulesInLog() : nil
         return try await rendering.run(for: caller) {
             var json = JSONText()
             json.object { json in
                 json.name("rules")
-                json.array(rules.sorted { $0.rule.name < $1.rule.name }) { $0.raw(AdminRoutes.json($1)) }
+                json.array(rules.sorted { $0.rule.name < $1.rule.name }) { $0.raw(AdminRoutes.json($1, inLog: inLog)) }
                 if !isCurrent { json.field("stale", true) }
             }
             return AdminRoutes.ok(json)
@@ -68,9 +74,21 @@ struct AdminRoutes: Sendable {
             ByteBuffer(string: isCurrent ? text : text.dropLast() + ",\"stale\":true}"), type: "application/json")
     }
 
-    /// The rule with its version. People may send it back: `RuleFile` ignores the version.
-    private static func json(_ versioned: VersionedRule) -> String {
-        RuleFile.json(versioned.rule).dropLast() + ",\"version\":\(versioned.version)}"
+    /// The rule with its version, and with its home if `inLog` is given. People may send it back: `RuleFile` ignores
+    /// those fields.
+    private static func json(_ versioned: VersionedRule, inLog: [String: String]? = nil) -> String {
+        var text: String = RuleFile.json(versioned.rule).dropLast() + ",\"version\":\(versioned.version)"
+        if let inLog, versioned.rule.limitsTokens {
+            let reason: String? = inLog[versioned.rule.name]
+            text += reason.map { #","home":"log","homeReason":"# + RuleFile.quoted($0) } ?? #","home":"owners""#
+        }
+        return text + "}"
+    }
+
+    /// The warnings about those of the rules that have moved to the log.
+    func warnings(aboutMoved rules: [Rule]) async -> [String] {
+        let inLog: [String: String] = await control.rulesInLog()
+        return rules.flatMap { rule in inLog[rule.name].map(rule.warnings(afterMoveFor:)) ?? [] }
     }
 
     private func find(_ name: String) async throws(Problem) -> VersionedRule {
@@ -92,7 +110,10 @@ struct AdminRoutes: Sendable {
         }
         try AdminRoutes.checkScopes(for: [rule], of: caller)
         let version = try await apply([rule], by: caller)
-        return AdminRoutes.ok(encoding: Answers.RuleSet(name: name, version: version))
+        let warnings: [String] =
+            rule.needsLog ? [rule.shortBurstWarning].compactMap { $0 } : await warnings(aboutMoved: [rule])
+        return AdminRoutes.ok(
+            encoding: Answers.RuleSet(name: name, version: version, warnings: warnings.isEmpty ? nil : warnings))
     }
 
     /// Whoever tries a rule beside another one must be allowed to change that one, too.

@@ -16,6 +16,8 @@ enum Answers {
     struct RuleSet: Encodable {
         let name: String
         let version: UInt64
+        /// Nil if there are none.
+        let warnings: [String]?
     }
 
     struct Deleted: Encodable {

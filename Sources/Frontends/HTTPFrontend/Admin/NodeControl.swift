@@ -20,6 +20,10 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// The rules that this node knows, in any order. They may be outdated: see ``catchUp()``.
     func rules() async -> [VersionedRule]
 
+    /// The names of the rules that the log counts, each with the reason in words. They may be outdated, like
+    /// ``rules()``.
+    func rulesInLog() async -> [String: String]
+
     /// Waits until ``rules()`` contains all changes that were committed before this call. False if this is not possible
     /// now.
     func catchUp() async -> Bool

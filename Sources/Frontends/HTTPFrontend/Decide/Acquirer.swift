@@ -56,8 +56,8 @@ struct Acquirer: Sendable {
     private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest, client channel: any Channel) async throws
         -> Response
     {
-        let answer: Call.Answer = await submit(
-            Call(taking: requests.map(\.permit)).idempotent(by: try IdempotencyKey(of: head)))
+        let answer: Call.Answer = try await submit(
+            Call(taking: requests.map(\.permit)).idempotent(by: IdempotencyKey(of: head)))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         let deciding: DecisionAnswer = requests[answer.deciding].answer
         // Only the repeat of a call without permits can have a turn.
@@ -66,9 +66,10 @@ struct Acquirer: Sendable {
     }
 
     /// Submits a call, and waits for its answer.
-    func submit(_ call: Call) async -> Call.Answer {
-        guard let drift = path.directory?.drift else { return Call.Answer(.unavailable(.starting, limit: 0)) }
-        switch path.submit(call, drift: drift, now: path.clock()) {
+    func submit(_ call: Call) async throws(Problem) -> Call.Answer {
+        guard let directory = path.directory else { return Call.Answer(.unavailable(.starting, limit: 0)) }
+        do { try directory.checkMoves(by: call.request) } catch { throw .forbidden(error) }
+        switch path.submit(call, drift: directory.drift, now: path.clock()) {
         case .answered(let answer): return answer
         case .pending(let request): return await pending.decide(request, by: handler)
         }
@@ -97,6 +98,9 @@ struct Acquirer: Sendable {
             // `waitMs` replaces the delay that the rule allows.
             bucket.maximumWait = min(waitMs, Acquirer.maximumWait / 1_000_000) * 1_000_000
             answer.bucket = bucket
+        }
+        if id != nil, request.cost > 0 {
+            do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch { throw .forbidden(error) }
         }
         return step(
             taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer, id: id)

@@ -15,7 +15,7 @@ struct Charger: Sendable {
         let call: Call =
             request.cost == 0 || isRejected
             ? Call(taking: 0, from: bucket, key: key) : Call(charging: request.cost, to: bucket, key: key)
-        var decision: Decision = await acquirer.submit(call.idempotent(by: try IdempotencyKey(of: head))).decision
+        var decision: Decision = try await acquirer.submit(call.idempotent(by: IdempotencyKey(of: head))).decision
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
         let largest: Int64 = min(decision.account?.largestCharge ?? .max, bucket.terms.largestCharge)
         // `Acquirer.answer` asks whether a call that throws is a repeat. The log has said so already for any other.

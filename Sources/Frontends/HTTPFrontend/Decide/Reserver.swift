@@ -14,7 +14,7 @@ struct Reserver: Sendable {
         let (resolved, ttl) = try resolve(body)
         let id: UInt64 = .random(in: 1 ... .max)
         let call = Call(reserving: [resolved.permit], id: id, life: ttl * 1_000_000, from: address)
-        let answer: Call.Answer = await acquirer.submit(call.idempotent(by: try IdempotencyKey(of: head)))
+        let answer: Call.Answer = try await acquirer.submit(call.idempotent(by: IdempotencyKey(of: head)))
         let decision: Decision = answer.decision
         if decision.cause == .overloaded {
             throw Problem.unavailable(
@@ -66,7 +66,7 @@ struct Reserver: Sendable {
         JointAnswer?, isReplayed: Bool
     ) {
         guard let number = UInt64(id, radix: 16), number != 0 else { return (JointAnswer(end: .notOpen), false) }
-        let answer: Call.Answer = await acquirer.submit(Call(ending: number, actual: actual).idempotent(by: key))
+        let answer: Call.Answer = try await acquirer.submit(Call(ending: number, actual: actual).idempotent(by: key))
         if answer.decision.isConflict { throw .reusedKey }
         return (answer.joint, answer.decision.isReplayed)
     }

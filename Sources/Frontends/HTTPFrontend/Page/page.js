@@ -338,6 +338,13 @@ function limitOf(rule) {
   return parts.join(', ') || (rule.plans ? 'no limit without a plan' : 'limit given by the caller');
 }
 
+// A rule's own fields need no explanation. A call that has moved it does.
+function homeOf(rule) {
+  if (!rule.home) return '';
+  const isMoved = rule.homeReason && !rule.homeReason.startsWith('its ');
+  return ` · counted by the ${rule.home}` + (isMoved ? ` because of ${rule.homeReason}` : '');
+}
+
 function refusedByTrial(rule) {
   if (outage || !traffic || isDown()) return 'Would refuse: unknown';
   const keys = traffic.trialKeys.filter(key => key.rule === rule.name);
@@ -374,7 +381,7 @@ function showRules() {
     const rate = field => outage || !traffic ? undefined : busy.get(rule.name)?.[field] ?? 0;
     row.className = rule.tries ? 'trial' : '';
     set(name.children[0], (rule.tries ? '↳ ' : '') + rule.name);
-    set(name.children[1], (rule.tries ? 'Trial: ' : '') + limitOf(rule));
+    set(name.children[1], (rule.tries ? 'Trial: ' : '') + limitOf(rule) + homeOf(rule));
     set(name.children[2], name.children[2].title = rule.tries ? refusedByTrial(rule) : '');
     set(name.children[3], plansOf(rule));
     setRate(allowed, rate('allowedPerSecond'));
@@ -599,7 +606,7 @@ const unconfirmed = new Map();
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {};
 
 async function loadRules() {
-  const response = await fetch('/v1/rules', {headers: headers(), cache: 'no-store'}).catch(() => undefined);
+  const response = await fetch('/v1/rules?homes=true', {headers: headers(), cache: 'no-store'}).catch(() => undefined);
   if (!response?.ok) {
     // The next event about the traffic tries again.
     ruleChanges = undefined;

@@ -115,6 +115,12 @@ struct Problem: Error, Equatable {
         detail: "a different call or cost has succeeded with this 'Idempotency-Key'; nothing was counted now",
         remedy: "repeat a call unchanged, and give each new call a new id")
 
+    static func forbidden(_ move: ForbiddenMove) -> Problem {
+        Problem(
+            status: .badRequest, name: "counted-by-owners", title: "The rule does not take such a call",
+            detail: move.detail, remedy: move.remedy)
+    }
+
     static func unknownPlan(_ name: String, of rule: Rule?) -> Problem {
         let plans: String = (rule?.plans ?? []).map(\.name).joined(separator: ", ")
         return Problem(

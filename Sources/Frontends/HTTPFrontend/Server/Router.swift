@@ -74,7 +74,7 @@ struct Router: Sendable {
         let caller = try caller(of: head)
         let method = try method(head, of: route.methods)
         switch route {
-        case .rules: return try await routeRules(method, head, caller, body: body)
+        case .rules: return try await routeRules(method, head, target, caller, body: body)
         case .rule: return try await routeRule(parameter, method, caller, body: body)
         case .key, .keyReset, .keyGrant:
             let id: IdempotencyKey? = method == .get ? nil : try IdempotencyKey(of: head)
@@ -169,12 +169,13 @@ struct Router: Sendable {
 
     /// Answers requests for `/v1/rules`.
     private func routeRules(
-        _ method: HTTPRequest.Method, _ head: HTTPRequest, _ caller: Caller, body: (Int) async throws -> ByteBuffer
+        _ method: HTTPRequest.Method, _ head: HTTPRequest, _ target: RequestTarget, _ caller: Caller,
+        body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         switch method {
         case .get:
             try caller.need(.read)
-            return try await admin.listRules(for: caller)
+            return try await admin.listRules(target.query, for: caller)
         case .post: try checkContentType(head)
         default: break
         }

@@ -16,7 +16,7 @@ package struct RuleReader {
     static let ruleFields = [
         "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
         "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
-        "rememberIdsFor",
+        "rememberIdsFor", "countedBy",
     ]
 
     package init(file: String) { self.file = file }
@@ -88,8 +88,9 @@ package struct RuleReader {
     mutating func rule(_ node: Document, path: String, givenName: String?) -> Rule? {
         // Messages call a rule by its name. Its number is only used if the name is missing.
         let path = self.name(in: node).map { "rule '\($0)'" } ?? path
-        guard let fields = values(of: node, path: path, known: RuleReader.ruleFields, ignored: ["version", "stale"])
-        else {
+        // The API adds these to the rules that it shows, and people send them back.
+        let shown: [String] = ["version", "stale", "home", "homeReason"]
+        guard let fields = values(of: node, path: path, known: RuleReader.ruleFields, ignored: shown) else {
             return nil
         }
         let name = name(fields["name"], of: node, path: path, givenName: givenName)
@@ -108,8 +109,9 @@ package struct RuleReader {
         let tries = fields["tries"].map { triedName($0, path: path) }
         let keySource = keySource(fields["key"], path: path)
         let visitors: VisitorOptions? = visitorOptions(fields, of: node, path: path)
+        let countedBy: CountedBy? = countedBy(fields["countedBy"], beside: accounts, path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, let keySource, let visitors, let accounts, tries != .some(nil)
+            let concurrency, let keySource, let visitors, let accounts, let countedBy, tries != .some(nil)
         else {
             return nil
         }
@@ -117,14 +119,16 @@ package struct RuleReader {
             warnOfAddresses(in: keySource, plans: accounts.plans, at: key.position, path: path)
         }
         do {
-            return try Rule(
+            let rule: Rule = try Rule(
                 name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow
             ).reserving(percentForCritical: reserve).overriding(overrides).limiting(to: concurrency).trying(
                 beside: tries ?? nil
             ).keyed(by: keySource, visitors: visitors).with(
                 quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
                 planHeader: accounts.planHeader
-            ).rememberingIds(for: accounts.rememberIdsFor)
+            ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy)
+            if rule.needsLog, let warning = rule.shortBurstWarning { warn(node.position, warning) }
+            return rule
         } catch {
             report(node.position, error.description)
             return nil

@@ -1,4 +1,5 @@
 import Logging
+import MillraceAccounts
 import MillraceBasics
 import MillraceClusterState
 import MillraceHolders

@@ -57,16 +57,18 @@ extension RulesCommand {
         /// them.
         private func losses(by set: RuleSet) async throws -> [String] {
             let client = try HTTPClient(target.http)
-            let answer: HTTPClient.Answer = try await client.send("GET", "/v1/rules", body: nil)
+            let answer: HTTPClient.Answer = try await client.send("GET", ShownHomes.path, body: nil)
             guard answer.status == 200, let current = try? rules(in: answer) else { return [] }
             let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try? await domains(at: target)
             let losses = RuleLosses(current: current, new: set.parts.flatMap { $0.settled(among: outlines).rules })
             let plans: [String]? = try? await losses.plans(asking: client)
             return losses.periods(remedy: "to export it, undo this with 'millrace rules rollback'") + (plans ?? [])
+                + ShownHomes(in: answer.body).warnings(about: losses.new)
         }
 
         private func preview(_ set: RuleSet) async throws {
-            let current: [Rule] = try rules(in: try await HTTPClient(target.http).answer("GET", "/v1/rules"))
+            let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", ShownHomes.path)
+            let current: [Rule] = try rules(in: answer)
             let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try await domains(at: target)
             if outlines == nil {
                 warn("this node's release does not tell its descriptors, so only changes of rules are shown")
@@ -77,6 +79,7 @@ extension RulesCommand {
             let losses = RuleLosses(current: current, new: new)
             for line in losses.periods(remedy: "run 'millrace usage' first") { say("! " + line) }
             for line in try await losses.plans(asking: HTTPClient(target.http)) { say("! " + line) }
+            for line in ShownHomes(in: answer.body).warnings(about: new) { say("! " + line) }
             let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
@@ -93,7 +96,8 @@ extension RulesCommand {
         private func nodes(without format: Format) async throws -> [Int] {
             let body: Data = try await HTTPClient(target.http).get("GET", "/v1/cluster")
             let status: ClusterStatus = try JSONDecoder().decode(ClusterStatus.self, from: body)
-            let releases: [String?] = format > .keys ? ["0.1.0", "0.2.0"] : ["0.1.0"]
+            let releases: [String?] =
+                ["0.1.0"] + (format > .keys ? ["0.2.0"] : []) + (format >= .rates ? ["0.3.0"] : [])
             return status.members.filter { releases.contains($0.id == status.node ? status.version : $0.version) }.map(
                 \.id)
         }

@@ -32,7 +32,7 @@ struct RulesCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List all rules, and the bans and exemptions of domains.")
+            abstract: "List all rules with who counts them, and the bans and exemptions of domains.")
 
         @OptionGroup var target: Target
 
@@ -41,11 +41,12 @@ struct RulesCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await withExitCodes {
-                let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", "/v1/rules")
+                let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", ShownHomes.path)
                 if json { return print(String(decoding: answer.body, as: UTF8.self)) }
                 let rules: [Rule] = try RulesCommand.rules(in: answer)
+                let homes = ShownHomes(in: answer.body)
                 let lines: [String] =
-                    try await rules.map(\.summary) + (domains(at: target) ?? []).flatMap(\.linesWithoutRules)
+                    try await rules.map(homes.summary) + (domains(at: target) ?? []).flatMap(\.linesWithoutRules)
                 print(
                     lines.isEmpty
                         ? "no rules; apply some with: millrace rules apply -f FILE" : lines.joined(separator: "\n"))
