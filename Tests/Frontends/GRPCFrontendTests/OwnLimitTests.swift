@@ -45,13 +45,14 @@ import Testing
         }
     }
 
-    /// Earlier releases stored the usage under this identity.
+    /// Earlier releases stored the usage under this key, and the log has taken it over.
     @Test func separateBucketsAreThoseOfEarlierReleases() async throws {
         try await run(.separateBuckets) { server, client in
             _ = try await client.ask(1, request("user=ann", 30))
             let (limit, key) = (try Limit(tokens: 30, per: 86_400_000_000_000, burst: 30), Array("web/user/ann".utf8))
-            let stored = server.path.directory?.bucket(limit: limit, key: key.span.bytes)
-            #expect(server.handler.submitted.map(\.bucket.id) == [stored?.id])
+            let directory: RuleDirectory = try #require(server.path.directory)
+            let stored: RequestedBucket = directory.bucket(limit: limit, key: key.span.bytes)
+            #expect(server.handler.submitted.map(\.bucket.id) == [directory.ownLimit(stored, key: key).id])
         }
     }
 

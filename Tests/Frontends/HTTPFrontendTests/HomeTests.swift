@@ -23,7 +23,9 @@ import Testing
                     let answer = try await bench.call(
                         "POST", "/v1/\(path)", #"{"rule":"api","key":"\#(key)",\#(more)}"#)
                     let fields: [String] = answer.headers.filter { $0.key != "date" }.map { "\($0.key): \($0.value)" }
-                    answers.append("\(answer.status) \(fields.sorted()) \(answer.body)")
+                    // That time is by the wall clock.
+                    let body: [Substring] = answer.body.split(separator: ",").filter { !$0.contains("resetsAt") }
+                    answers.append("\(answer.status) \(fields.sorted()) \(body)")
                 }
                 return answers
             }

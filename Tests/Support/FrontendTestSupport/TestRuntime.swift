@@ -157,8 +157,10 @@ package final class TestRuntime: PendingRequestHandler {
             }
             let key: [UInt8] = request.key
             // For a key of no rule, this is the bucket that any caller gets.
-            return adHocLimit.map { directory.bucket(limit: $0, replacing: request.bucket, key: key.span.bytes).id }
-                == request.bucket.id
+            guard let adHocLimit else { return false }
+            let own: RequestedBucket = directory.bucket(
+                limit: adHocLimit, replacing: request.bucket, key: key.span.bytes)
+            return (request.bucket.isInLog ? directory.ownLimit(own, key: key) : own).id == request.bucket.id
         }
     }
 }
