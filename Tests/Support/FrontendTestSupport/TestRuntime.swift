@@ -56,6 +56,9 @@ package final class TestRuntime: PendingRequestHandler {
         return state
     }
 
+    /// Why the log counts a rule; nil if its owners do.
+    package func home(ofRule name: String) -> String? { withNode { $0.runtime.home(ofRule: name)?.text } }
+
     func withNode<Result: Sendable>(_ body: (inout LoneNode) -> Result) -> Result {
         node.withLock { [clock, path] node in
             if node == nil { node = LoneNode(clock: clock, path: path) }
@@ -154,8 +157,10 @@ package final class TestRuntime: PendingRequestHandler {
             }
             let key: [UInt8] = request.key
             // For a key of no rule, this is the bucket that any caller gets.
-            return adHocLimit.map { directory.bucket(limit: $0, replacing: request.bucket, key: key.span.bytes).id }
-                == request.bucket.id
+            guard let adHocLimit else { return false }
+            let own: RequestedBucket = directory.bucket(
+                limit: adHocLimit, replacing: request.bucket, key: key.span.bytes)
+            return (request.bucket.isInLog ? directory.ownLimit(own, key: key) : own).id == request.bucket.id
         }
     }
 }
