@@ -62,10 +62,6 @@ package class Invariant {
     func ownerLent(_ loan: Owner.LentAllowance, by node: Int, _ cluster: SimulatedCluster) {}
     /// A holder has admitted `span` virtual nanoseconds from an allowance, now.
     func holderAdmitted(_ bucket: RequestedBucket, _ span: Int64, by node: Int, _ cluster: SimulatedCluster) {}
-    /// A holder has spent a span of an allowance on a call for several permits.
-    func holderKeeps(_ span: HeldSpan, of id: BucketID, _ cluster: SimulatedCluster) {}
-    /// The holder reports such a span, so its owner may move it.
-    func holderSettled(_ span: HeldSpan, of id: BucketID) {}
     /// A caller has heard that the bucket was charged `span` virtual nanoseconds. It had asked at the time `asked`.
     func callerCharged(_ span: Int64, to bucket: RequestedBucket, asked: Int64, _ cluster: SimulatedCluster) {}
     /// A caller asks to give back `span` virtual nanoseconds.
@@ -109,7 +105,7 @@ package class Invariant {
 
     /// The invariants that hold unless a clock runs backwards. Then an axis passes the same time twice, and both its
     /// owner and the log have forgotten what was handed out the first time.
-    static func whileClocksAdvance() -> [Invariant] { [LendingDisjointness(), ReturnedTokens(), LoggedBounds()] }
+    static func whileClocksAdvance() -> [Invariant] { [LendingDisjointness(), LoggedBounds()] }
 
     /// The invariants that hold however wrong the clocks are.
     static func independentOfClocks() -> [Invariant] {

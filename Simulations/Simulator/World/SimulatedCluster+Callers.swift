@@ -39,17 +39,7 @@ extension SimulatedCluster {
 
     /// Submits a call on its caller's thread.
     func submit(_ call: Call, to store: TableStore, now: ClockTime) -> Submission {
-        let submission: Submission = store.submit(call, drift: parameters.drift, now: now)
-        for (span, bucket) in store.spentSpans.takeAll() where call.request.joint != nil && isInBooks(bucket) {
-            for invariant in ofAdmissions { invariant.holderKeeps(span, of: bucket.id, self) }
-            guard store.table.isSettled(span, of: bucket.id) else { continue }
-            for invariant in ofAdmissions { invariant.holderSettled(span, of: bucket.id) }
-        }
-        return submission
-    }
-
-    private func isInBooks(_ bucket: RequestedBucket) -> Bool {
-        scriptAnswers == nil && !quotaCallers.buckets.contains(bucket.id)
+        store.submit(call, drift: parameters.drift, now: now)
     }
 
     /// Lets a runtime finish its events, and books the waiting requests that it has admitted from allowances.

@@ -9,9 +9,6 @@ package final class TableStore: AllowanceStore {
     /// Whether to note that. The simulator's callers book their own spending.
     @exclusivity(unchecked) var notesSpending: Bool = false
 
-    /// The spans that calls have spent on their own thread.
-    @exclusivity(unchecked) var spentSpans: [(span: HeldSpan, bucket: RequestedBucket)] = []
-
     package init(capacity: Int) { table = AllowanceTable(capacity: capacity) }
 
     package func withTable<Result>(for id: BucketID, _ body: (inout AllowanceTable) -> Result) -> Result {
@@ -23,6 +20,4 @@ package final class TableStore: AllowanceStore {
     package func spent(_ cost: Int64, of bucket: borrowing RequestedBucket, at clock: ClockTime) {
         if notesSpending { spending.append((copy bucket, cost)) }
     }
-
-    package func spent(_ span: HeldSpan, of bucket: RequestedBucket) { spentSpans.append((span, bucket)) }
 }

@@ -38,8 +38,8 @@ extension Mutant {
                 becomes: "Decision(outcome: .allowed, limit: bucket.burst)", in: requests)),
         Mutant(
             "charges.allowance-pays-nothing",
-            "The tokens with which an allowance has paid a charge can be used again.",
-            .expression("cost", becomes: "0", within: "tokens.settle(used: cost,", in: charge)),
+            "An allowance pays for a charge with a single token.",
+            .expression("[permit]", becomes: "[JointCall.Permit(bucket: bucket, key: key, cost: 1)]", in: charge)),
         Mutant(
             "charges.gives-back-everything",
             "A caller gives back a few tokens, and the owner frees all that it has admitted.",

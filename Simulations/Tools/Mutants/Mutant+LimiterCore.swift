@@ -1,6 +1,5 @@
 extension Mutant {
     private static let directory = "Sources/Core/LimiterCore/Rules/RuleDirectory.swift"
-    private static let heldTokens = "Sources/Core/LimiterCore/Requests/HeldTokens.swift"
     private static let returns = "Sources/Core/LimiterCore/Table/AllowanceTable+Returns.swift"
     private static let table = "Sources/Core/LimiterCore/Table/AllowanceTable.swift"
     private static let time = "Sources/Core/LimiterCore/Buckets/Time.swift"
@@ -47,21 +46,8 @@ extension Mutant {
 
     private static let returnedTokens: [Mutant] = [
         Mutant(
-            "limiter.returns-twice",
-            "Tokens that go back are credited twice (design, section 5).",
-            .insert(
-                "_ = table.putBack(settled.rest, of: bucket.id, scaled: scaled)",
-                before: "guard mustReturn || !table.putBack(", in: heldTokens)),
-        Mutant(
-            "limiter.returns-used",
-            "The tokens that a call for several permits has used go back (design, section 5).",
-            .expression(
-                "time", becomes: "0",
-                within: "SettledAllowance(bucket: rate, key: key, span: span, used: time)",
-                in: heldTokens)),
-        Mutant(
             "limiter.returns-and-keeps",
-            "What a refused call did not use goes to the owner, but stays in the table, too (design, section 5).",
-            .remove("stored.start = rest.end.ns", in: returns)),
+            "The rest of an allowance goes to the owner, but stays in the table, too (design, section 5).",
+            .remove("stored.start = rest.end.ns", in: returns))
     ]
 }

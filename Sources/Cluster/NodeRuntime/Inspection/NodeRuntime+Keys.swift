@@ -121,7 +121,7 @@ extension NodeRuntime {
     ) -> (tokens: Int64, limit: Int64, holders: Int) {
         let (tokens, holders) = bucket.asksAccount ? (nil, 0) : standing(of: bucket, key: key, now: now)
         var nearest = (tokens: tokens ?? known, limit: bucket.with(.critical).burst, holders: holders)
-        guard bucket.isAccount || bucket.ruleHash != 0 else { return nearest }
+        guard bucket.asksAccount || bucket.ruleHash != 0 else { return nearest }
         let answer: AccountAnswer = look(at: bucket, key: key, now: now)
         if let rate = answer.rate {
             (nearest.tokens, nearest.limit) = (rate.terms.tokens(in: rate.terms.tolerance - rate.usage), rate.burst)
