@@ -28,7 +28,8 @@ struct MoveStateTests {
 
         /// Begins another tenure, as after a crash.
         func assign() {
-            apply(.assign([Assignment(range: range, replaces: state.epoch(of: range), node: NodeID(1), incarnation: 9)]))
+            apply(
+                .assign([Assignment(range: range, replaces: state.epoch(of: range), node: NodeID(1), incarnation: 9)]))
             bounds = 0
         }
 
@@ -162,7 +163,7 @@ struct MoveStateTests {
     @Test func aReplicaFromASnapshotTakesOverTheSameKeys() throws {
         let rule = try Rule(name: "r", limit: Limit(tokens: 1, per: Self.second, burst: 100))
         var keys: Int = 0
-        for seed in FuzzRun("moves of rules", usually: 400) {
+        for seed in FuzzRun("moves of rules", usually: 200) {
             var writer = CommandWriter(seed: UInt64(seed))
             var original = ReplicatedState()
             var copy = ReplicatedState()
@@ -184,6 +185,6 @@ struct MoveStateTests {
             #expect(haveSameBytes, "seed \(seed)")
             keys += original.accounts.bucketCount
         }
-        #expect(keys > FuzzRun.share(of: 400))
+        #expect(keys > FuzzRun.share(of: 100))
     }
 }

@@ -31,7 +31,9 @@ import Testing
     @Test("A client reserves tokens on both sides of an open reservation, and gives back what it did not use")
     func reservations() throws {
         let rule = try Rule(name: "llm", limit: limit(1_000, per: 86_400 * second, burst: 1_000))
-        let cluster = cluster(seed: 21, clients: 1, [rule])
+        let cluster = cluster(seed: 21, clients: 0, [rule])
+        cluster.addClient(passesCalls: true)
+        cluster.run(for: second / 5)
         for (cost, actual, time): (Int64, Int64, Int64) in [(450, 10, 300), (100, 100, 900), (890, 90, 50)] {
             cluster.gather(
                 client: 0, [(rule: "llm", key: "k", cost: cost)], .reserve(actual: actual, after: time * millisecond))

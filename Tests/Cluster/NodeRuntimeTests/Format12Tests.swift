@@ -20,6 +20,8 @@ struct Format12Tests {
         var passed: Int64 = 60
         for i in 0..<50 where script.take(1, at: script.cluster.living[i % 2]).isAllowed { passed += 1 }
         #expect(passed == min(quota, 100))
+        // The nodes return their allowances of the quota.
+        script.cluster.run(for: 2 * second)
         #expect(script.used()[1] == passed)
         #expect(script.home() == nil)
     }

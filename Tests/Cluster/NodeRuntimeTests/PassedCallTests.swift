@@ -71,10 +71,10 @@ struct PassedCallTests {
     private static let admitted: CallReply = .answered(allowed, JointAnswer(decisions: [allowed]))
     private static let ended: CallReply = .answered(allowed, JointAnswer(end: .returned(1)))
 
-    @Test(arguments: ["lax", "login"]) func permitsArePassedIfARuleBlocks(rule: String) throws {
+    @Test(arguments: ["lax", "login"]) func severalPermitsArePassed(rule: String) throws {
         let client = try Client()
         client.submit(Call(taking: [client.permit("api"), client.permit(rule)]))
-        #expect(client.calls.count == (rule == "login" ? 1 : 0) && client.hasAsked == (rule != "login"))
+        #expect(client.calls.count == 1 && !client.hasAsked)
     }
 
     @Test func itsOwnHolderDecidesWhatTheNodeCannot() throws {

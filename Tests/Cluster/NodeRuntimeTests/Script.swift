@@ -1,10 +1,12 @@
 import MillraceAccounts
+import MillraceBasics
 import MillraceClusterState
 import MillraceLimiterCore
-import MillraceSimulator
+import Raft
 import Testing
 
 @testable import MillraceNodeRuntime
+@testable import MillraceSimulator
 
 /// Three nodes, and callers that make any kind of call for the key "k".
 final class Script {
@@ -16,8 +18,9 @@ final class Script {
         options.outageRefill = refills
         cluster = SimulatedCluster(seed: seed, options: options)
         if format < .newest {
-            while cluster.leader == nil, cluster.time < 10 * second { cluster.run(for: millisecond / 20) }
-            cluster.crash((cluster.leader! + 1) % 3, parts: 3)
+            for i in 0..<3 { cluster.crash(i, parts: 0) }
+            for i in 0..<3 { cluster.replaceDisk(i, with: Script.earlierDisk(with: cluster.genesis)) }
+            for i in 0..<2 { cluster.start(i) }
             cluster.form()
             if format > .fixedMembers {
                 cluster.act(cluster.leader!) { runtime, _ in _ = runtime.propose(Command.upgrade(to: format)) }
@@ -28,6 +31,19 @@ final class Script {
         cluster.change(cluster.leader!, rules.map { .put($0) })
         cluster.scriptAnswers = ScriptAnswers()
         #expect(self.format == format)
+    }
+
+    /// A disk with the log that release 0.1 begins.
+    private static func earlierDisk(with genesis: Genesis) -> SimulatedDisk {
+        let members = Membership(voters: (1...3).map { Member(id: NodeID($0)) })
+        let log: [Entry] = [
+            Entry(index: 1, term: 1, kind: .members, payload: members.encoded),
+            Entry(index: 2, term: 1, payload: Command.genesis(genesis).encoded(as: .fixedMembers)),
+        ]
+        var disk = SimulatedDisk(inFiles: false)
+        _ = disk.enqueue(Write(number: 1, hardState: HardState(term: 1, commit: 2), entries: log), at: 0, taking: 0)
+        _ = disk.complete(1)
+        return disk
     }
 
     var format: Format { cluster.nodes[cluster.leader!].process!.runtime.state.format }
@@ -60,8 +76,10 @@ final class Script {
 
     @discardableResult
     func decide(_ call: Call, at node: Int? = nil) -> Decision {
-        defer { #expect(cluster.failures == []) }
-        return cluster.answers(to: [call], at: node ?? cluster.living[0])[0].decision
+        cluster.begin([call], from: 0, at: node ?? cluster.living[0])
+        let isAnswered: Bool = cluster.run(atMost: 10 * second) { $0.scriptAnswers!.decided[0] != nil }
+        #expect(isAnswered && cluster.failures == [])
+        return cluster.scriptAnswers!.decided.removeValue(forKey: 0)?.decision ?? .unavailable(.timeout, limit: 0)
     }
 
     @discardableResult

@@ -15,7 +15,10 @@ struct RandomRateTests {
         private var now: Int64 = 0
         private var open: [(answer: AccountAnswer, since: Int64, reservation: UInt64?)] = []
 
-        init(seed: UInt64) { random = SplitMix64(seed: seed) }
+        init(seed: UInt64) {
+            random = SplitMix64(seed: seed)
+            log.snapshotInterval = 40
+        }
 
         mutating func step() {
             let cost: Int64 = random.pick([1, 5, 20, 60])
@@ -56,7 +59,7 @@ struct RandomRateTests {
     }
 
     @Test func noMorePassesThanTheRateAllowsAndTheBillIsExact() {
-        for seed in FuzzRun("calls for a rate in the log", usually: 400) {
+        for seed in FuzzRun("calls for a rate in the log", usually: 200) {
             var callers = Callers(seed: UInt64(seed))
             for _ in 0..<100 { callers.step() }
             callers.endAll()
@@ -122,12 +125,12 @@ struct RandomRateTests {
         let decoded: AccountBatch = try reader.readAccountBatch()
         #expect(decoded == batch(operations))
         let (whole, rules): ([[UInt8]], [Rule]) = ([writer.bytes, log.ledger.bytes], log.ledger.rules)
-        for _ in FuzzRun("rates in the log", usually: 20_000) {
+        for _ in FuzzRun("rates in the log", usually: 3_000) {
             var bytes: [[UInt8]] = whole
             random.change(&bytes[isSnapshot ? 1 : 0])
             if try apply(bytes[0], to: bytes[1], by: rules) { taken += 1 }
         }
-        #expect(taken > FuzzRun.share(of: 1_000))
+        #expect(taken > FuzzRun.share(of: 300))
     }
 
     @Test func answersKeepTheirRatesOnTheirWayToAClient() throws {

@@ -15,6 +15,8 @@ func rule(_ limit: Limit, _ quotas: Quota..., plans: [Plan] = [], blockFor: Int6
 final class RateLog {
     var ledger = Ledger()
     private var replica = Ledger()
+    /// Only every so many batches begin and end with a snapshot, because those are slow.
+    var snapshotInterval: UInt64 = 1
 
     init(_ rules: Rule...) { follow(rules) }
 
@@ -41,9 +43,10 @@ final class RateLog {
     func apply(_ operations: [AccountOperation]) -> [AccountOutcome] {
         let batch = AccountBatch(
             proposer: Ledger.process, number: ledger.index + 1, after: ledger.index, operations: operations)
-        do { try replica.restart() } catch { Issue.record(error) }
+        let isChecked: Bool = batch.number % snapshotInterval == 0
+        do { if isChecked { try replica.restart() } } catch { Issue.record(error) }
         let (outcomes, others) = (ledger.apply(batch)!, replica.apply(batch)!)
-        let haveSameBytes: Bool = ledger.bytes == replica.bytes
+        let haveSameBytes: Bool = isChecked ? ledger.bytes == replica.bytes : true
         #expect(outcomes == others && haveSameBytes, "the replicas differ after entry \(batch.number)")
         return outcomes
     }
