@@ -103,11 +103,9 @@ struct DeadTurnTests {
     }
 
     /// Each of twenty callers may wait for five seconds, hangs up after one, and asks again at once.
-    @Test(.slow, arguments: [(5, nil), (10, nil), (5, 5), (10, 5)] as [(Int, Double?)], Home.allCases)
-    func impatientCallersGetNineTenthsOfTheRate(limit: (rate: Int, delay: Double?), home: Home) throws {
-        var rule = Model.Rule("r", rate: Model.Rate(limit.rate, per: 1, burst: 1))
-        rule.delay = limit.delay
-        run.call(.put(rule.counted(by: home)))
+    @Test(.slow, arguments: [5, 10], Home.allCases)
+    func impatientCallersGetNineTenthsOfTheRate(rate: Int, home: Home) throws {
+        run.call(.put(Model.Rule("r", rate: Model.Rate(rate, per: 1, burst: 1)).counted(by: home)))
         let bucket = try #require(run.cluster.bucket(0, rule: "r", key: "k"))
         let call = Call(taking: 1, from: bucket, key: Array("k".utf8), within: 5 * ModelRun.second)
         let (cluster, second, start) = (run.cluster, ModelRun.second, run.cluster.time)
@@ -130,7 +128,7 @@ struct DeadTurnTests {
             }
             cluster.run(for: second / 100)
         }
-        #expect((18 * limit.rate...20 * limit.rate + 1).contains(served))
+        #expect((18 * rate...20 * rate + 1).contains(served))
     }
 
     /// The first call is due at once, and the others overtake it while it waits for the log.

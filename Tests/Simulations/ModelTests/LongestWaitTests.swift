@@ -23,6 +23,20 @@ struct LongestWaitTests {
         #expect(waits.allSatisfy { (25...30).contains($0) })
     }
 
+    /// The node refuses the later calls alone.
+    @Test(arguments: [false, true]) func aBusyKeysBlockOrQuotaHidesNoEmptyBucket(hasQuota: Bool) {
+        var rule = Model.Rule("r", rate: daily(10), quotas: hasQuota ? quota(10, in: 900) : [])
+        (rule.delay, rule.blockFor) = (2, hasQuota ? nil : 30)
+        let waits = ModelRun(rule).perform(.hurriedCall(one, node: 1, times: 22)).dropFirst(10).map(\.retryAfter)
+        #expect(waits.allSatisfy { (8_630...8_640).contains($0) })
+    }
+
+    @Test func aBusyKeysBlockHidesNoCostThatCanNeverPass() {
+        let run = ModelRun(Model.Rule("r", rate: daily(3), plans: ["b": Model.Plan(rate: daily(100))], blockFor: 30))
+        run.perform(.hurriedCall(one, node: 0, times: 22))
+        #expect(run.take(78).status == .neverPasses && run.disagreement == nil)
+    }
+
     @Test func anEmptyBucketHidesNoOtherPermit() {
         let run = ModelRun(Model.Rule("r", rate: daily(1)), Model.Rule("s", quotas: quota(1, in: 30 * day)))
         let both: Model.Call = .acquire([Model.Permit("r", "k", cost: 1), Model.Permit("s", "k", cost: 1)])
