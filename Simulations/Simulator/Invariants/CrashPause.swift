@@ -7,7 +7,7 @@ import Raft
 /// After a crash, the bucket would pause for that long.
 ///
 /// Callers that wait for their turn move that point. Keys with debts, those of `exact` rules, and those whose rate has
-/// changed are left out.
+/// changed are left out. So are the rules that move to the log, whose last bounds say what an earlier crash has cost.
 final class CrashPause: Invariant {
     /// Two commits, in nanoseconds. An owner counts at most 250 ms for each.
     private static let longestPause: Int64 = 500_000_000
@@ -32,7 +32,8 @@ final class CrashPause: Invariant {
 
     private func judge(_ bound: Bound, at axis: AxisTime, _ cluster: SimulatedCluster) {
         // Forged reports may name keys that have no ledger.
-        let ledgers = cluster.books.places(ofRecord: bound.id).map { cluster.books.ledgers[$0] }
+        let places: [Int] = cluster.books.places(ofRecord: bound.id).filter { !cluster.books.hasMoved($0) }
+        let ledgers = places.map { cluster.books.ledgers[$0] }
         guard let first = ledgers.first, !ledgers.contains(where: \.wasCharged) else { return }
         let ahead = bound.time - axis - ledgers.reduce(0) { max($0, $1.maximumWait) }
         guard ahead - first.terms.tolerance > CrashPause.longestPause else { return }

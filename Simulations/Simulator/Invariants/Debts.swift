@@ -64,7 +64,10 @@ final class Debts: Invariant {
         let left = given[record, default: 0] + admission.terms.worth(of: admission.time)
         given[record] = left
         // A millionth of a token: rounding.
-        if left < -1e-6 { violated("\(id) got \(-left) tokens more back than its callers gave", at: cluster.time) }
+        guard left < -1e-6 else { return }
+        let ledger: Ledger? = cluster.books.place(of: id).map { cluster.books.ledgers[$0] }
+        let name: String = ledger.map { "\($0.key!) of \($0.rule ?? "its callers' limit")" } ?? "\(id)"
+        violated("\(name) got \(-left) tokens more back than its callers gave", at: cluster.time)
     }
 
     /// Loans are left out: a bucket that lends also admits, and an event does not say whether tokens came back before

@@ -20,4 +20,12 @@ struct HandedOut {
         if parts.count > 4_096 { parts.removeFirst(1_024) }
         return common
     }
+
+    /// Removes a span.
+    mutating func remove(_ start: Int64, _ end: Int64) {
+        parts = parts.flatMap { part in
+            [(part.start, min(part.end, start)), (max(part.start, end), part.end)].filter { $0.0 < $0.1 }
+                .map { (start: $0.0, end: $0.1) }
+        }
+    }
 }
