@@ -66,11 +66,11 @@ extension Model {
         var later: Model = self
         for other in earlier { later.count(other.permit.cost, for: name, other.limits) }
         for quota in limits.quotas where permit.cost > later.room(of: name, in: quota, limits) {
-            let window: Window = window(of: name, quota.period, tokens: quota.tokens)
+            let window: Window = later.window(of: name, quota.period, tokens: quota.tokens)
             let credits: Int = quota.period == limits.longest ? self[name].credits : 0
             let mayPass: Bool =
                 quota.tokens == 0 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits
-            waits.quota = max(waits.quota, mayPass ? window.end(for: waits.quotaCost, quota) - now : .infinity)
+            waits.quota = max(waits.quota, mayPass ? window.end(for: permit.cost, quota) - now : .infinity)
         }
         guard let rate = limits.rate else { return waits }
         let (cost, burst): (Int, Int) = (total { $0.rate != nil }, rule.burst(of: rate, isCritical: isCritical))

@@ -97,8 +97,11 @@ struct TwoPlanTests {
             start: february20 - 200)
         run.take(3)
         run.perform(.wait(seconds: 360))
-        let answer = run.call(.acquire([Model.Permit("r", "k", plan: "b"), Model.Permit("r", "k", cost: 3)]))
-        #expect(answer.remaining == [16, 1] && run.disagreement == nil)
+        func call(_ cost: Int) -> Model.Answer {
+            run.call(.acquire([Model.Permit("r", "k", plan: "b"), Model.Permit("r", "k", cost: cost)]))
+        }
+        #expect((1_600...1_630).contains(call(8).retryAfter))
+        #expect(call(3).remaining == [16, 1] && run.disagreement == nil)
     }
 
     @Test func aRefusalCountsUnderThePlanThatIsOver() {
