@@ -95,10 +95,12 @@ import Testing
             for i in 2...3 {
                 (request.descriptors[i].limit.requestsPerUnit, request.descriptors[i].limit.unit) = (3, .second)
             }
+            // The request moves its rule to the log, which gives the node another directory.
+            let directory: RuleDirectory = try #require(server.path.directory)
             #expect(try await client.ask(1, request).overallCode == .ok)
             let limit = try Limit(tokens: 3, per: 1_000_000_000, burst: 3)
             #expect(server.handler.submitted.count == 4)
-            #expect(server.handler.keysMatchBuckets(in: try #require(server.path.directory), adHocLimit: limit))
+            #expect(server.handler.keysMatchBuckets(in: directory, adHocLimit: limit))
         }
     }
 
