@@ -260,7 +260,8 @@ extension SystemTests {
 
                     _ = try browser.run("sessionStorage.clear(); location.reload()")
                     try tryLimit(as: editor.secret)
-                    try browser.wait(for: "Trial: 1 per hour, burst 2\nWould refuse bob", in: "#rules") {
+                    let trial: String = "Trial: 1 per hour, burst 2 · counted by the owners\nWould refuse bob"
+                    try browser.wait(for: trial, in: "#rules") {
                         _ = try client.ask("MR.ACQUIRE", "api", "bob")
                     }
                     try browser.type("\n", into: "#end-trial")
