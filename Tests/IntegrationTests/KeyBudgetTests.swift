@@ -64,7 +64,7 @@ extension SystemTests {
             #expect(try eventually(within: 10) { try cluster.nodes[0].get("/v1/cluster").body.contains(warning) })
         }
 
-        /// The same numbers are the same limit in all front ends.
+        /// The same numbers are the same limit in all front ends that count at the owners.
         private func expectReasonForOwnLimits(at node: ClusterHarness.Node) throws {
             let request =
                 #"{"name":"api","uniqueKey":"new","hits":"1","limit":"1","duration":"86400000","algorithm":1}"#
@@ -77,15 +77,14 @@ extension SystemTests {
             let descriptor = #"{"entries":[{"key":"user","value":"new"}],"limit":{"requestsPerUnit":1,"unit":"DAY"}}"#
             let envoy = try HTTPCall.send(
                 "POST /json", port: node.httpPort, body: #"{"domain":"web","descriptors":[\#(descriptor)]}"#)
-            #expect(envoy.status == 429 && envoy.json["overallCode"] as? String == "OVER_LIMIT", "\(envoy)")
-            #expect(envoy.body.contains(#""durationUntilReset":"10s""#), "\(envoy)")
+            #expect(envoy.status == 200, "the log counts Envoy's own limits, and has room: \(envoy)")
         }
 
         private func expectReasonForRule(at node: ClusterHarness.Node) throws {
             let keys = numberedKeys("second", 2_000)
             let answers = try node.client().decide(all: keys.map { ["MR.ACQUIRE", "signup", $0] })
             let refused = keys[try #require(answers.lastIndex { !$0.isAllowed })]
-            for path in ["acquire", "acquire", "reserve", "charge"] {
+            for path in ["acquire", "acquire", "charge"] {
                 let answer = try HTTPCall.send(
                     "POST /v1/\(path)", port: node.httpPort, body: #"{"rule":"signup","key":"\#(refused)","cost":1}"#)
                 #expect(answer.status == 429 && answer.json["noRoom"] as? Bool == true, "\(path): \(answer)")
@@ -93,9 +92,12 @@ extension SystemTests {
             }
             // A key that has a record is refused only for what it has used.
             let known = keys[try #require(answers.firstIndex { $0.isAllowed })]
-            let answer = try HTTPCall.send(
-                "POST /v1/acquire", port: node.httpPort, body: #"{"rule":"signup","key":"\#(known)","cost":2}"#)
-            #expect(answer.status == 429 && answer.json["noRoom"] == nil, "\(answer)")
+            // The reservation moves the rule to the log, which must take the key over.
+            for path in ["acquire", "reserve"] {
+                let answer = try HTTPCall.send(
+                    "POST /v1/\(path)", port: node.httpPort, body: #"{"rule":"signup","key":"\#(known)","cost":2}"#)
+                #expect(answer.status == 429 && answer.json["noRoom"] == nil, "\(path): \(answer)")
+            }
         }
     }
 }
