@@ -2,7 +2,7 @@ import MillraceBasics
 import MillraceLimiterCore
 
 /// Makes calls to the runtimes of three nodes, without sockets, disks or threads. It builds quickly, and each run does
-/// the same, so a count of its instructions has no noise (docs/internals/benchmarks.md).
+/// the same, so a count of its instructions has no noise (docs/reference/benchmarks.md).
 @main
 struct RuntimeBench {
     private let load: BenchLoad
