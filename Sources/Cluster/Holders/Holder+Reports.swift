@@ -55,6 +55,7 @@ extension Holder {
     private mutating func makeReport(_ i: Int, store: some AllowanceStore, now: ClockTime) -> Report {
         let scaled = drift.longest(now.ns)
         let heldBack = settleAhead(i, store: store, now: now)
+        let givesBack: Bool = conversations[i].queue.contains { $0.request.purpose == .giveBack }
         var items = askWaiting(i, now: now)
         conversations[i].queue.insert(contentsOf: heldBack, at: 0)
         // Settle what is spent first, since the owner shortens a refusal's wait by all that is still lent.
@@ -68,9 +69,13 @@ extension Holder {
             items[place].weight = weight(of: items[place].id, now: now)
         }
         conversations[i].number += 1
-        return Report(
+        var report = Report(
             conversation: conversations[i].id, number: conversations[i].number,
             verdictsSeen: conversations[i].verdictsSeen, items: items)
+        if givesBack, !role.isClient, directory?.logCountsRates == true {
+            report.addressee = conversations[i].processID.incarnation
+        }
+        return report
     }
 
     /// Gives tickets to the first requests of the queue. Returns them as items, one for each bucket.

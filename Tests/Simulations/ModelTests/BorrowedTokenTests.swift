@@ -36,6 +36,12 @@ struct BorrowedTokenTests {
         return run
     }
 
+    /// The quota's window ends in ten minutes, but the rate lacks two tokens of 864 s.
+    @Test func aNodesOwnLoanShortensNoWaitForTheRate() {
+        let answer = runWithLoan(quotas: quota(100, in: 600)).answers(to: .acquire([permit(80)]), at: 0)[0]
+        #expect(answer.status == .refused && abs(answer.retryAfter - 1_728) < 3)
+    }
+
     @Test(arguments: [[], monthly(1_000)])
     func aNodesOwnLoanRefusesNobody(quotas: [Model.Quota]) {
         #expect(runWithLoan(quotas: quotas).answers(to: .acquire([permit(78)]), at: 0)[0].status == .ok)

@@ -259,13 +259,8 @@ extension Holder {
         let view: AccountView = view(
             of: account, asked: bucket, key: accounts.open[at: at].key, policy, answer, now: now)
         // The answer counts this holder's own loan as borrowed, but the holder knows what has become of it.
-        if (1..<Int64.max).contains(answer.borrowed), let own = accounts.open[at: at].loan, own.isInWindows(of: answer)
-        {
+        if accounts.hasLoan(of: account.id), let own = accounts.open[at: at].loan, own.isInWindows(of: answer) {
             view.discount(borrowed: own.view.answer.lent)
-        }
-        if let own = accounts.open[at: at].loan?.view.answer.lent, own > 0, answer.rate?.lent ?? 0 > 0 {
-            let rest: Int64 = store.withTable(for: account.id) { $0.accounts.byAccount[account.id]?.tokens ?? 0 }
-            view.discount(spentOfRate: max(0, own - rest))
         }
         let hasTokens: Bool = asked.isOfCall && accounts.open[at: at].loan?.view.answer.lent ?? 0 > 0
         decide(asked, by: view, besideLoan: hasTokens, now: now)

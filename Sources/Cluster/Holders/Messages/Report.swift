@@ -135,6 +135,9 @@ public struct Report: Hashable, Sendable {
     /// All verdicts up to this number have arrived.
     public var verdictsSeen: UInt64
     public var items: [ReportItem]
+    /// The incarnation of the owner's process, if the report gives tokens back. A repeat may reach the node's next
+    /// process, which must not take them back again. Only nodes send it, from log format 13 on.
+    package var addressee: UInt64?
 
     /// The maximum number of buckets in one report.
     public static let maximumItems = 4_096

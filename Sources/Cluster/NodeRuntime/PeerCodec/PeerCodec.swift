@@ -81,6 +81,7 @@ public enum PeerCodec {
         case .report(let report):
             writer = self.writer(.report, bytes: report.encodedSize)
             report.encode(into: &writer)
+            if let addressee = report.addressee { writer.write(addressee) }
         case .answer(let answer):
             writer = self.writer(.answer, bytes: answer.encodedSize)
             answer.encode(into: &writer)
@@ -134,7 +135,9 @@ public enum PeerCodec {
     ) throws(DecodingFailure) -> PeerMessage {
         switch kind {
         case .report:
-            return .coordination(.report(try Report(from: &reader)))
+            var report = try Report(from: &reader)
+            if reader.remaining > 0 { report.addressee = try reader.read(UInt64.self) }
+            return .coordination(.report(report))
         case .answer:
             return .coordination(.answer(try Answer(from: &reader)))
         case .verdicts:

@@ -29,7 +29,14 @@ extension Owner {
             prefetch(report.items[i].key?.id ?? report.items[i].id, in: report.items[i].range, state: state)
             for refund in report.items[i].refunds { take(refund, in: report.items[i].range, state: state, now: now) }
         }
+        let isForAnotherProcess: Bool = report.addressee ?? processID.incarnation != processID.incarnation
         for var item in report.items {
+            if isForAnotherProcess {
+                for group in item.waiting where group.purpose == .giveBack {
+                    give(Verdict(.unknown, for: group), to: report.conversation)
+                }
+                item.waiting = ShortList(item.waiting.filter { $0.purpose != .giveBack })
+            }
             guard tenures[item.range].phase == .serving else {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
                 continue

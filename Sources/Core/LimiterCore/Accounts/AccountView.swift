@@ -31,11 +31,9 @@ package final class AccountView: @unchecked Sendable {
         return view
     }
 
-    /// Counts so many tokens no longer as borrowed. Nobody else may have the view yet.
-    package func discount(borrowed tokens: Int64) { answer.borrowed = max(0, answer.borrowed - tokens) }
-
-    /// Counts so many lent tokens of the rate as spent. Nobody else may have the view yet.
-    package func discount(spentOfRate tokens: Int64) {
+    /// Counts so many tokens no longer as borrowed, in the quotas and in the rate. Nobody else may have the view yet.
+    package func discount(borrowed tokens: Int64) {
+        if answer.borrowed < .max { answer.borrowed = max(0, answer.borrowed - tokens) }
         guard let rate = answer.rate else { return }
         answer.rate!.lent = max(0, rate.lent - TokenTime(rate.terms).time(ofReturned: tokens))
     }
