@@ -101,6 +101,8 @@ package struct AccountBatcher: Sendable {
     static var proposalTimeout: Int64 { 150_000_000 }
     /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
     private static var anchorLife: Int64 { 1_000_000_000 }
+    /// A look at a rate is out of date by the time that the last batch took. After an election, that is too long.
+    private static var longestDelayOfLook: Int64 { 50_000_000 }
     /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
     package static var requestTimeout: Int64 { 1_250_000_000 }
     package static var changeTimeout: Int64 { 5_000_000_000 }
@@ -199,6 +201,7 @@ package struct AccountBatcher: Sendable {
         if answer.refusal == .noRoom { return answer }
         // The time may be later by as much as the last batch took.
         answer.life -= delay
+        if request.cost == 0, answer.rate?.usage ?? 0 > 0, delay > Self.longestDelayOfLook { return nil }
         if let rate = answer.rate, let terms = request.terms, rate.isShort, !ruling.neverPasses,
             !rate.staysShort(of: request.cost, by: terms.priority, for: delay + terms.maximumWait)
         {
