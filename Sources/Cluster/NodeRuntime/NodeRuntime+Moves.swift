@@ -22,10 +22,12 @@ extension NodeRuntime {
     func addInheritance(to request: inout AccountRequest, now: ClockTime) {
         guard request.terms != nil else { return }
         request.terms!.inherited = 0
-        guard let rule = request.limits.rule, state.accounts.mayInherit(rule), let directory, let key = request.key,
+        guard let rule = request.limits.rule, state.accounts.mayInherit(rule), let directory,
             let place = directory.ruleHashes.firstIndex(of: rule)
         else { return }
-        guard (state.accounts.homes[rule]?.awaited ?? .max) & request.terms!.range.bit == 0 else {
+        // A request without its key's name must wait until no key can have such usage.
+        guard let key = request.key, (state.accounts.homes[rule]?.awaited ?? .max) & request.terms!.range.bit == 0
+        else {
             request.terms!.inherited = nil
             return
         }
