@@ -89,7 +89,7 @@ extension NodeRuntime {
         else { return }
         clock.advance(by: reading)
         if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0
-            || state.accounts.idCount + state.accounts.bucketCount > 0 && now - lastBatch.at >= 10_000_000_000
+            || (state.accounts.idCount > 0 || state.accounts.mayHaveBuckets) && now - lastBatch.at >= 10_000_000_000
         {
             accountBatcher.needsBatch = true
         }

@@ -158,6 +158,10 @@ package struct AccountBatcher: Sendable {
             return nil
         }
         let estimate: ClusterClock? = clock(of: table, now: now)
+        if let followed = table.followPrecedent(for: request, at: estimate ?? table.clock) {
+            ruling.isNew = followed.isNewKey
+            return nil
+        }
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
         guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
             pendingByAccount[request.account] == nil, !table.isPlain(request), !table.hasChangedRules,

@@ -5,7 +5,7 @@ import MillraceLimiterCore
 /// bytes.
 package struct AccountImage: Sendable {
     fileprivate var clock: ClusterClock
-    fileprivate var counters: ShardedTable<Counter>
+    fileprivate var keys: KeyStore
     fileprivate var blocks: ShardedTable<Block>
     fileprivate var plans: ShardedTable<StoredPlan>
     fileprivate var changes: [PastKeyChange]
@@ -26,14 +26,14 @@ package struct AccountImage: Sendable {
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
-        68 * counters.count + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40
-            * ids.count + 52 * (rates?.table.count ?? 0)
+        68 * keys.counterCount + 148 * keys.customers.count + keys.customers.allocatedBytes + 52 * keys.otherRates.count
+            + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40 * ids.count
     }
 
     package func encode(into writer: inout ByteWriter) {
         writer.write(clock.time)
         writer.write(clock.steady)
-        writer.write(counters, where: { !$0.isOver(at: clock) }) { writer, counter in
+        writer.write(SortedCounters(of: keys), where: { !$0.isOver(at: clock) }) { writer, counter in
             writer.write(counter.start)
             writer.write(counter.end)
             writer.write(counter.keptUntil)
@@ -84,7 +84,7 @@ package struct AccountImage: Sendable {
             writer.write(entry.isKept)
         }
         plain.encode(into: &writer, at: clock)
-        books.encode(into: &writer, at: clock)
+        books.encode(into: &writer, namesOf: keys, at: clock)
         ids.encode(into: &writer, at: clock)
         turns.encode(into: &writer, at: clock, ids: ids)
         writer.write(closing.haltedAt)
@@ -94,7 +94,7 @@ package struct AccountImage: Sendable {
         guard let rates else { return }
         clock.refill.encode(into: &writer)
         rates.homes.encode(into: &writer)
-        rates.table.encode(into: &writer, at: clock.refill.time)
+        rates.table.encode(into: &writer, ratesOf: keys, at: clock.refill.time)
     }
 }
 
@@ -119,7 +119,7 @@ extension ByteWriter {
 extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
-            clock: clock, counters: counters, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
+            clock: clock, keys: keys, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
             reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
             books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls,
             rates: knowsRates ? (rates, homes) : nil)
@@ -128,7 +128,9 @@ extension AccountTable {
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
     package mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         clock = ClusterClock(time: try reader.readTime(), steady: try reader.readTime())
-        for _ in 0..<(try reader.readCount(bytesEach: 44, for: &counters)) {
+        let counters: Int = try reader.readCount(bytesEach: 44)
+        keys.reserve(counters: counters)
+        for _ in 0..<counters {
             let (id, start, end) = (try reader.readBucketID(), try reader.readTime(), try reader.readTime())
             var counter = Counter(
                 start: start, end: end, keptUntil: try reader.read(), limit: LimitNumber(rawValue: try reader.read()))
@@ -144,7 +146,7 @@ extension AccountTable {
                 (counter.minutes, counter.isReset) = (UInt32(bits >> 1), bits & 1 == 1)
                 if counter.minutes > 0 { counter.extraMinutes = Int16(bitPattern: try reader.read()) }
             }
-            store(counter, as: id)
+            keys.setCounter(id, of: id, to: counter)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 28, for: &blocks)) {
             let id: BucketID = try reader.readBucketID()
@@ -173,7 +175,7 @@ extension AccountTable {
         guard knowsCalls else { return }
         try readClockAndReservations(from: &reader)
         try plain.read(from: &reader)
-        try books.read(from: &reader)
+        try books.read(from: &reader, namesInto: &keys)
         try ids.read(from: &reader)
         try turns.read(from: &reader)
         closing = WindowClosing(haltedAt: try reader.readTime(), heldUntil: try reader.read())
@@ -182,7 +184,7 @@ extension AccountTable {
         guard knowsRates else { return }
         clock.refill = try RefillClock(from: &reader)
         try homes.read(from: &reader)
-        try rates.read(from: &reader)
+        try rates.read(from: &reader, ratesInto: &keys)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -201,7 +203,8 @@ extension AccountTable {
 
 extension ByteReader {
     /// Reads the number of a table's values, and makes room for them.
-    mutating func readCount(bytesEach: Int, for table: inout some SortedTable) throws(DecodingFailure) -> Int {
+    mutating func readCount<Value>(bytesEach: Int, for table: inout ShardedTable<Value>) throws(DecodingFailure) -> Int
+    {
         let count: Int = try readCount(bytesEach: bytesEach)
         table.reserve(count)
         return count

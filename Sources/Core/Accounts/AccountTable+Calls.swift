@@ -120,7 +120,7 @@ extension AccountTable {
         guard let rate = ruling(on: look, at: clock, drift: drift).rate, !rate.isNew,
             rate.standing.terms.time(of: permit.cost, for: permit.terms?.priority ?? .normal) != nil
         else { return }
-        rates.store(rate.bucket, as: permit.account)
+        store(rate.bucket, as: permit.account)
     }
 
     /// Keeps the parts of a reservation whose permits have passed. Returns false if too many are open.
@@ -150,22 +150,22 @@ extension AccountTable {
         return SavedKey(
             account: account,
             counters: allCounters(of: account, by: permit.limits).map {
-                ($0.id, counters[$0.id], books.bills[$0.id], books.slides[$0.id])
-            }, name: books.names[account], terms: books.terms[account], block: blocks[account],
-            bucket: rates.bucket(of: account, at: clock.refill.time), loans: loans[account])
+                ($0.id, keys.counter($0.id, of: account), books.bills[$0.id], books.slides[$0.id])
+            }, name: keys.storedName(of: account), terms: books.terms[account], block: blocks[account],
+            bucket: bucket(of: account), loans: loans[account])
     }
 
-    private mutating func restore(_ keys: [SavedKey]) {
-        for key in keys {
+    private mutating func restore(_ saved: [SavedKey]) {
+        for key in saved {
             for (id, counter, bill, slide) in key.counters {
-                store(counter, as: id)
+                keys.setCounter(id, of: key.account, to: counter)
                 books.bills.set(id, to: bill)
                 books.store(slide, as: id)
             }
-            books.names.set(key.account, to: key.name)
+            keys.setName(of: key.account, to: key.name)
             books.store(key.terms, as: key.account)
             store(key.block, as: key.account)
-            rates.store(key.bucket, as: key.account)
+            store(key.bucket, as: key.account)
             loans[key.account] = key.loans
         }
     }

@@ -13,7 +13,7 @@ extension AccountTable {
         var (places, named): (Int, Set<BucketID>) = (request.idempotencyKey == nil ? 0 : 1, [])
         for item in request.items {
             let id: BucketID = account(of: item.key.span.bytes, rule: rule)
-            let name: AccountName? = books.name(of: id, at: clock)
+            let name: AccountName? = keys.name(of: id, at: clock)
             switch item.action {
             case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset:
                 continue
@@ -134,10 +134,10 @@ extension AccountTable {
             let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id
             guard !own.contains(where: { $0.id == id }) else { continue }
             reservations.update(of: account) { $0.forget(counter: id, since: 0) }
-            if counters[id] != nil { store(nil as Counter?, as: id) }
+            keys.setCounter(id, of: account, to: nil)
         }
         var forgotten: [Quota] = []
-        for terms in own where counter(terms.id, at: clock) != nil {
+        for terms in own where counter(terms.id, of: account, at: clock) != nil {
             var window: Window = window(terms, at: clock)
             var counter: Counter = window.counter
             if let usage = window.usage { forgotten.append(usage) }
@@ -149,7 +149,7 @@ extension AccountTable {
             if counter.previousUsed > 0, terms.isFixed || knowsCalls {
                 store(window, of: customer)
             } else {
-                store(nil as Counter?, as: terms.id)
+                keys.setCounter(terms.id, of: account, to: nil)
             }
         }
         return forgotten

@@ -20,14 +20,20 @@ extension AccountTable {
     mutating func setClockToWall() {
         let (old, step): (ClusterClock, Int64) = (clock, -clock.offset)
         guard abs(step) >= ClockStep.smallest else { return }
-        let (oldCounters, oldBlocks) = (counters, blocks)
-        oldCounters.forEach { id, known in
+        forgetPrecedents()
+        keys.changeCounters { known in
             var counter: Counter = known
             (counter.start, counter.end) = (known.start.moved(by: step), known.end.moved(by: step))
             let kept = UInt32(min(Int64(UInt32.max), max(0, Int64(known.keptUntil) + step >> 31 + 1)))
             counter.keptUntil = known.limit.isOfCaller ? kept : max(kept, known.keptUntil)
-            store(known.isOver(at: old) ? nil : counter, as: id)
+            return known.isOver(at: old) ? nil : counter
         }
+        keys.changeNames { known in
+            var name: AccountName = known
+            (name.usedUntil, name.heldUntil) = (name.usedUntil.kept(after: step), name.heldUntil.kept(after: step))
+            return old.isPast(known.keptUntil) ? nil : name
+        }
+        let oldBlocks: ShardedTable<Block> = blocks
         oldBlocks.forEach { id, block in
             var moved: Block = block
             moved.until = block.until.moved(by: step)
@@ -83,6 +89,11 @@ extension AccountTable {
         else { return nil }
         return bill.previous
     }
+}
+
+extension UInt32 {
+    /// A time in the unit of ``Counter/keptUntil`` after a step. No step makes it earlier.
+    func kept(after step: Int64) -> UInt32 { Swift.max(self, UInt32(clamping: Int64(self) + step >> 31 + 1)) }
 }
 
 extension Int64 {

@@ -30,7 +30,7 @@ extension AccountTable {
         var ended = EndedReservation(reserved: entry.value, actual: actual)
         var returned: Int64 = 0
         for part in entry.value.parts where part.cost > 0 {
-            rates.update(part.account, at: clock.refill.time) { $0.takeBack(max(0, part.cost - actual), of: id) }
+            updateBucket(of: part.account) { $0.takeBack(max(0, part.cost - actual), of: id) }
         }
         for part in entry.value.parts where actual < part.cost {
             let (tokens, isLate) = putBack(part.cost - actual, of: part)
@@ -51,7 +51,7 @@ extension AccountTable {
             let terms: CounterTerms? = present.first { $0.id == id }
             var isKept: Bool = terms?.period?.isSliding == false
             if case .freed(let had) = putBack(
-                rest, countedAt: part.time, to: id, terms, credits: .upTo(i == 0 ? credits : 0))
+                rest, countedAt: part.time, to: id, of: part.account, terms, credits: .upTo(i == 0 ? credits : 0))
             {
                 // Other tokens that came back to the window may have freed these credits already.
                 if i == 0 { credits = had }

@@ -7,7 +7,7 @@ package import MillraceLimiterCore
 extension AccountTable {
     /// An allowance ends this long before its window. The wall clocks that two leaders have heard may differ by that
     /// much, without making the next window wait.
-    private static let endingMargin: Int64 = 20_000_000
+    static let endingMargin: Int64 = 20_000_000
     /// An allowance with a shorter life would end on its way.
     private static let minimumLife: Int64 = 50_000_000
     /// An allowance is at most the remaining tokens divided by this, so that other holders do not go short.
@@ -153,7 +153,7 @@ extension AccountTable {
         -> Bool
     {
         quotas.isUnnamed || answer.isPlanStored && plans[account]?.rule == 0
-            || answer.blockedUntil > 0 && books.name(of: account, at: clock) == nil
+            || answer.blockedUntil > 0 && keys.name(of: account, at: clock) == nil
     }
 
     /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.

@@ -62,7 +62,9 @@ extension AccountTable {
     }
 
     func window(_ terms: CounterTerms, at clock: ClusterClock) -> Window {
-        let stored: Counter? = counter(terms.id, at: clock).map { $0.era == era ? $0 : datedAgain($0, by: terms) }
+        let stored: Counter? = counter(terms.id, of: terms.account, at: clock).map {
+            $0.era == era ? $0 : datedAgain($0, by: terms)
+        }
         var (counter, isOpen) = terms.current(stored, at: clock.time, keepsEnds: knowsCalls)
         counter.era = era
         var window = Window(terms: terms, stored: stored, counter: counter, isOpen: isOpen)
@@ -95,7 +97,8 @@ extension AccountTable {
             defer { returned.paid = 0 }
             let terms: CounterTerms? = present.first { $0.id == id }
             let credits: Credits = returnsWhatItPaid ? .paidByTurn(returned.paid) : .of(returned)
-            let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits: credits)
+            let fate: Fate = putBack(
+                returned.tokens, countedAt: returned.time, to: id, of: returned.account, terms, credits: credits)
             if case .freed(let credits) = fate {
                 books.addCredits(credits, to: returned.account)
                 continue
@@ -130,9 +133,10 @@ extension AccountTable {
     /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Without
     /// `terms`, the rule has lost the period.
     mutating func putBack(
-        _ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?, credits: Credits
+        _ tokens: Int64, countedAt time: Int64, to id: BucketID, of account: BucketID, _ terms: CounterTerms?,
+        credits: Credits
     ) -> Fate {
-        guard var counter = counter(id, at: clock) else { return .gone }
+        guard var counter = counter(id, of: account, at: clock) else { return .gone }
         if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
         if var slide = books.slides[id] {
             if time >= counter.start { slide.usage.giveBack(tokens, takenAt: time, for: slide.length, now: clock.time) }
@@ -182,7 +186,7 @@ extension AccountTable {
             books.bills.set(id, to: bill)
             counter.outdateBill()
         }
-        store(counter, as: id)
+        keys.setCounter(id, of: account, to: counter)
         return .freed(credits: freed)
     }
 

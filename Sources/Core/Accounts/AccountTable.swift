@@ -13,7 +13,7 @@ package struct AccountTable: ~Copyable {
     }
 
     package internal(set) var clock = ClusterClock()
-    var counters: ShardedTable<Counter> = ShardedTable()
+    var keys = KeyStore()
     var blocks: ShardedTable<Block> = ShardedTable()
     var plans: ShardedTable<StoredPlan> = ShardedTable()
     var rates = RateTable()
@@ -42,10 +42,7 @@ package struct AccountTable: ~Copyable {
     /// The keys that have a rate of their own, by their accounts.
     private(set) var overrides = WorkTable<BucketID, Limit>()
     private(set) var hash = KeyedHash(secret: (0, 0))
-    /// The number of counters and blocks of each limit.
-    private var keysByLimit = WorkTable<LimitNumber, Int>()
-    /// The number of each rule's counters whose keys have no name.
-    private(set) var unnamedByLimit = WorkTable<LimitNumber, Int>()
+    private var blocksByLimit = WorkTable<LimitNumber, Int>()
     private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
     /// Allowances, by steady time.
     var loans = OpenLoans()
@@ -53,6 +50,8 @@ package struct AccountTable: ~Copyable {
     var waitingCalls = OpenLoans()
     /// No part of the state: the rules that calls have moved to the log, until the caller takes them.
     package var movedRules: [UInt64] = []
+    /// No part of the state: a cache of rulings.
+    var precedents = WorkTable<Precedent.Case, Precedent>()
     /// No part of the state: it is kept for its memory.
     private var spareRuling: Ruling?
 
@@ -64,6 +63,7 @@ package struct AccountTable: ~Copyable {
     /// Takes the rules in force.
     package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
         self.hash = hash
+        forgetPrecedents()
         (policies, overrides) = (WorkTable(), WorkTable())
         for rule in rules.map(\.rule) where policies[self.hash(ofRule: rule.name)] == nil {
             policies.insert(AccountPolicy(rule), as: self.hash(ofRule: rule.name))
@@ -81,6 +81,11 @@ package struct AccountTable: ~Copyable {
         let (rules, known) = (Set(names.map { hash(ofRule: $0) }), plans)
         known.forEach { id, stored in if rules.contains(stored.rule) { store(nil as StoredPlan?, as: id) } }
         books.forget(rules: rules)
+        keys.changeNames { name in
+            var freed: AccountName = name
+            if rules.contains(name.rule), name.heldUntil == .max { freed.heldUntil = 0 }
+            return freed
+        }
     }
 
     /// Whether ``forgetPlans(ofRules:)`` could free anything.
@@ -110,7 +115,7 @@ package struct AccountTable: ~Copyable {
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12))
         sweep(steps)
-        rates.sweep(steps, from: before.refill.time, to: clock.refill.time)
+        rates.sweep(&keys, from: before.refill.time, to: clock.refill.time)
         if hasChangedRules { followChangedRules() }
         loans.sweep(from: before.steady, to: clock.steady)
         waitingCalls.sweep(from: before.time, to: clock.time)
@@ -126,7 +131,7 @@ package struct AccountTable: ~Copyable {
         while outcomes.count < operations.count {
             // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
             clock.time += 1
-            if outcomes.count % 16 == 0, counters.count + rates.count > 4_096 {
+            if outcomes.count % 16 == 0, keys.isLarge {
                 prefetch(operations.extracting(droppingFirst: outcomes.count))
             }
             let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
@@ -146,13 +151,6 @@ package struct AccountTable: ~Copyable {
 
     /// Makes the changes of a ruling. Its tokens may belong to a `reservation`.
     mutating func store(_ ruling: Ruling, about request: AccountRequest, reservation: UInt64? = nil) {
-        if let rate = ruling.rate, rate.isChanged {
-            var bucket: LoggedBucket = rate.bucket
-            if let reservation, ruling.answer.admitted > 0, rates.hasRoomForPledges {
-                bucket.keepPlace(as: reservation)
-            }
-            rates.store(bucket, as: request.account)
-        }
         var customer: Customer? = request.limits.rule.map {
             Customer(account: request.account, rule: $0, key: request.key)
         }
@@ -161,10 +159,18 @@ package struct AccountTable: ~Copyable {
         ruling.windows.span.forEachInPlace { _, window in
             guard window.isChanged else { return }
             if request.purpose == .reset {
-                store(nil as Counter?, as: window.terms.id)
+                keys.setCounter(window.terms.id, of: request.account, to: nil)
             } else {
                 store(window, of: customer)
             }
+        }
+        // By now a new key has its cell.
+        if let rate = ruling.rate, rate.isChanged {
+            var bucket: LoggedBucket = rate.bucket
+            if let reservation, ruling.answer.admitted > 0, rates.hasRoomForPledges {
+                bucket.keepPlace(as: reservation)
+            }
+            store(bucket, as: request.account)
         }
         books.addCredits(-ruling.paid, to: request.account)
         if ruling.answer.lent > 0, !ruling.windows.isEmpty {
@@ -206,9 +212,13 @@ package struct AccountTable: ~Copyable {
         switch operation {
         case .plain(let commands): return execute(commands, drift: drift)
         case .request(let request):
+            if let followed = followPrecedent(for: request, at: clock) {
+                return .answer(admit(request, as: followed, drift: drift))
+            }
             if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)
+            learn(from: ruling, about: request)
             if ruling.movesRule { move(for: request, reserves: false, at: index) }
             // Under a shadow rule, a refused call passes all the same.
             if ruling.answer.admitted > 0 || request.terms?.need == .optional && ruling.isDecided {
@@ -219,10 +229,8 @@ package struct AccountTable: ~Copyable {
             return .answer(ruling.answer)
         case .putBack(let returned):
             putBack(returned)
-            if var bucket = rates.bucket(of: returned.account, at: clock.refill.time),
-                bucket.endLoan(returned.time, unspent: returned.tokens)
-            {
-                rates.store(bucket, as: returned.account)
+            if var bucket = bucket(of: returned.account), bucket.endLoan(returned.time, unspent: returned.tokens) {
+                store(bucket, as: returned.account)
             }
         case .giveUp(let turn): return .ended(giveUp(turn))
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
@@ -265,38 +273,24 @@ package struct AccountTable: ~Copyable {
     /// Makes a later request to an account faster. With many keys, its cell is in no cache, and the processor can wait
     /// for several at once.
     package func prefetch(_ bucket: borrowing RequestedBucket, _ step: LookUpStep) {
-        guard counters.count > 4_096, bucket.isAccount else { return }
-        counters.prefetch(firstCounter(of: bucket.id, rule: bucket.ruleHash), step)
-    }
-
-    private func firstCounter(of account: BucketID, rule: UInt64) -> BucketID {
-        policies[rule]?.counters.first.map { CounterTerms.id(ofCounter: $0, in: account) } ?? account
+        if bucket.isAccount { keys.prefetch(bucket.id, isOfRule: bucket.ruleHash != 0, step) }
     }
 
     /// The same for the first sixteen operations. All take one step before any takes the next, so their waits overlap.
     @inline(never)
     private func prefetch(_ operations: Span<AccountOperation>) {
-        var (ids, accounts) = (InlineArray<16, BucketID?>(repeating: nil), InlineArray<16, BucketID?>(repeating: nil))
-        let first: Range<Int> = 0..<min(16, operations.count)
-        for i in first {
-            guard case .request(let request) = operations[i] else { continue }
-            ids[i] = request.limits.rule.map { firstCounter(of: request.account, rule: $0) } ?? request.account
-            if ids[i] != request.account { accounts[i] = request.account }
-            counters.prefetch(ids[i]!, .list)
-            rates.prefetch(request.account, .chunk)
-            if let account = accounts[i] { books.names.prefetch(account, .list) }
+        var wanted = InlineArray<16, (account: BucketID, isOfRule: Bool)?>(repeating: nil)
+        operations.extracting(first: 16).forEachInPlace { i, operation in
+            if case .request(let request) = operation { wanted[i] = (request.account, request.limits.rule != nil) }
         }
-        for i in first { if let id = ids[i] { counters.prefetch(id, .chunk) } }
-        for i in first { if let id = ids[i] { counters.prefetch(id, .page) } }
-        // Only a new key needs its name.
-        for i in first where accounts[i] != nil {
-            if counters[ids[i]!] == nil { books.names.prefetch(accounts[i]!, .chunk) } else { accounts[i] = nil }
+        for i in wanted.indices {
+            if let key = wanted[i] { keys.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
         }
-        for i in first { if let account = accounts[i] { books.names.prefetch(account, .page) } }
+        for i in wanted.indices { if let key = wanted[i] { keys.prefetch(key.account, isOfRule: key.isOfRule, .page) } }
     }
 
-    func counter(_ id: BucketID, at clock: ClusterClock) -> Counter? {
-        counters[id].flatMap { $0.isOver(at: clock) ? nil : $0 }
+    func counter(_ id: BucketID, of account: BucketID, at clock: ClusterClock) -> Counter? {
+        keys.counter(id, of: account).flatMap { $0.isOver(at: clock) ? nil : $0 }
     }
 
     func blockedUntil(_ account: BucketID, at clock: ClusterClock) -> Int64? {
@@ -317,53 +311,42 @@ package struct AccountTable: ~Copyable {
     /// Forgets the nodes' batches, because the accounts go to a new cluster.
     package mutating func forgetProposers() { proposers = [] }
 
-    mutating func store(_ counter: Counter?, as id: BucketID) {
-        let old: Counter? = counters.set(id, to: counter)
-        keysByLimit.move(from: old?.limit, to: counter?.limit)
-        unnamedByLimit.move(from: old?.unnamed, to: counter?.unnamed)
-    }
-
     mutating func store(_ plan: StoredPlan?, as account: BucketID) {
         keysByPlan.move(from: plans.set(account, to: plan), to: plan)
     }
 
     mutating func store(_ block: Block?, as account: BucketID) {
-        keysByLimit.move(from: blocks.set(account, to: block)?.limit, to: block?.limit)
+        blocksByLimit.move(from: blocks.set(account, to: block)?.limit, to: block?.limit)
     }
 
     private mutating func sweep(_ steps: Int) {
         let clock: ClusterClock = clock
-        var freed: [(limit: LimitNumber, unnamed: LimitNumber?)] = []
-        counters.sweep(steps, where: { $0.isOver(at: clock) }, removed: { freed.append(($0.limit, $0.unnamed)) })
-        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { freed.append(($0.limit, nil)) })
+        keys.sweep(steps, at: clock)
+        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { blocksByLimit.add(-1, to: $0.limit) })
         plain.sweep(steps, at: clock)
         books.sweep(steps, at: clock)
         ids.sweep(steps, at: clock)
         turns.sweep(steps, at: clock, ids: ids)
-        for (limit, unnamed) in freed {
-            keysByLimit.move(from: limit, to: nil)
-            unnamedByLimit.move(from: unnamed, to: nil)
-        }
     }
 
     // MARK: The budget
 
-    /// What a counter, a name or the like takes at its peak: its cell, and that cell's copy and bytes in a snapshot.
-    package static let bytesPerPlace: Int = 256
+    /// What a customer, a counter or the like counts as: its cell of about 100 bytes, and its bytes in a snapshot.
+    package static let bytesPerPlace: Int = 192
 
-    /// The number of keys whose buckets in the log may not be full.
-    package var bucketCount: Int { rates.count }
-    package var nameCount: Int { books.names.count }
+    /// False if the buckets of all keys in the log are full.
+    package var mayHaveBuckets: Bool { keys.mayHaveBuckets(at: clock.refill.time) }
+    package var nameCount: Int { keys.customers.count }
 
     /// The number of counters, blocks and stored plans that this replica has.
     package var counts: (counters: Int, blocks: Int, plans: Int) {
-        (counters.count + plain.count, blocks.count, plans.count)
+        (keys.counterCount + plain.count, blocks.count, plans.count)
     }
 
     /// The places that are left of `budget`.
     package func free(of budget: Int) -> Int {
-        budget - counters.count - plain.count - blocks.count - plans.count - books.places - turns.count
-            - (ids.count + rates.count) / AccountTable.idsPerPlace
+        budget - keys.places - plain.count - blocks.count - plans.count - books.places - turns.count
+            - ids.count / AccountTable.idsPerPlace
     }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
@@ -372,17 +355,9 @@ package struct AccountTable: ~Copyable {
     package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
         let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
         guard free < budget / 2 else { return free > 0 }
-        let buckets: Int = rates.count(ofRule: limit.isOfCaller ? 0 : limits.rule!) / AccountTable.idsPerPlace
-        return (keysByLimit[limit] ?? 0) * limit.placesPerKey + buckets < 8 * free
-            && (!limit.isOfCaller || free > budget / 64)
-    }
-}
-
-extension WorkTable where Value == Int {
-    /// Counts one thing under another key.
-    fileprivate mutating func move(from old: Key?, to new: Key?) {
-        guard old != new else { return }
-        if let new { add(1, to: new) }
-        if let old { add(-1, to: old) }
+        let taken: Int =
+            keys.places(of: limit, rule: limit.isOfCaller ? 0 : limits.rule!)
+            + (blocksByLimit[limit] ?? 0) * limit.placesPerKey
+        return taken < 8 * free && (!limit.isOfCaller || free > budget / 64)
     }
 }

@@ -63,7 +63,7 @@ struct LimitNumber: Hashable, UnchosenKey, Sendable, BitwiseCopyable {
 
     var bits: UInt64 { UInt64(rawValue) }
     var isOfCaller: Bool { rawValue >> 31 == 0 }
-    /// Its counter, and under a rule its bill and its name.
+    /// The most that a key takes: its counter, and under a rule its bill and its name.
     var placesPerKey: Int { isOfCaller ? 1 : 3 }
 }
 

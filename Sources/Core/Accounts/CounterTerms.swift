@@ -4,6 +4,7 @@ import MillraceLimiterCore
 /// How a request counts in one of its key's counters.
 struct CounterTerms {
     let id: BucketID
+    let account: BucketID
     /// Nil if the window ends at ``fixedEnd``.
     let period: Period?
     private var fixedEnd: Int64 = 0
@@ -21,6 +22,10 @@ struct CounterTerms {
     /// The account's identity is a keyed hash, so this one is as good.
     static func id(of period: Period, in account: BucketID) -> BucketID { id(ofCounter: period.counter, in: account) }
 
+    static func id(of unit: CalendarUnit, in account: BucketID) -> BucketID {
+        id(ofCounter: UInt64(unit.rawValue), in: account)
+    }
+
     static func id(ofCounter counter: UInt64, in account: BucketID) -> BucketID {
         let kind: UInt64 = counter &* 0x9e37_79b9_7f4a_7c15
         return BucketID(high: account.high ^ kind, low: account.low ^ kind << 6)
@@ -28,7 +33,7 @@ struct CounterTerms {
 
     /// The counter of a rule's period.
     init(_ period: Period, quota: Quota?, of account: BucketID, limit: LimitNumber) {
-        id = CounterTerms.id(of: period, in: account)
+        (id, self.account) = (CounterTerms.id(of: period, in: account), account)
         (self.period, tokens, self.limit) = (period, quota?.tokens, limit)
         if quota?.countsRefused == true { options = .countsRefused }
     }
@@ -36,7 +41,7 @@ struct CounterTerms {
     /// The counter of a caller's window.
     init(_ window: CallerWindow, of account: BucketID, clock: ClusterClock) {
         (id, period, tokens, options) = (account, window.end.period, window.tokens, window.options)
-        limit = LimitNumber(.window(window))
+        (self.account, limit) = (account, LimitNumber(.window(window)))
         // The caller's time is that of the wall clocks.
         if case .at(let time) = window.end {
             fixedEnd = abs(clock.offset) < ClockStep.smallest ? time : time.moved(by: clock.offset)

@@ -24,6 +24,8 @@ struct OpenLoans: Sendable {
         set { accounts[account] = newValue }
     }
 
+    func contains(_ account: BucketID) -> Bool { !accounts.isEmpty && accounts.index(forKey: account) != nil }
+
     /// The tokens of an account's loans since `start`; nil if it knows of none.
     func tokens(of account: BucketID, since start: Int64 = 0, at now: Int64) -> Int64? {
         guard !accounts.isEmpty, let known = accounts[account], now < known.until else { return nil }

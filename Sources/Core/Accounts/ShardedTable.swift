@@ -5,15 +5,20 @@ import MillraceLimiterCore
 protocol SortedTable<Value>: Sendable {
     associatedtype Value
 
-    /// Makes room for this many values.
-    mutating func reserve(_ count: Int)
     /// Calls `body` with each identity and value, in ascending order.
     func forEach(_ body: (BucketID, Value) -> Void)
 }
 
+extension BucketID {
+    static var shards: Range<Int> { 0..<64 }
+
+    /// Its part of a ``ShardedTable``.
+    var shard: Int { Int(high >> 58) }
+}
+
 /// A ``PagedTable`` in 64 parts, so that no list of pages gets long. A copy shares its memory.
 struct ShardedTable<Value: Sendable>: SortedTable {
-    private var shards: [PagedTable<Value>] = Array(repeating: PagedTable(commonBits: 6), count: 64)
+    private var shards: [PagedTable<Value>] = Array(repeating: PagedTable(commonBits: 6), count: BucketID.shards.count)
     private(set) var count: Int = 0
     /// The shard that is swept next.
     private var hand: Int = 0
@@ -22,22 +27,25 @@ struct ShardedTable<Value: Sendable>: SortedTable {
     /// Whether the last sweep has removed nothing. Then the next one looks at fewer values.
     private var isClean: Bool = false
 
-    private static func shard(of id: BucketID) -> Int { Int(id.high >> 58) }
     private static var stepsPerShard: Int { 256 }
 
-    subscript(id: BucketID) -> Value? { count > 0 ? shards.span.inPlace(at: Self.shard(of: id)) { $0[id] } : nil }
+    subscript(id: BucketID) -> Value? { count > 0 ? shards.span.inPlace(at: id.shard) { $0[id] } : nil }
+
+    @inline(__always)
+    func contains(_ id: BucketID) -> Bool { count > 0 && shards.span.inPlace(at: id.shard) { $0.contains(id) } }
 
     /// Makes a later look-up faster.
     func prefetch(_ id: BucketID, _ step: LookUpStep = .page) {
-        if count > 4_096 { shards.span.inPlace(at: Self.shard(of: id)) { $0.prefetch(id, step) } }
+        if count > 4_096 { shards.span.inPlace(at: id.shard) { $0.prefetch(id, step) } }
     }
 
+    /// Makes room for this many values.
     mutating func reserve(_ count: Int) { for i in shards.indices { shards[i].reserve(count / shards.count) } }
 
     /// Stores or removes a value, and returns the one that was there.
     @discardableResult
     mutating func set(_ id: BucketID, to value: Value?) -> Value? {
-        let old: Value? = shards[Self.shard(of: id)].set(id, to: value)
+        let old: Value? = shards[id.shard].set(id, to: value)
         count += (value == nil ? 0 : 1) - (old == nil ? 0 : 1)
         return old
     }
@@ -59,10 +67,11 @@ struct ShardedTable<Value: Sendable>: SortedTable {
     }
 
     func forEach(_ body: (BucketID, Value) -> Void) { for shard in shards { shard.forEach(body) } }
+    func forEach(inShard shard: Int, _ body: (BucketID, Value) -> Void) { shards[shard].forEach(body) }
 
     /// See ``PagedTable/scan(after:_:)``.
     func scan(after last: BucketID?, _ body: (BucketID, Value) -> Bool) -> Bool {
-        let first: Int = last.map(Self.shard) ?? 0
+        let first: Int = last?.shard ?? 0
         return (first..<shards.count).allSatisfy { shards[$0].scan(after: $0 == first ? last : nil, body) }
     }
 }

@@ -1,10 +1,10 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
 import Raft
 import TestSupport
 import Testing
 
+@testable import MillraceAccounts
 @testable import MillraceClusterState
 
 /// A rule's move to the log, entry by entry. It refills a token a second, and has a burst of 100.
@@ -183,7 +183,7 @@ struct MoveStateTests {
             }
             let haveSameBytes: Bool = original.snapshot() == copy.snapshot()
             #expect(haveSameBytes, "seed \(seed)")
-            keys += original.accounts.bucketCount
+            keys += original.accounts.keys.otherRates.count
         }
         #expect(keys > FuzzRun.share(of: 100))
     }

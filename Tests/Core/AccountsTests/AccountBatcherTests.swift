@@ -86,7 +86,7 @@ struct AccountBatcherTests {
         let third = node.flush()[0]
         #expect(node.commit(third) == [1])
         var used: [Int64] = []
-        node.ledger.table.counters.forEach { used.append($1.used) }
+        SortedCounters(of: node.ledger.table.keys).forEach { used.append($1.used) }
         #expect(used == [2])
     }
 

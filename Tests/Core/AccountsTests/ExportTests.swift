@@ -232,12 +232,12 @@ struct ExportTests {
         let (names, free) = (ledger.page().keys.count, ledger.table.free(of: 100))
         ledger.wait(80 * day)
         let later = (ledger.page().keys.count, ledger.table.free(of: 100))
-        #expect((names, free) == (1, 64) && later == (0, 100))
+        #expect((names, free) == (1, 55) && later == (0, 100))
     }
 
     @Test func namesOfAnyLengthLastThroughARestartAndThenFreeTheirMemory() throws {
         var ledger = Ledger(api)
-        let keys = [1, 47, 48, 1_000].map { String(repeating: "k", count: $0) }
+        let keys = [1, 39, 40, 1_000].map { String(repeating: "k", count: $0) }
         for key in keys { ledger.take(1, key: key) }
         ledger.wait(33 * day)
         for key in keys.suffix(3) { ledger.take(1, key: key) }

@@ -91,8 +91,8 @@ struct KeyChangeTests {
             keys += 1
         }
         let hasRoom = ledger.table.hasRoom(for: ledger.limits(rule: "other"), pending: 0, budget: 2_700)
-        // A key takes two places, and might take three. All share one bill.
-        #expect(keys == 1_137 && hasRoom)
+        // A key takes two places, and might take three. All share one shape and one bill.
+        #expect(keys == 1_136 && hasRoom)
         var (new, known) = (ledger.request(key: "new"), ledger.request(cost: 0, key: "0"))
         (new.mayOpen, known.mayOpen) = (false, false)
         let answers = [new, known].map { ledger.table.ruling(on: $0, at: ledger.table.clock, drift: .standard).answer }

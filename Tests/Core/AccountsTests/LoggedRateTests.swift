@@ -148,9 +148,9 @@ struct LoggedRateTests {
         log.take(100)
         var request: AccountRequest = log.permit(1)
         request.terms!.maximumWait = hour
-        var bucket: LoggedBucket = log.ledger.table.rates.bucket(of: request.account, at: 0)!
+        var bucket: LoggedBucket = log.ledger.table.bucket(of: request.account)!
         for id in 1..<UInt64(Pledges.maximumPlaces) { bucket.keepPlace(as: id) }
-        log.ledger.table.rates.store(bucket, as: request.account)
+        log.ledger.table.store(bucket, as: request.account)
         #expect((0..<2).map { _ in log.ledger.apply(.request(request)).answer.wait } == [100, nil])
     }
 

@@ -25,14 +25,14 @@ struct RememberedCallTests {
             ledger.take(1, id: "\(i)")
             ledger.wait(4 * second)
         }
-        let early = (ledger.table.hasRoomForID(budget: 64), ledger.table.makingRoomForIDs(budget: 64))
+        let early = (ledger.table.hasRoomForID(budget: 42), ledger.table.makingRoomForIDs(budget: 42))
         #expect(early == (false, nil))
         ledger.wait(80 * second)
         _ = ledger.apply(.readClock)
-        let operation = ledger.table.makingRoomForIDs(budget: 64)
+        let operation = ledger.table.makingRoomForIDs(budget: 42)
         _ = ledger.apply(try #require(operation))
         try ledger.restart()
-        let later = (ledger.table.hasRoomForID(budget: 64), ledger.table.shortenedLifeOfIDs)
+        let later = (ledger.table.hasRoomForID(budget: 42), ledger.table.shortenedLifeOfIDs)
         let (answers, repeated) = (
             [8, 9].map { ledger.take(1, id: "\($0)").refusal }, ledger.apply(.change(grant, by: .unknown))
         )

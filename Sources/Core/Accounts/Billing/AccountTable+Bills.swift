@@ -37,7 +37,7 @@ extension AccountTable {
                 }
             }
         }
-        store(counter, as: terms.id)
+        keys.setCounter(terms.id, of: terms.account, to: counter)
     }
 
     /// Most keys of a plan have the same bill, so it is stored once. Returns false if this one differs.
@@ -89,12 +89,12 @@ extension AccountTable {
     @discardableResult
     mutating func name(_ customer: Customer, usedUntil: UInt32 = 0) -> Bool {
         let (id, rule) = (customer.account, customer.rule)
-        guard knowsCalls, var name = books.name(of: id, at: clock) ?? newName(for: customer) else { return false }
+        guard knowsCalls, var name = keys.name(of: id, at: clock) ?? newName(for: customer) else { return false }
         let plan: StoredPlan? = plans[id]
         if let plan, plan.rule == 0 { store(StoredPlan(plan: plan.plan, rule: rule), as: id) }
         name.heldUntil = plan != nil || books.terms[id] != nil ? .max : UInt32((blockedUntil(id, at: clock) ?? 0) >> 31)
         (name.usedUntil, name.plan) = (max(name.usedUntil, usedUntil), customer.plan ?? name.plan)
-        books.names.set(id, to: clock.isPast(name.keptUntil) ? nil : name)
+        keys.setName(of: id, to: clock.isPast(name.keptUntil) ? nil : name)
         return true
     }
 
@@ -110,7 +110,7 @@ extension AccountTable {
     /// Names an account with all its counters, and puts its present limits on the bills of its open windows.
     mutating func updateBooks(of customer: Customer) {
         guard name(customer), let policy = policies[customer.rule] else { return }
-        let requested: PlanID = customer.plan ?? books.name(of: customer.account, at: clock)?.plan ?? .none
+        let requested: PlanID = customer.plan ?? keys.name(of: customer.account, at: clock)?.plan ?? .none
         let plan: PlanID = tier(of: customer.account, in: policy, requested: requested).tier.id
         for terms in allCounters(of: customer.account, by: .rule(customer.rule, plan: plan)) {
             let window: Window = window(terms, at: clock)
@@ -118,7 +118,7 @@ extension AccountTable {
                 store(window, of: customer)
             } else if var ended = window.stored, ended.stamp == 0, name(customer, usedUntil: ended.keptUntil) {
                 ended.stamp = 1
-                store(ended, as: terms.id)
+                keys.setCounter(terms.id, of: terms.account, to: ended)
             }
         }
     }

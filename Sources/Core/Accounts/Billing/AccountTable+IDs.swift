@@ -63,8 +63,8 @@ extension AccountTable {
 
     // MARK: The budget
 
-    /// So many ids or buckets take one place.
-    static let idsPerPlace: Int = 2
+    /// So many ids take one place. Each has a cell of about 45 bytes.
+    static let idsPerPlace: Int = 3
 
     package var idCount: Int { ids.count }
     /// See ``RememberedCalls/shortenedLife(at:)``.

@@ -13,7 +13,7 @@ extension AccountTable {
         guard let policy = policies[rule] else { return .noSuchRule }
         if let reason = policy.refusal(ofPlan: query.plan, rule: name) { return .refused(reason) }
         var (page, work, last): (KeyPage, Int, BucketID?) = (KeyPage(), 0, query.after?.last)
-        let isAtEnd: Bool = books.names.scan(after: last) { id, name in
+        let isAtEnd: Bool = SortedNames(of: keys).scan(after: last) { id, name in
             guard work < AccountTable.maximumSearched else { return false }
             work += 1
             if name.rule == rule, !clock.isPast(name.keptUntil), name.key.withBytes({ $0.starts(with: query.prefix) }),
@@ -35,7 +35,7 @@ extension AccountTable {
         }
         page.next = isAtEnd ? nil : last.map(KeyQuery.Cursor.init(after:))
         page.isIncomplete =
-            unnamedByLimit[LimitNumber(.rule(rule, plan: .none))] != nil
+            keys.hasUnnamedCounters(of: LimitNumber(.rule(rule, plan: .none)))
             || policy.tiers.contains { keysByPlan[StoredPlan(plan: $0.id, rule: 0)] != nil }
         return .listed(page)
     }

@@ -14,7 +14,7 @@ extension AccountTable {
     mutating func giveUp(_ turn: GivenUpTurn) -> EndedReservation? {
         guard let key = turn.key else {
             if let tokens = turn.tokens, turn.isInLog {
-                rates.update(turn.account, at: clock.refill.time) { $0.takeBack(tokens.rate.cost, of: tokens.rate.id) }
+                updateBucket(of: turn.account) { $0.takeBack(tokens.rate.cost, of: tokens.rate.id) }
                 if let quotas = tokens.quotas { putBack(quotas, returnsWhatItPaid: true) }
                 return undo(tokens, of: turn)
             }

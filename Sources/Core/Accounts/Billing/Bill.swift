@@ -32,7 +32,7 @@ struct Bill: Sendable, BitwiseCopyable {
 }
 
 /// The key behind an account.
-struct AccountName: Sendable {
+struct AccountName: Equatable, Sendable {
     var key: KeyBytes
     var rule: UInt64
     /// The plan that its last counted request has named.

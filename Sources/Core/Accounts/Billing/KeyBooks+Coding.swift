@@ -2,10 +2,11 @@ import MillraceBasics
 import MillraceLimiterCore
 
 extension KeyBooks {
-    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+    /// A snapshot has the names of `keys` among the books.
+    func encode(into writer: inout ByteWriter, namesOf keys: KeyStore, at clock: ClusterClock) {
         writer.write(each: planNames.values.sorted()) { $0.write($1) }
         writer.write(each: zones.keys.sorted()) { $0.write(zones[$1]!) }
-        writer.write(names, where: { !clock.isPast($0.keptUntil) }) { writer, name in
+        writer.write(SortedNames(of: keys), where: { !clock.isPast($0.keptUntil) }) { writer, name in
             writer.write(name.key)
             writer.write(name.rule)
             writer.write(name.plan.rawValue)
@@ -30,7 +31,7 @@ extension KeyBooks {
         }
     }
 
-    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+    mutating func read(from reader: inout ByteReader, namesInto keys: inout KeyStore) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumPlanNames, bytesEach: 5)) {
             let name: String = try reader.readString(limit: Rule.maximumNameLength)
             planNames[PlanID(name: name)] = name
@@ -39,12 +40,16 @@ extension KeyBooks {
             let zone: TimeZoneRules = try reader.readZone()
             zones[zone.name] = zone
         }
-        for _ in 0..<(try reader.readCount(bytesEach: 41, for: &names)) {
-            try names.set(
-                reader.readBucketID(),
+        let names: Int = try reader.readCount(bytesEach: 41)
+        keys.reserve(names: names)
+        for _ in 0..<names {
+            let account: BucketID = try reader.readBucketID()
+            try keys.setName(
+                of: account,
                 to: AccountName(
                     key: reader.readKey(), rule: reader.read(), plan: PlanID(rawValue: reader.read()),
                     usedUntil: reader.read(), heldUntil: reader.read()))
+            keys.gatherCounter(of: account)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 32, for: &terms)) {
             let id: BucketID = try reader.readBucketID()

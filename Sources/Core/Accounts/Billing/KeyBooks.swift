@@ -1,9 +1,8 @@
 import MillraceLimiterCore
 
-/// What the keys of rules have beside their counters, blocks and plans.
+/// What the keys of rules have beside their names, counters, rates, blocks and plans.
 struct KeyBooks: Sendable {
-    /// These two are found by the account, and the next two by the counter. See also ``Counter/sharedBill``.
-    var names = NameTable()
+    /// Terms are found by the account, and bills and slides by the counter. See also ``Counter/sharedBill``.
     var terms: ShardedTable<StoredTerms> = ShardedTable()
     var bills: ShardedTable<Bill> = ShardedTable()
     var slides: ShardedTable<Slide> = ShardedTable()
@@ -18,10 +17,7 @@ struct KeyBooks: Sendable {
     static let maximumPlanNames: Int = 65_536
 
     /// Its part of the budget. Memory counts twice, since a snapshot copies it.
-    var places: Int {
-        names.count + terms.count + bills.count + slides.count
-            + 2 * (allocatedBytes + names.allocatedBytes) / AccountTable.bytesPerPlace
-    }
+    var places: Int { terms.count + bills.count + slides.count + 2 * allocatedBytes / AccountTable.bytesPerPlace }
 
     /// About the size of its encoding, and rather more.
     var expectedBytes: Int { 96 * places }
@@ -30,10 +26,6 @@ struct KeyBooks: Sendable {
         guard var own = terms[account]?.terms else { return nil }
         own.timeZone = own.timeZone.flatMap { zones[$0.name] }
         return own
-    }
-
-    func name(of account: BucketID, at clock: ClusterClock) -> AccountName? {
-        names[account].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
     }
 
     func bill(_ id: BucketID, at clock: ClusterClock) -> Bill? {
@@ -56,7 +48,6 @@ struct KeyBooks: Sendable {
     }
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
-        names.sweep(steps, at: clock)
         slides.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.usage.allocatedBytes }
         bills.sweep(steps, where: { clock.isPast($0.keptUntil) }) { _ in }
     }
@@ -65,22 +56,12 @@ struct KeyBooks: Sendable {
     mutating func forget(rules: Set<UInt64>) {
         let old: KeyBooks = self
         old.terms.forEach { id, own in if rules.contains(own.rule) { store(nil as StoredTerms?, as: id) } }
-        old.names.forEach { id, name in
-            guard rules.contains(name.rule), name.heldUntil == .max, case var freed = name else { return }
-            freed.heldUntil = 0
-            names.set(id, to: freed)
-        }
     }
 
     /// Follows a step of the clock, as the counters do.
     mutating func move(by step: Int64, from clock: ClusterClock) {
         let old: KeyBooks = self
-        func kept(_ time: UInt32) -> UInt32 { max(time, UInt32(clamping: Int64(time) + step >> 31 + 1)) }
-        old.names.forEach { id, known in
-            var name: AccountName = known
-            (name.usedUntil, name.heldUntil) = (kept(name.usedUntil), kept(name.heldUntil))
-            names.set(id, to: clock.isPast(known.keptUntil) ? nil : name)
-        }
+        func kept(_ time: UInt32) -> UInt32 { time.kept(after: step) }
         old.slides.forEach { id, known in
             var slide = Slide(usage: known.usage, length: known.length, keptUntil: kept(known.keptUntil))
             slide.usage.expire(at: clock.time)

@@ -6,7 +6,7 @@ import MillraceLimiterCore
 extension AccountTable {
     mutating func apply(together operations: ArraySlice<AccountOperation>, drift: DriftBound) -> [AccountOutcome] {
         var answers: [AccountAnswer] = []
-        var replaced: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
+        var replaced: [(id: BucketID, account: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
         var renamed: [(account: BucketID, name: AccountName?)] = []
         var paid: [(account: BucketID, credits: Int64)] = []
         for operation in operations {
@@ -17,10 +17,11 @@ extension AccountTable {
                 // A call may name a key twice.
                 if answer.admitted > 0 {
                     for id in ruling.windows.map(\.terms.id) {
-                        replaced.append((id, counters[id], books.bills[id], books.slides[id]))
+                        let counter: Counter? = keys.counter(id, of: request.account)
+                        replaced.append((id, request.account, counter, books.bills[id], books.slides[id]))
                     }
                     // A name that the request brings is for usage that the key had before.
-                    if !ruling.bringsName { renamed.append((request.account, books.names[request.account])) }
+                    if !ruling.bringsName { renamed.append((request.account, keys.storedName(of: request.account))) }
                     if request.cost > 0 { paid.append((request.account, ruling.paid)) }
                     store(ruling, about: request)
                 }
@@ -33,12 +34,12 @@ extension AccountTable {
             for case .request(let request) in operations { remember(request) }
             return answers.map { .answer($0) }
         }
-        for (id, counter, bill, slide) in replaced.reversed() {
-            store(counter, as: id)
+        for (id, account, counter, bill, slide) in replaced.reversed() {
+            keys.setCounter(id, of: account, to: counter)
             books.bills.set(id, to: bill)
             books.store(slide, as: id)
         }
-        for (account, name) in renamed.reversed() { books.names.set(account, to: name) }
+        for (account, name) in renamed.reversed() { keys.setName(of: account, to: name) }
         for (account, credits) in paid { books.addCredits(credits, to: account) }
         if answers.contains(where: \.isRepeat) {
             return answers.map { .answer($0.isRepeat ? $0 : AccountAnswer(.withheld)) }

@@ -113,7 +113,7 @@ extension AccountTable {
     }
 
     mutating func delete(_ key: inout PlainKey) {
-        if key.isWindow { store(nil as Counter?, as: key.id) }
+        if key.isWindow { keys.setCounter(key.id, of: key.id, to: nil) }
         plain.set(key.id, to: nil)
         (key.value, key.isWindow) = (nil, false)
     }

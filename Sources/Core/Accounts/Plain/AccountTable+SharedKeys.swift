@@ -14,7 +14,7 @@ extension AccountTable {
         if let value = plain.value(id, at: clock), !value.isRecalled {
             return PlainKey(id: id, group: group, value: value)
         }
-        guard let window = counter(id, at: clock), clock.time < window.end else {
+        guard let window = counter(id, of: id, at: clock), clock.time < window.end else {
             return PlainKey(id: id, group: group)
         }
         let value = PlainValue(expiry: max(1, window.end / 1_000_000), content: .integer(window.used))
@@ -25,7 +25,7 @@ extension AccountTable {
     mutating func recallAllowances(for commands: [PlainCommand]) -> Bool {
         var waits: Bool = false
         for command in commands {
-            guard let window = counter(command.key, at: clock), window.lentUntil > 0 else { continue }
+            guard let window = counter(command.key, of: command.key, at: clock), window.lentUntil > 0 else { continue }
             let isOpen: Bool = clock.time < window.end
             guard clock.steady < window.lentUntil + (isOpen ? AccountTable.returnMargin : 0) else { continue }
             if case .increment = command.action, !isOpen { waits = true }

@@ -4,6 +4,18 @@ package import MillraceLimiterCore
 // Finds the rate of a request, and keeps the keys at the rates that their rules and plans have now.
 
 extension AccountTable {
+    /// A key's bucket as of the last batch; nil if it is full.
+    func bucket(of account: BucketID) -> LoggedBucket? { rates.bucket(of: account, in: keys, at: clock.refill.time) }
+
+    mutating func store(_ bucket: LoggedBucket?, as account: BucketID) { rates.store(bucket, as: account, in: &keys) }
+
+    /// Changes a key's bucket, unless that is full.
+    mutating func updateBucket(of account: BucketID, _ change: (inout LoggedBucket) -> Void) {
+        guard var bucket = bucket(of: account) else { return }
+        change(&bucket)
+        store(bucket, as: account)
+    }
+
     /// A key's rate under a plan; nil if it has none.
     private func rate(of account: BucketID, in policy: AccountPolicy, tier: AccountPolicy.Tier) -> RateStanding? {
         guard !tier.isUnlimited, let limit = overrides[account] ?? tier.limit else { return nil }
@@ -41,7 +53,7 @@ extension AccountTable {
         let full = RateCell(tat: now, rate: TokenTime(standing.terms), rule: isOwn ? 0 : rule, plan: plan.number)
         return .open(
             RateRuling(
-                rates.bucket(of: request.account, at: now), or: full, under: standing,
+                rates.bucket(of: request.account, in: keys, at: now), or: full, under: standing,
                 inherited: inherited, at: clock.refill))
     }
 
@@ -71,31 +83,34 @@ extension AccountTable {
     package var hasChangedRules: Bool { !rates.changedRules.isEmpty }
 
     mutating func followChangedRules() {
-        let (known, now): (RateTable, Int64) = (rates, clock.refill.time)
+        let rules: Set<UInt64> = rates.changedRules
         rates.changedRules = []
-        known.forEachKey(of: known.changedRules, at: now) { account, cell in
-            var bucket: LoggedBucket = known.bucket(of: account, at: now)!
+        guard keys.mayHaveRates(of: rules) else { return }
+        SortedRates(of: keys).forEach { account, cell in
+            guard cell.keptUntil > clock.refill.time, rules.contains(cell.rule), var bucket = bucket(of: account) else {
+                return
+            }
             follow(&bucket, of: account, plan: cell.plan)
-            if (bucket.cell.rate, bucket.cell.plan) != (cell.rate, cell.plan) { rates.store(bucket, as: account) }
+            if (bucket.cell.rate, bucket.cell.plan) != (cell.rate, cell.plan) { store(bucket, as: account) }
         }
     }
 
     /// Converts a key's bucket to the plan that it has after an operator has stored or removed one.
     mutating func followPlan(_ plan: PlanID, of account: BucketID) {
-        guard var bucket = rates.bucket(of: account, at: clock.refill.time) else { return }
+        guard var bucket = bucket(of: account) else { return }
         follow(&bucket, of: account, plan: plan.number)
         bucket.cell.plan = plan.number
-        rates.store(bucket, as: account)
+        store(bucket, as: account)
     }
 
     /// Fills a key's bucket. While the key may still inherit usage from the owners, a cell must remember the reset.
     mutating func resetRate(of account: BucketID, rule: UInt64) {
-        guard let home = homes[rule], mayInherit(rule) else { return rates.store(nil, as: account) }
+        guard let home = homes[rule], mayInherit(rule) else { return store(nil as LoggedBucket?, as: account) }
         let now: Int64 = clock.refill.time
         var bucket = LoggedBucket(
             RateCell(tat: now, rate: TokenTime(interval: 1, unit: 1), rule: rule, plan: 0), at: now)
         bucket.reset(rememberedUntil: max(home.inheritsUntil, home.awaited == 0 ? 0 : now + Rule.maximumDelay))
-        rates.store(bucket, as: account)
+        store(bucket, as: account)
     }
 
     // MARK: The move
@@ -118,12 +133,12 @@ extension AccountTable {
     package mutating func inherit(_ key: Inheritance) {
         let now: Int64 = clock.refill.time
         let full = RateCell(tat: now, rate: key.rate, rule: key.rule, plan: key.plan)
-        var bucket: LoggedBucket = rates.bucket(of: key.account, at: now) ?? LoggedBucket(full, at: now)
+        var bucket: LoggedBucket = self.bucket(of: key.account) ?? LoggedBucket(full, at: now)
         guard !bucket.cell.wasReset else { return }
         bucket.inherit(key.rate.convert(key.time, to: bucket.cell.rate))
         // Before log format 12, bounds did not name their plans. Such keys are converted at their next use.
         if key.plan != 0 { follow(&bucket, of: key.account, plan: key.plan) }
-        rates.store(bucket, as: key.account)
+        store(bucket, as: key.account)
     }
 
     /// Notes that the log has taken over these rules' keys in one range. For `doubt` more nanoseconds, requests may

@@ -41,22 +41,24 @@ package struct KeyBytes: Hashable, Sendable {
 }
 
 extension KeyBytes {
-    /// A key without a reference: its bytes, or a mark that they are too many.
+    /// A key without a reference: up to 39 bytes and their number, or a mark that they are too many.
     package struct Short: BitwiseCopyable, Sendable {
-        fileprivate var words: Words
+        fileprivate var words: (UInt64, UInt64, UInt64, UInt64, UInt64)
 
-        package var isTooLong: Bool { words.5 == .max }
+        package var isTooLong: Bool { words.4 == .max }
     }
 
     package var short: Short {
-        guard let stored else { return Short(words: words) }
-        guard stored.count < MemoryLayout<Words>.size else { return Short(words: (0, 0, 0, 0, 0, .max)) }
-        return stored.withUnsafeBytes { KeyBytes(copying: $0).short }
+        guard count < MemoryLayout<Short>.size else { return Short(words: (0, 0, 0, 0, .max)) }
+        if let stored { return stored.withUnsafeBytes { KeyBytes(copying: $0).short } }
+        // The last word has nothing but the number of bytes, and the word before it has room for that.
+        return Short(words: (words.0, words.1, words.2, words.3, words.4 | words.5))
     }
 
     /// Nil if the key was too long.
     package init?(_ short: Short) {
         guard !short.isTooLong else { return nil }
-        (words, stored) = (short.words, nil)
+        let (all, lastByte) = (short.words, (UInt64(0xFF) << 56).littleEndian)
+        (words, stored) = ((all.0, all.1, all.2, all.3, all.4 & ~lastByte, all.4 & lastByte), nil)
     }
 }

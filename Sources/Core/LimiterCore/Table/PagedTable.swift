@@ -40,8 +40,8 @@ public struct PagedTable<Value: Sendable>: Sendable {
     /// A page is split when the average one has more values than this. Larger pages would save little memory, and an
     /// insertion moves half of one.
     @inlinable static var valuesPerPage: Int { MemoryLayout<Cell>.stride > 64 ? 16 : 32 }
-    /// A page grows by this many cells at a time. Large ones take long to move.
-    @inlinable static var growth: Int { MemoryLayout<Cell>.stride > 64 ? 8 : 4 }
+    /// A page grows by this many cells at a time.
+    @inlinable static var growth: Int { 4 }
 
     // MARK: Finding
 
@@ -93,6 +93,8 @@ public struct PagedTable<Value: Sendable>: Sendable {
     }
 
     @inlinable public subscript(id: BucketID) -> Value? { used > 0 ? place(of: id).value : nil }
+
+    @inlinable package func contains(_ id: BucketID) -> Bool { self[id] != nil }
 
     /// Makes a later look-up faster. It waits for the steps before `step`, unless they were prefetched.
     @inlinable public func prefetch(_ id: BucketID, _ step: LookUpStep = .page) {

@@ -54,6 +54,9 @@ public struct WorkTable<Key: UnchosenKey, Value> {
         @inline(__always) _modify { yield &self[at: place(of: key)!] }
     }
 
+    /// The key whose value is at a place.
+    @inlinable package func key(at place: Int) -> Key { links[place].key }
+
     /// A copy of a key's value.
     @inlinable public subscript(key: Key) -> Value? { place(of: key).map { self[at: $0] } }
 
@@ -118,5 +121,12 @@ extension WorkTable where Value == Int {
         let place: Int = place(of: key) ?? insert(0, as: key)
         self[at: place] += number
         if self[at: place] == 0 { removeValue(forKey: key) }
+    }
+
+    /// Counts one thing under another key.
+    @inlinable package mutating func move(from old: Key?, to new: Key?) {
+        guard old != new else { return }
+        if let new { add(1, to: new) }
+        if let old { add(-1, to: old) }
     }
 }

@@ -1,0 +1,100 @@
+import MillraceBasics
+import MillraceLimiterCore
+import TestSupport
+import Testing
+
+@testable import MillraceAccounts
+
+/// A usual customer has one cell, and its usual call follows a precedent. Neither may change an answer or a snapshot.
+struct CellTests {
+    @Test func aCustomerWithARateAndAQuotaTakesOneCell() throws {
+        let log = RateLog(rule(rate(), quota(1_000)))
+        log.apply((0..<500).map { .request(log.permit(3, key: "3f2504e0-4f89-11d3-9a0c-0305e82c3\(100 + $0)")) })
+        // One shape and one bill serve all of them.
+        var free: [Int] = [log.ledger.table.free(of: 1_000)]
+        try log.ledger.restart()
+        free.append(log.ledger.table.free(of: 1_000))
+        let counters: Int = log.ledger.table.counts.counters
+        #expect(free == [498, 498] && counters == 500)
+        #expect(MemoryLayout<(BucketID, CustomerCell)>.stride == 88)
+
+        log.wait(80 * day)
+        for _ in 0..<200 { _ = log.ledger.apply(.readClock) }
+        let later = (log.ledger.table.free(of: 1_000), log.ledger.table.counts.counters)
+        #expect(later == (1_000, 0))
+    }
+
+    @Test func aNumberThatOutgrowsItsCellIsKeptWhole() {
+        let log = RateLog(rule(quota(1 << 40)))
+        let used: [Int64] = [1, 1, 1 << 32 - 3, 1, 1, 0].map { log.take($0).windows[0].used }
+        #expect(used == [0, 1, 2, 1 << 32 - 1, 1 << 32, 1 << 32 + 1])
+    }
+
+    @Test func aBucketOutlivesTheCounterInItsCell() {
+        let slow: Limit = try! Limit(tokens: 1, per: day, burst: 10)
+        let log = RateLog(rule(slow, quota(100, .calendar(.minute))))
+        log.take(10)
+        log.wait(2 * day)
+        for _ in 0..<200 { log.apply([]) }
+        #expect(log.takeAll() == 2)
+    }
+
+    private static func rules(_ random: inout SplitMix64) throws -> [Rule] {
+        let unit: CalendarUnit = random.pick([.day, .day, .month])
+        let period: Period = .calendar(unit, startDay: unit == .month ? random.pick([1, 3]) : 1)
+        let plans: [Plan] = try [
+            Plan(name: "pro", limit: rate(20, burst: 200), quotas: [quota(random.pick([900, 5_000]), period)]),
+            Plan(name: "free", isUnlimited: true),
+        ]
+        let own: Quota = try Quota(tokens: 400, per: period, countsRefused: random.below(8) == 0)
+        let limit: Limit = random.pick([rate(), rate(), rate(3, burst: 40), .unlimited])
+        return [rule(limit, own, plans: plans, blockFor: random.pick([nil, nil, 5 * second]))]
+    }
+
+    private static func call(in log: RateLog, key: String, _ random: inout SplitMix64) -> AccountRequest {
+        let plan: String? = random.below(12) == 0 ? random.pick(["pro", "free"]) : key.count % 2 == 0 ? "pro" : nil
+        var request: AccountRequest = log.permit(random.pick([1, 1, 2, 7, 30, 101]), key: key, plan: plan)
+        switch random.below(30) {
+        case 0: request.want = 10
+        case 1: request.terms!.maximumWait = 5 * second
+        case 2: request.purpose = random.pick([.charge, .giveBack])
+        case 3: request.count = 3
+        case 4: request.mayOpen = false
+        case 5: request.key = random.pick([nil, KeyBytes([1])])
+        case 6..<12: request.id = log.ledger.named(1, id: "\(random.below(40))").id
+        default: break
+        }
+        return request
+    }
+
+    /// The log's second replica begins each batch from a snapshot, so it has no precedents, and the two must agree.
+    @Test func precedentsAdmitWhatTheFullRulingAdmits() throws {
+        var followed: (known: Int, new: Int) = (0, 0)
+        for seed in FuzzRun("precedents", usually: 12) {
+            var random = SplitMix64(seed: UInt64(seed))
+            let log = RateLog()
+            log.follow(try CellTests.rules(&random))
+            for step in 0..<300 {
+                // Keys come and go, and some are too long for a cell.
+                let key = String(repeating: "k", count: 25 + step / 12 + random.below(5))
+                switch random.below(60) {
+                case 0: log.follow(try CellTests.rules(&random))
+                case 1: log.wait(random.pick([hour, day - log.ledger.wall % day - second / 2, 20 * day]))
+                case 2..<12: log.wait(random.pick([second / 10, second, 12 * second]))
+                case 12, 13:
+                    let action: KeyRequest.Action = random.pick([
+                        .plan("pro"), .plan(nil), .block(second), .grant(9), .credit(9), .reset,
+                    ])
+                    log.apply([.change(KeyRequest(rule: "api", key: Array(key.utf8), action: action), by: .unknown)])
+                default:
+                    let request: AccountRequest = CellTests.call(in: log, key: key, &random)
+                    if let found = log.ledger.table.followPrecedent(for: request, at: log.ledger.table.clock) {
+                        if found.isNewKey { followed.new += 1 } else { followed.known += 1 }
+                    }
+                    log.ask(request)
+                }
+            }
+        }
+        #expect(followed.known > FuzzRun.share(of: 300) && followed.new > FuzzRun.share(of: 30), "\(followed)")
+    }
+}
