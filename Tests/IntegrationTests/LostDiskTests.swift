@@ -43,6 +43,8 @@ extension SystemTests {
                 #expect(try HTTPCall.send("PUT \(path)", port: first.httpPort, body: #"{"plan":"pro"}"#).status == 200)
                 #expect(try first.client().ask("MR.ACQUIRE", "r", "k", "7").integers?.first == 0)
                 for node in lost { cluster.kill(node) }
+                // A node that still leads would send its log to the new disks, and not have the last copy.
+                try expectStatus("leader none", at: first)
                 for node in lost {
                     try FileManager.default.removeItem(atPath: node.dataFolder)
                     try cluster.start(node)

@@ -12,7 +12,7 @@ extension Mutant {
         Mutant(
             "model.refusal-keeps-tokens",
             "A refused call does not return the tokens of its other rates (statement 1).",
-            .remove("rates.store(key.bucket, as: key.account)", in: accountCalls)),
+            .remove("store(key.bucket, as: key.account)", in: accountCalls)),
         Mutant(
             "model.names-the-shorter-wait",
             "A refusal by a quota or a block ignores the longer wait of the rate (statement 1).",
@@ -96,6 +96,6 @@ extension Mutant {
         Mutant(
             "model.loser-stays-counted",
             "A call that the log refuses for one quota stays counted in its others (statement 1).",
-            .remove("store(counter, as: id)", in: accountCalls)),
+            .remove("keys.setCounter(id, of: key.account, to: counter)", in: accountCalls)),
     ]
 }

@@ -33,7 +33,7 @@ extension Mutant {
         Mutant(
             "quotas.snapshot-forgets-usage",
             "A replica that is read from a snapshot has no counters.",
-            .remove("store(counter, as: id)", in: accountImage)),
+            .remove("keys.setCounter(id, of: id, to: counter)", in: accountImage)),
     ]
 
     // MARK: - When windows begin and end
