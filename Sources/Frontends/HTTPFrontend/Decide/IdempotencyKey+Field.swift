@@ -11,8 +11,7 @@ extension IdempotencyKey {
         guard let text = values.first else { return nil }
         let remedy: String = "send one id of 1 to \(IdempotencyKey.maximumBytes) bytes, such as a UUID"
         guard values.count == 1 else { throw .malformed("'Idempotency-Key' is given twice", remedy: remedy) }
-        // The decoder has replaced the invalid bytes, so different ids would look the same.
-        guard !text.unicodeScalars.contains("\u{FFFD}") else {
+        guard IdempotencyKey.wasValidUTF8(text) else {
             throw .malformed("'Idempotency-Key' is not valid UTF-8", remedy: remedy)
         }
         guard let key = IdempotencyKey(field: text) else {
@@ -23,4 +22,7 @@ extension IdempotencyKey {
 
     /// The key in a field's value. The parameters of a quoted id do not count, so `"abc";x=1` is `"abc"`.
     init?(field text: String) { self.init(StructuredString.withoutParameters(text) ?? text) }
+
+    /// Whether a field's bytes were valid UTF-8. The decoder replaces others, so different ids would look the same.
+    static func wasValidUTF8(_ text: String) -> Bool { !text.unicodeScalars.contains("\u{FFFD}") }
 }

@@ -54,7 +54,8 @@ struct PlainRequest {
         case 13 where name.isField("authorization"): return PlainRequest.set(&authorization, value)
         case 14 where name.isField("content-length"): return PlainRequest.set(&length, Int(value))
         case 15 where check == nil && name.isField("idempotency-key"):
-            return value.utf8.allSatisfy { (0x21...0x7E).contains($0) }
+            // Hummingbird gets a repaired copy of an invalid value, which would be another id.
+            return HTTPField.isValidValue(value) && IdempotencyKey.wasValidUTF8(value)
                 && PlainRequest.set(&idempotencyKey, IdempotencyKey(field: value))
         case 17: return !name.isField("transfer-encoding")
         default: return true
