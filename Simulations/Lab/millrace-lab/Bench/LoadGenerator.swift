@@ -192,14 +192,11 @@ struct AnswerCounter {
             } else {
                 header.append(bytes[i])
                 i += 1
-                guard header.count >= 4, header.suffix(4).elementsEqual("\r\n\r\n".utf8) else { continue }
-                let text = String(decoding: header, as: UTF8.self).lowercased()
-                bodyLeft =
-                    text.split(separator: "\r\n").lazy.compactMap { line in
-                        line.hasPrefix("content-length:")
-                            ? Int(line.dropFirst(15).trimmingCharacters(in: .whitespaces)) : nil
-                    }.first ?? 0
-                if !text.hasPrefix("http/1.1 200"), !text.hasPrefix("http/1.1 429") { errors += 1 }
+                guard header.last == UInt8(ascii: "\n"), header.suffix(4).elementsEqual("\r\n\r\n".utf8) else {
+                    continue
+                }
+                bodyLeft = contentLength
+                if !header.starts(with: "HTTP/1.1 200".utf8), !header.starts(with: "HTTP/1.1 429".utf8) { errors += 1 }
                 header.removeAll(keepingCapacity: true)
                 isInBody = true
             }
@@ -209,6 +206,17 @@ struct AnswerCounter {
             }
         }
         return answers
+    }
+
+    /// The length that the header gives, or 0. It compares bytes, since the load shares its cores with the servers.
+    private var contentLength: Int {
+        let name: String.UTF8View = "content-length:".utf8
+        // The bit makes letters lower case, and the hyphen and the colon have it already.
+        let line: ArraySlice<UInt8>? = header.split(separator: UInt8(ascii: "\n")).first {
+            $0.starts(with: name) { $0 | 0x20 == $1 }
+        }
+        let digits: [UInt8] = line?.dropFirst(name.count).filter { $0 > UInt8(ascii: " ") } ?? []
+        return max(0, Int(String(decoding: digits, as: UTF8.self)) ?? 0)
     }
 }
 
