@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import MillraceAdminAPI
 import MillraceCommandLineSupport
 import MillraceServer
 
@@ -16,14 +17,31 @@ extension Bench {
 
         /// The nodes that get the load.
         enum Driven: String, CaseIterable, ExpressibleByArgument {
-            case one, spread
+            case one, leader, spread
+
+            var title: String {
+                switch self {
+                case .one: "one node"
+                case .leader: "at the leader"
+                case .spread: "spread"
+                }
+            }
+
+            /// The node for each of the three processes of the load.
+            func nodes(leader: Int) -> [Int] {
+                switch self {
+                case .one: [1, 1, 1]
+                case .leader: [leader, leader, leader]
+                case .spread: [1, 2, 3]
+                }
+            }
         }
 
         @Option(parsing: .upToNextOption, help: "The loads to measure, with spaces between them. \(IncrexLoad.legend).")
         var rows: [IncrexLoad] = IncrexLoad.allCases
 
-        @Option(parsing: .upToNextOption, help: "Whether one node gets the load, or all three.")
-        var driven: [Driven] = Driven.allCases
+        @Option(parsing: .upToNextOption, help: "Whether the first node gets the load, the leader, or all three.")
+        var driven: [Driven] = [.one, .spread]
 
         @Option(parsing: .upToNextOption, help: "How many commands a connection sends before it waits.")
         var depths: [Int] = [1, 16]
@@ -76,11 +94,12 @@ extension Bench {
                 let folder: URL = try RedisPeer.folder(of: redis)
                 var faults: [String] = []
                 for row in rows {
-                    for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } }) {
-                        let title: String = "\(row.title), \(driven == .one ? "one node" : "spread"), \(depth) deep"
+                    for (driven, depth) in driven.flatMap({ driven in depths.map { (driven, $0) } })
+                    where depth == 1 || row.hasPipelines {
+                        let title: String = "\(row.title), \(driven.title), \(depth) deep"
                         let measured: [Contender] = try await BenchProcesses.with { processes in
                             var contenders: [Contender] = try await start(row, driven, redis: folder, in: processes)
-                            measure(&contenders, keys: row.keys, depth: depth, redis: folder, title: title)
+                            await measure(&contenders, keys: row.keys, depth: depth, redis: folder, title: title)
                             return contenders
                         }
                         say(Increx.table(title, measured))
@@ -105,14 +124,12 @@ extension Bench.Increx {
     {
         let millrace: URL = program.map { URL(filePath: $0) } ?? MillraceCommandLineSupport.program("millrace")
         let counter: AllocationCounter? = allocations == nil ? nil : try AllocationCounter(in: owner.folder)
-        let rules: URL = owner.folder.appending(path: "rules.yaml")
-        try row.rule.map { "rules: [{name: bench, \($0)}]" }?.write(to: rules, atomically: false, encoding: .utf8)
+        let options: [String] = try row.nodeOptions(in: owner.folder)
         func cluster(_ name: String, of program: URL) async throws -> Contender {
             let nodes = try NodeProcesses(
-                program, in: owner, options: row.rule == nil ? [] : ["--rules", rules.path],
-                environment: counter?.environment ?? [:])
-            try await nodes.settled()
-            let ports: [Int] = (1...3).map { nodes.respPort(of: driven == .one ? 1 : $0) }
+                program, in: owner, options: options, environment: counter?.environment ?? [:])
+            let leader: Int = try await nodes.settled().leader ?? 1
+            let ports: [Int] = driven.nodes(leader: leader).map(row == .http ? nodes.httpPort : nodes.respPort)
             return Contender(
                 name, servers: Array(nodes.processes.values), ports: ports, command: row.throttle, counter: counter)
         }
@@ -136,7 +153,7 @@ extension Bench.Increx {
         return row == .hot || row == .slow ? contenders : contenders.dropLast()
     }
 
-    private func measure(_ contenders: inout [Contender], keys: Int, depth: Int, redis: URL, title: String) {
+    private func measure(_ contenders: inout [Contender], keys: Int, depth: Int, redis: URL, title: String) async {
         let benchmark = InstalledProgram(at: redis.appending(path: "redis-benchmark"))
         for round in 0..<rounds {
             Bench.tell(title, round: round, of: rounds)
@@ -145,9 +162,9 @@ extension Bench.Increx {
                 let isRedis: Bool = contenders[i].name.hasPrefix("Redis")
                 let leadIns: [Double] = round > 0 ? [] : isRedis ? [0.3] : [0.3, warmUp].filter { $0 > 0 }
                 for lead in leadIns {
-                    contenders[i].run(benchmark, keys: keys, depth: depth, seconds: lead, counts: false)
+                    await contenders[i].run(benchmark, keys: keys, depth: depth, seconds: lead, counts: false)
                 }
-                contenders[i].run(benchmark, keys: keys, depth: depth, seconds: seconds, counts: true)
+                await contenders[i].run(benchmark, keys: keys, depth: depth, seconds: seconds, counts: true)
             }
         }
     }
@@ -161,9 +178,10 @@ extension Bench.Increx {
                 let ratios: [Double] = zip(contender.samples, contenders[0].samples).map { figure($0) / figure($1) }
                 return String(format: format + " %5.2fx", median(contender.samples.map(figure)), median(ratios))
             }
+            let p99: String = contender.samples.contains { $0.p99.isNaN } ? "" : column("    p99 %6.2f ms") { $0.p99 }
             return name + column("%7.1fk/s") { $0.perSecond / 1e3 }
                 + column("    processor %6.1f us") { $0.processorTime }
-                + column("    p99 %6.2f ms") { $0.p99 }
+                + p99
                 + (contender.counter == nil
                     ? "" : String(format: "    allocations %5.2f", median(contender.samples.map(\.allocations))))
         }
