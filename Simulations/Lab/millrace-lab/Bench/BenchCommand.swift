@@ -17,7 +17,8 @@ struct Bench: AsyncParsableCommand {
             does not update the measurements.) All load goes to 127.0.0.1 and ends by itself.
             """,
         subcommands: [
-            Local.self, RESP.self, Increx.self, Keys.self, Regions.self, HTTP.self, GRPC.self, Bounds.self,
+            Local.self, RESP.self, Increx.self, Keys.self, Customers.self, Regions.self, HTTP.self, GRPC.self,
+            Bounds.self,
             Failover.self, Idle.self, Billing.self,
             Client.self,
         ])

@@ -85,12 +85,7 @@ extension Bench.Keys {
                 rates.append(try Contender.figures(output).perSecond)
                 keys += count
             }
-            // A snapshot may be under way. Its memory counts as the peak.
-            var least: [Double] = servers.map { _ in .infinity }
-            for _ in 0..<10 {
-                sleep(1)
-                least = try zip(least, servers).map { min($0, try $1.memory().now) }
-            }
+            let least: [Double] = try Process.restingMemory(of: servers, seconds: 10)
             let peaks: [Double] = try servers.map { try $0.memory().peak }
             return Level(
                 bytesPerKey: zip(least, empty).map(-).max()! / Double(keys),

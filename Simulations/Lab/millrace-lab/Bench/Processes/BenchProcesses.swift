@@ -79,6 +79,17 @@ extension Process {
         return (bytes("VmRSS:"), bytes("VmHWM:"))
     }
 
+    /// The least resident memory of each server within the next `seconds`, in bytes. A snapshot may be under way, and
+    /// its memory counts only for the peak.
+    static func restingMemory(of servers: [Process], seconds: Int) throws -> [Double] {
+        var least: [Double] = servers.map { _ in .infinity }
+        for _ in 0..<seconds {
+            sleep(1)
+            least = try zip(least, servers).map { min($0, try $1.memory().now) }
+        }
+        return least
+    }
+
     /// The processor time that it and its finished children have used, in seconds.
     func processorTime() throws -> Double {
         try checkRunning()
