@@ -47,12 +47,14 @@ final class BenchNodes {
         try wait(2_000_000_000)
     }
 
-    /// Makes a call at one of the nodes, as a front end does. The runtime gets it with the next ``wait(_:)``.
+    /// Makes a call at one of the nodes, as the Redis port does. The runtime gets it with the next ``wait(_:)``.
     func call(at index: Int, _ make: (RuleDirectory) -> Call) {
         let node: Node = nodes[index % nodes.count]
         switch node.runtime.store.submit(make(node.directory!), drift: node.directory!.drift, now: now) {
         case .answered(let answer): count(answer.decision)
-        case .pending(let request): node.requests.append(request)
+        case .pending(var request):
+            request.isBrief = true
+            node.requests.append(request)
         }
     }
 

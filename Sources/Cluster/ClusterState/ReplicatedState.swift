@@ -127,7 +127,9 @@ public struct ReplicatedState: ~Copyable {
     // MARK: Applying
 
     /// Applies the next entry. Entries must be committed, and must come in order, each once.
-    public mutating func apply(_ command: Command, at index: LogIndex) -> [Effect] {
+    ///
+    /// With the `process` that has this replica, the answers to the calls of other processes may be left out.
+    public mutating func apply(_ command: Command, at index: LogIndex, in process: NodeProcessID? = nil) -> [Effect] {
         precondition(index > applied, "entry \(index) after entry \(applied)")
         applied = index
         switch command {
@@ -156,7 +158,8 @@ public struct ReplicatedState: ~Copyable {
             return apply(format3: changes, request, at: index)
         case .accounts(let batch):
             guard format >= .keys else { return [] }
-            let outcomes: [AccountOutcome]? = accounts.apply(batch, at: index, drift: parameters.drift)
+            let outcomes: [AccountOutcome]? = accounts.apply(
+                batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
             let moved: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
             return outcomes.map { moved + [.accounts($0)] } ?? moved

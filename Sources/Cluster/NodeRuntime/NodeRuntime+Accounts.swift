@@ -134,19 +134,20 @@ extension NodeRuntime {
     }
 
     mutating func submit(_ asked: consuming AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
-        var operation: AccountOperation = asked
-        guard state.format >= .rates || state.format >= .keys && !operation.concernsRate else {
+        guard state.format >= .rates || state.format >= .keys && !asked.concernsRate else {
             return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now)
         }
-        if case .request(var request) = operation, request.terms != nil {
+        let outcome: AccountOutcome?
+        switch consume asked {
+        case .request(var request):
             addInheritance(to: &request, now: now)
-            operation = .request(request)
+            outcome = accountBatcher.submit(
+                &request, for: caller, table: state.accounts, context: accountContext, now: now)
+        case let other:
+            outcome = accountBatcher.submit(
+                other, for: caller, table: state.accounts, context: accountContext, now: now)
         }
-        if let outcome = accountBatcher.submit(
-            operation, for: caller, table: state.accounts, context: accountContext, now: now)
-        {
-            deliver(outcome, to: caller, now: now)
-        }
+        if let outcome { deliver(outcome, to: caller, now: now) }
     }
 
     private var accountContext: AccountBatcher.Context {

@@ -141,7 +141,7 @@ extension NodeRuntime {
         }
         pendingProposals.applied(command)
         if case .outage(_, _, let isCertain, let request) = command { noteOutage(of: request, isCertain: isCertain) }
-        let effects = state.apply(command, at: entry.index)
+        let effects = state.apply(command, at: entry.index, in: owner.processID)
         if case .accounts(let batch) = command { noteBatch(batch, term: entry.term, now: now) }
         owner.applied(effects, state: state, now: now)
         holder.applied(effects, state: state, now: now)

@@ -120,11 +120,7 @@ package struct AccountBatcher: Sendable {
         now: ClockTime
     ) -> AccountOutcome? {
         if case .request(var request) = operation {
-            if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
-            return add(
-                Pending(
-                    operation: .request(request), caller: caller, since: now,
-                    places: ruling.isNew && request.mayOpen ? request.places : 0, account: request.account))
+            return submit(&request, for: caller, table: table, context: context, now: now)
         }
         var (operation, places): (AccountOperation, Int) = (table.knowsCalls ? operation : operation.inFormat11, 0)
         switch operation {
@@ -143,6 +139,18 @@ package struct AccountBatcher: Sendable {
         }
         return add(
             Pending(operation: operation, caller: caller, since: now, places: places, account: operation.account))
+    }
+
+    /// The same for a request, which is too large to be copied at each step.
+    package mutating func submit(
+        _ request: inout AccountRequest, for caller: Caller, table: borrowing AccountTable, context: Context,
+        now: ClockTime
+    ) -> AccountOutcome? {
+        if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
+        return add(
+            Pending(
+                operation: .request(request), caller: caller, since: now,
+                places: ruling.isNew && request.mayOpen ? request.places : 0, account: request.account))
     }
 
     /// Answers a request from the replica. If only the log can, it readies the request for that, and returns nil.

@@ -230,13 +230,11 @@ extension ByteReader {
 
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
-        case let kind where RequestParts.areValid(kind): return .request(try readRequest(kind: kind))
+        case let kind where RequestParts.areValid(kind): return .request(try readRequest(kind: kind, terms: nil))
         case 15:
             let (terms, kind): (CallTerms, UInt8) = (try CallTerms(from: &self), try read())
             guard RequestParts.areValid(kind) else { throw DecodingFailure("the terms of a call without its request") }
-            var request: AccountRequest = try readRequest(kind: kind)
-            request.terms = terms
-            return .request(request)
+            return .request(try readRequest(kind: kind, terms: terms))
         case let kind where kind == 2 || kind == 13: return .putBack(try readReturn(kind: kind))
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
@@ -256,7 +254,8 @@ extension ByteReader {
         }
     }
 
-    private mutating func readRequest(kind: UInt8) throws(DecodingFailure) -> AccountRequest {
+    @inline(__always)
+    private mutating func readRequest(kind: UInt8, terms: CallTerms?) throws(DecodingFailure) -> AccountRequest {
         let (account, limits) = (try readBucketID(), try readAccountLimits())
         guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
         let mayDrain: Bool = try readBool()
@@ -265,7 +264,7 @@ extension ByteReader {
             count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
         (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
         let parts = RequestParts(rawValue: kind)
-        request.needsLog = parts.contains(.needsLog)
+        (request.needsLog, request.terms) = (parts.contains(.needsLog), terms)
         if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
         if parts.contains(.key) { request.key = try readKey() }
         if parts.contains(.id) { request.id = try CallID(from: &self) }

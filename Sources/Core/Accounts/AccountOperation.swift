@@ -232,4 +232,6 @@ public enum AccountOutcome: Hashable, Sendable {
     indirect case ended(EndedReservation?)
     /// To plain commands that were executed, one for each.
     case plain([PlainResult])
+    /// To a request of another node. Only that node needs the answer.
+    case unheard
 }

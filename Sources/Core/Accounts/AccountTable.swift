@@ -106,8 +106,11 @@ package struct AccountTable: ~Copyable {
 
     // MARK: Applying
 
-    /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count.
-    package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound) -> [AccountOutcome]? {
+    /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count. Unless the
+    /// batch `isAnswered` here, outcomes may be ``AccountOutcome/unheard``.
+    package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound, isAnswered: Bool = true)
+        -> [AccountOutcome]?
+    {
         let before: ClusterClock = clock
         if knowsCalls { clock.advance(by: batch.clock, withRates: knowsRates) } else { clock.follow(batch.clock) }
         if knowsCalls { closing.follow(from: before, to: clock) }
@@ -133,6 +136,13 @@ package struct AccountTable: ~Copyable {
             clock.time += 1
             if outcomes.count % 16 == 0, keys.isLarge {
                 prefetch(operations.extracting(droppingFirst: outcomes.count))
+            }
+            if case .request(let request) = operations[outcomes.count], request.call == 0,
+                let followed = followPrecedent(for: request, at: clock)
+            {
+                admit(request, as: followed, drift: drift)
+                outcomes.append(isAnswered ? .answer(answer(to: request, as: followed)) : .unheard)
+                continue
             }
             let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
             if call == 0 {
@@ -212,9 +222,6 @@ package struct AccountTable: ~Copyable {
         switch operation {
         case .plain(let commands): return execute(commands, drift: drift)
         case .request(let request):
-            if let followed = followPrecedent(for: request, at: clock) {
-                return .answer(admit(request, as: followed, drift: drift))
-            }
             if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
             store(ruling, about: request)

@@ -60,18 +60,31 @@ public struct ByteReader: Sendable {
         DecodingFailure("\(count) bytes expected at offset \(consumed), \(remaining) left")
     }
 
-    @inlinable public mutating func readBool() throws(DecodingFailure) -> Bool {
-        switch try read(UInt8.self) {
-        case 0: return false
-        case 1: return true
-        case let other: throw DecodingFailure("a flag of 0 or 1 expected at offset \(consumed - 1), found \(other)")
-        }
+    @inlinable @inline(__always)
+    public mutating func readBool() throws(DecodingFailure) -> Bool {
+        let byte: UInt8 = try read()
+        guard byte <= 1 else { throw noFlag(byte) }
+        return byte == 1
+    }
+
+    @usableFromInline func noFlag(_ byte: UInt8) -> DecodingFailure {
+        DecodingFailure("a flag of 0 or 1 expected at offset \(consumed - 1), found \(byte)")
     }
 
     @inlinable public mutating func read(rawCount count: Int) throws(DecodingFailure) -> ArraySlice<UInt8> {
         guard count >= 0, count <= remaining else { throw shortage(of: count) }
         defer { position += count }
         return bytes[position..<position + count]
+    }
+
+    /// The same without a slice, whose reference would have to be counted.
+    @inlinable @inline(__always)
+    package mutating func read<Result>(rawCount count: Int, _ body: (UnsafeRawBufferPointer) -> Result)
+        throws(DecodingFailure) -> Result
+    {
+        guard count >= 0, count <= remaining else { throw shortage(of: count) }
+        defer { position += count }
+        return bytes.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[consumed..<consumed + count])) }
     }
 
     /// Reads a `UInt32` count and then that many bytes.

@@ -2,7 +2,12 @@
 
 extension ByteWriter {
     /// Writes a number that is not negative.
+    @inlinable @inline(__always)
     package mutating func write(varying number: Int64) {
+        if (0..<0x80).contains(number) { write(UInt8(number)) } else { write(long: number) }
+    }
+
+    @usableFromInline mutating func write(long number: Int64) {
         precondition(number >= 0, "\(number) is negative")
         var rest: Int64 = number
         while rest >= 0x80 {
@@ -15,7 +20,15 @@ extension ByteWriter {
 
 extension ByteReader {
     /// Reads a number from 0 to `maximum`.
+    @inlinable @inline(__always)
     package mutating func readVarying(upTo maximum: Int64 = .max) throws(DecodingFailure) -> Int64 {
+        let first = Int64(try read(UInt8.self))
+        if first < 0x80, first <= maximum { return first }
+        position -= 1
+        return try readLong(upTo: maximum)
+    }
+
+    @usableFromInline mutating func readLong(upTo maximum: Int64) throws(DecodingFailure) -> Int64 {
         var number: Int64 = 0
         for shift in stride(from: 0, to: 63, by: 7) {
             let byte: UInt8 = try read()

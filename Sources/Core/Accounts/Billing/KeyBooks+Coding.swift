@@ -117,7 +117,7 @@ extension ByteReader {
     }
 
     mutating func readKey() throws(DecodingFailure) -> KeyBytes {
-        try read(rawCount: Int(try readVarying())).withUnsafeBytes { KeyBytes(copying: $0) }
+        try read(rawCount: Int(try readVarying())) { KeyBytes(copying: $0) }
     }
 
     mutating func readKeyTerms() throws(DecodingFailure) -> KeyTerms {

@@ -5,8 +5,7 @@ import MillraceLimiterCore
 extension AccountTable {
     /// A call that a precedent admits.
     struct Followed {
-        /// The place of the precedent.
-        fileprivate let place: Int
+        fileprivate let precedent: Precedent
         /// The key's cell before and after the call.
         fileprivate let before: CustomerCell
         fileprivate let after: CustomerCell
@@ -30,65 +29,66 @@ extension AccountTable {
 
     /// What a precedent says about a request; nil if the request needs the full ruling.
     func followPrecedent(for request: borrowing AccountRequest, at clock: ClusterClock) -> Followed? {
-        guard let usual = usualCase(of: request), let place = precedents.place(of: usual),
+        guard let usual = usualCase(of: request), let precedent = precedents[usual],
             case let known = keys.customers.cells[request.account],
-            let before = known ?? newCell(for: request, rule: usual.rule, byPrecedent: place, at: clock),
-            before.shape == precedents[at: place].shape,
-            let after = precedents[at: place].cell(before, after: request.cost, by: request.terms!.priority, at: clock)
+            let before = known ?? newCell(for: request, rule: usual.rule, by: precedent, at: clock),
+            before.shape == precedent.shape,
+            let after = precedent.cell(before, after: request.cost, by: request.terms!.priority, at: clock)
         else { return nil }
         if let call = request.id {
-            guard call.use == .record, ids.entry(identity(of: call.key, in: request.account), at: clock) == nil else {
+            guard call.use == .record, call.reservation == 0,
+                ids.entry(identity(of: call.key, in: request.account), at: clock) == nil
+            else {
                 return nil
             }
         }
-        return Followed(place: place, before: before, after: after, isNewKey: known == nil)
+        return Followed(precedent: precedent, before: before, after: after, isNewKey: known == nil)
     }
 
     /// The cell of a key that has nothing at all yet; nil for any other key.
     private func newCell(
-        for request: borrowing AccountRequest, rule: UInt64, byPrecedent place: Int, at clock: ClusterClock
+        for request: borrowing AccountRequest, rule: UInt64, by precedent: Precedent, at clock: ClusterClock
     ) -> CustomerCell? {
-        let id: BucketID = CounterTerms.id(of: precedents[at: place].unit, in: request.account)
-        guard precedents[at: place].opensKeys, request.mayOpen, !keys.otherCounters.contains(id),
+        let id: BucketID = CounterTerms.id(of: precedent.unit, in: request.account)
+        guard precedent.opensKeys, request.mayOpen, !keys.otherCounters.contains(id),
             !keys.otherRates.contains(request.account), !books.bills.contains(id), let key = request.key,
             key.withBytes({ account(of: $0.bytes, rule: rule) }) == request.account
         else { return nil }
         return CustomerCell(
-            key: key.short, shape: precedents[at: place].shape, usedUntil: precedents[at: place].keptUntil,
-            start: clock.time)
+            key: key.short, shape: precedent.shape, usedUntil: precedent.keptUntil, start: clock.time)
     }
 
-    /// Counts a call that a precedent admits, and returns its answer.
-    mutating func admit(_ request: borrowing AccountRequest, as followed: Followed, drift: DriftBound) -> AccountAnswer
-    {
-        var answer: AccountAnswer = precedents[at: followed.place].answer(
-            to: request.cost, from: followed.before, at: clock)
-        assert(answer == ruling(on: request, at: clock, drift: drift).answer, "a precedent differs from the ruling")
+    /// Counts a call that a precedent admits.
+    mutating func admit(_ request: borrowing AccountRequest, as followed: Followed, drift: DriftBound) {
+        assert(
+            answer(to: request, as: followed) == ruling(on: request, at: clock, drift: drift).answer,
+            "a precedent differs from the ruling")
         if followed.isNewKey {
             keys.customers.add(
                 followed.after, as: request.account, key: request.key!, limit: LimitNumber(request.limits))
         } else {
             keys.customers.replace(followed.after, as: request.account)
         }
-        if request.id != nil { answer.firstResult = remember(request) }
-        return answer
+        if request.id != nil { remember(request) }
+    }
+
+    func answer(to request: borrowing AccountRequest, as followed: Followed) -> AccountAnswer {
+        followed.precedent.answer(to: request.cost, from: followed.before, at: clock)
     }
 
     /// Keeps a ruling that was just stored as a precedent, if it can be one.
     mutating func learn(from ruling: Ruling, about request: AccountRequest) {
-        guard let usual = usualCase(of: request), request.id == nil || !ruling.windows.contains(where: \.isSpared),
-            !mayInherit(usual.rule), let open = keys.customers[request.account],
-            var new = Precedent(ruling, leaving: open, of: request.account)
+        guard let usual = usualCase(of: request), let window = ruling.windows.first, !window.isSpared,
+            !mayInherit(usual.rule), let open = keys.customers[request.account]
         else { return }
-        if books.bills.contains(ruling.windows[0].terms.id) || open.shape.name?.plan != usual.requested {
-            new.opensKeys = false
-        }
+        let old: Precedent? = precedents[usual]
+        let opensKeys: Bool =
+            old?.shape == open.cell.shape && old?.opensKeys == true
+            || window.stored == nil && usual.stored == nil && !books.bills.contains(window.terms.id)
+        guard let new = Precedent(ruling, leaving: open, of: request.account, opensKeys: opensKeys) else { return }
         if precedents.count >= AccountTable.maximumPrecedents { forgetPrecedents() }
         keys.customers.hold(shape: new.shape)
-        if let old = precedents.removeValue(forKey: usual) {
-            if old.shape == new.shape, old.opensKeys { new.opensKeys = true }
-            keys.customers.letGo(shape: old.shape)
-        }
+        if let old = precedents.removeValue(forKey: usual) { keys.customers.letGo(shape: old.shape) }
         precedents.insert(new, as: usual)
     }
 

@@ -7,7 +7,7 @@ import MillraceLimiterCore
 /// the burst. A precedent only ever admits. Every refusal, loan and turn gets the full ruling.
 ///
 /// Precedents are a cache, and no part of the state. Debug builds compare each of their answers with the full ruling.
-struct Precedent: Sendable {
+final class Precedent: Sendable {
     /// The calls that one precedent is for.
     struct Case: UnchosenKey {
         let rule: UInt64
@@ -23,7 +23,7 @@ struct Precedent: Sendable {
     /// The ``Counter/keptUntil`` of its window.
     let keptUntil: UInt32
     /// Whether the call has shown that a new key gets this shape, and shares its bill.
-    var opensKeys: Bool
+    let opensKeys: Bool
     private let answer: AccountAnswer
     private let quota: Int64
     /// It holds before this time. Nearer to the window's end, answers have a shorter life.
@@ -31,7 +31,7 @@ struct Precedent: Sendable {
     private let rate: BucketTerms?
 
     /// Nil unless the ruling has admitted its call under one plain quota of the calendar, and left a usual cell.
-    init?(_ ruling: AccountTable.Ruling, leaving open: CustomerCells.Open, of account: BucketID) {
+    init?(_ ruling: AccountTable.Ruling, leaving open: CustomerCells.Open, of account: BucketID, opensKeys: Bool) {
         guard ruling.answer.admitted == 1, ruling.answer.life == AccountAnswer.maximumLife,
             ruling.answer.borrowed == 0, ruling.answer.rate?.dueIn ?? 0 == 0, ruling.windows.count == 1,
             ruling.windows[0].terms.options.isEmpty, ruling.windows[0].terms.id == open.shape.counterID(in: account),
@@ -40,7 +40,7 @@ struct Precedent: Sendable {
             (open.shape.rate?.wasReset == false) == (ruling.rate != nil), ruling.rate != nil || open.shape.rate == nil
         else { return nil }
         (shape, unit, keptUntil) = (open.cell.shape, open.shape.unit!, counter.keptUntil)
-        opensKeys = ruling.windows[0].stored == nil && !ruling.answer.isPlanStored
+        self.opensKeys = opensKeys
         (answer, rate) = (ruling.answer, ruling.answer.rate?.terms)
         quota = min(ruling.answer.windows[0].limit, Int64(UInt32.max))
         until = counter.end - AccountTable.endingMargin - AccountAnswer.maximumLife
