@@ -53,7 +53,8 @@ import Testing
             let earlier: Int = quick.handler.sinks.count
             let answer: String = try await Client.exchange([request], port: quick.port)
             let other: String = try await Client.exchange([request], port: slow.port)
-            #expect(answer == other)
+            // SwiftNIO writes the former name of the status 422. Clients read only its number.
+            #expect(answer == other.replacing("Unprocessable Entity", with: "Unprocessable Content"))
             let status: Substring = answer.dropFirst("HTTP/1.1 ".count).prefix(3)
             let replay: [String] = answer.contains("Idempotent-Replayed: true") ? ["replayed"] : []
             let ways: [String] = quick.handler.sinks.dropFirst(earlier).map { $0 is AcquireMailbox ? "quick" : "slow" }
