@@ -28,7 +28,8 @@ import WriteAheadLog
 final class NodeDriver: @unchecked Sendable {
     /// Requests and durable writes that other threads have left for the loop.
     private struct Inbox {
-        var batches: [(requests: [PendingRequest], sink: any DecisionSink, since: ClockTime)] = []
+        var batches: [(requests: [PendingRequest], sink: any DecisionSink, since: ClockTime, isForLog: Bool)] = []
+        var gate = InboxGate()
         var durable: UInt64 = 0
         var slotRequests: [(request: SlotRequest, reply: @Sendable (SlotAnswer) -> Void)] = []
         var plainLists: [(lists: [(number: UInt64, commands: [PlainCommand])], sink: any PlainAnswerSink)] = []
@@ -78,6 +79,8 @@ final class NodeDriver: @unchecked Sendable {
     private var encodedRules = EncodedRules()
     private var sinks: [Int: (sink: any DecisionSink, left: Int, since: ClockTime)] = [:]
     private var nextSink = 0
+    /// The sink of the last requests for the log. The gate is shut until they are decided.
+    private var lastSinkForLog: Int?
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
     private var slotCallers = SlotCallers()
     private var plainCallers = PlainCallers()
@@ -215,6 +218,8 @@ final class NodeDriver: @unchecked Sendable {
     private func tick() {
         defer { setTicker() }
         var due = ticker.fired(at: loop.now)
+        // No request stays in the inbox beyond a tick, however slow the log is.
+        if inbox.withLock({ $0.gate.waiting > 0 }) { readInbox() }
         let now = SystemClock.now()
         let wall = SystemClock.wall()
         if let step = clockJump.step(now: now, wall: wall) {
@@ -307,7 +312,8 @@ final class NodeDriver: @unchecked Sendable {
 
     private func readInbox() {
         let (batches, durable, slotRequests, withdrawn, keyRequests) = inbox.withLock { inbox in
-            (
+            inbox.gate.emptied()
+            return (
                 inbox.batches.takeBatch(), inbox.durable, inbox.slotRequests.takeBatch(),
                 inbox.withdrawnSlots.takeAll(),
                 inbox.keyRequests.takeAll()
@@ -324,8 +330,9 @@ final class NodeDriver: @unchecked Sendable {
         let now = SystemClock.now()
         watchdog.finish(durable)
         runtime.written(durable, now: now)
-        for (requests, sink, since) in batches {
+        for (requests, sink, since, isForLog) in batches {
             nextSink &+= 1
+            if isForLog { lastSinkForLog = nextSink }
             sinks[nextSink] = (sink, requests.count, since)
             runtime.submit(requests, sink: nextSink, now: now)
         }
@@ -388,6 +395,13 @@ final class NodeDriver: @unchecked Sendable {
         if drained != nil, runtime.hasDrained { endDraining() }
         outputs.removeAll()
         spareOutputs = consume outputs
+        setGate()
+    }
+
+    private func setGate() {
+        // The next tick of a resting node is too far away.
+        let isCommitting: Bool = !ticker.isResting && lastSinkForLog.map { sinks[$0] != nil } == true
+        if inbox.withLock({ $0.gate.follow(isCommitting: isCommitting) }) { waker.wake() }
     }
 
     private func save(_ axes: SavedAxes?) {
@@ -626,7 +640,12 @@ final class NodeDriver: @unchecked Sendable {
 extension NodeDriver: PendingRequestHandler {
     func submit(_ requests: [PendingRequest], to sink: any DecisionSink) {
         let since = SystemClock.now()
-        schedule { $0.batches.append((requests, sink, since)) }
+        let isForLog: Bool = InboxGate.mayHold(requests)
+        let wakes: Bool = inbox.withLock { inbox in
+            inbox.batches.append((requests, sink, since, isForLog))
+            return !isForLog || inbox.gate.add(requests.count)
+        }
+        if wakes { waker.wake() }
     }
 }
 
