@@ -81,6 +81,7 @@ final class NodeDriver: @unchecked Sendable {
     private var nextSink = 0
     /// The sink of the last requests for the log. The gate is shut until they are decided.
     private var lastSinkForLog: Int?
+    private var gatheringTimer: Scheduled<Void>?
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
     private var slotCallers = SlotCallers()
     private var plainCallers = PlainCallers()
@@ -198,6 +199,7 @@ final class NodeDriver: @unchecked Sendable {
         if !isStopped { save(runtime.savedAxes(atStop: .beforeOutage())) }
         isStopped = true
         ticker.stop()
+        gatheringTimer.take()?.cancel()
         endDraining()
         for (_, promise) in changes { promise.succeed(.unknown) }
         changes = [:]
@@ -218,8 +220,11 @@ final class NodeDriver: @unchecked Sendable {
     private func tick() {
         defer { setTicker() }
         var due = ticker.fired(at: loop.now)
-        // No request stays in the inbox beyond a tick, however slow the log is.
-        if inbox.withLock({ $0.gate.waiting > 0 }) { readInbox() }
+        // No request waits in the inbox for a commit beyond a tick, however slow the log is.
+        if inbox.withLock({ $0.gate.holdsForCommit }) {
+            inbox.withLock { $0.gate.release() }
+            readInbox()
+        }
         let now = SystemClock.now()
         let wall = SystemClock.wall()
         if let step = clockJump.step(now: now, wall: wall) {
@@ -301,25 +306,27 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Called on the log's thread.
     private func durable(_ number: UInt64) {
-        schedule { $0.durable = max($0.durable, number) }
+        inbox.withLock { $0.durable = max($0.durable, number) }
+        waker.wake()
     }
 
-    /// Changes the inbox, and has the loop read it.
+    /// Changes the inbox, and has the loop read all of it. So nothing overtakes the requests that the gate holds.
     private func schedule(_ note: (inout Inbox) -> Void) {
-        inbox.withLock { note(&$0) }
+        inbox.withLock { inbox in
+            note(&inbox)
+            inbox.gate.release()
+        }
         waker.wake()
     }
 
     private func readInbox() {
-        let (batches, durable, slotRequests, withdrawn, keyRequests) = inbox.withLock { inbox in
-            inbox.gate.emptied()
-            return (
-                inbox.batches.takeBatch(), inbox.durable, inbox.slotRequests.takeBatch(),
-                inbox.withdrawnSlots.takeAll(),
-                inbox.keyRequests.takeAll()
+        let (passed, durable, slotRequests, withdrawn, keyRequests, plainLists) = inbox.withLock { inbox in
+            (
+                inbox.gate.take() ? inbox.batches.takeBatch() : nil, inbox.durable, inbox.slotRequests.takeBatch(),
+                inbox.withdrawnSlots.takeAll(), inbox.keyRequests.takeAll(), inbox.plainLists.takeAll()
             )
         }
-        let plainLists = inbox.withLock { $0.plainLists.takeAll() }
+        if passed != nil { gatheringTimer.take()?.cancel() }
         guard !isStopped else {
             for (lists, sink) in plainLists { sink.deliver(plain: lists.map { ($0.number, .unavailable(.isolated)) }) }
             for (_, reply) in slotRequests { reply(.unavailable(.timeout)) }
@@ -330,7 +337,7 @@ final class NodeDriver: @unchecked Sendable {
         let now = SystemClock.now()
         watchdog.finish(durable)
         runtime.written(durable, now: now)
-        for (requests, sink, since, isForLog) in batches {
+        for (requests, sink, since, isForLog) in passed ?? [] {
             nextSink &+= 1
             if isForLog { lastSinkForLog = nextSink }
             sinks[nextSink] = (sink, requests.count, since)
@@ -401,7 +408,15 @@ final class NodeDriver: @unchecked Sendable {
     private func setGate() {
         // The next tick of a resting node is too far away.
         let isCommitting: Bool = !ticker.isResting && lastSinkForLog.map { sinks[$0] != nil } == true
-        if inbox.withLock({ $0.gate.follow(isCommitting: isCommitting) }) { waker.wake() }
+        switch inbox.withLock({ $0.gate.follow(isCommitting: isCommitting) }) {
+        case .nothing: break
+        case .wake: waker.wake()
+        case .setTimer:
+            gatheringTimer = loop.scheduleTask(in: .nanoseconds(InboxGate.gatheringTime)) { [weak self] in
+                guard let self else { return }
+                schedule { _ in }
+            }
+        }
     }
 
     private func save(_ axes: SavedAxes?) {
@@ -640,10 +655,10 @@ final class NodeDriver: @unchecked Sendable {
 extension NodeDriver: PendingRequestHandler {
     func submit(_ requests: [PendingRequest], to sink: any DecisionSink) {
         let since = SystemClock.now()
-        let isForLog: Bool = InboxGate.mayHold(requests)
+        guard InboxGate.mayHold(requests) else { return schedule { $0.batches.append((requests, sink, since, false)) } }
         let wakes: Bool = inbox.withLock { inbox in
-            inbox.batches.append((requests, sink, since, isForLog))
-            return !isForLog || inbox.gate.add(requests.count)
+            inbox.batches.append((requests, sink, since, true))
+            return inbox.gate.add(requests.count)
         }
         if wakes { waker.wake() }
     }
