@@ -61,8 +61,8 @@ enum IncrexLoad: String, CaseIterable, ExpressibleByArgument {
         return ["--rules", file.path]
     }
 
-    /// Whether Redis syncs each write, because a crash must lose none of these counts.
-    var isSynced: Bool { self == .slow || self == .increx || rule != nil && self != .plans }
+    /// Whether Redis syncs each write, as a careful user would have it do for customers and for slow limits.
+    var isSynced: Bool { self == .slow || self == .increx || rule != nil }
 
     /// Our command, without its key.
     var throttle: [String] {
