@@ -51,7 +51,9 @@ final class KeyChanges: Invariant {
                 judge(window.filter { follows($0.request) }, "after its reset", ledger, extra: extra)
             }
         // ``QuotaCounts`` judges what a grant adds, and the model the terms of keys.
-        case .grant, .show, .credit, .setCredits, .startDay, .timeZone, .quotas, .used: break
+        case .grant, .show, .credit, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .newWindow, .refund,
+            .erase:
+            break
         }
     }
 

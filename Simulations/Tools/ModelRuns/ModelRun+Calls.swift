@@ -189,6 +189,7 @@ extension Model.Answer {
         case .noSuchRule, .refused: self.init(.invalid)
         case .unavailable, .unknown, .done(nil): self.init(.unavailable)
         case .conflict: self.init(.neverPasses)
+        case .refunded: self.init(.ok)
         case .replayed(let state):
             self.init(KeyAnswer.done(state))
             isReplayed = true

@@ -124,7 +124,7 @@ extension MillraceClient {
         switch answer {
         case .done(let state), .replayed(let state): return state
         case .conflict: throw .reusedKey
-        case .listed: return nil
+        case .listed, .refunded: return nil
         case .noSuchRule:
             let others: [String] = lookup.directory?.rules.map(\.rule.name).filter { $0 != request.rule } ?? []
             throw .unknownRule(request.rule, known: others)

@@ -31,6 +31,12 @@ public struct AccountFigures: Equatable, Sendable {
     public var places: Int
     /// While ids go early because memory is short, the age of the oldest ones, in nanoseconds.
     public var idsKeptFor: Int64?
+    /// While past windows go early because memory is short: the latest end of one that went, in nanoseconds since 1970.
+    public var windowsMissingUntil: Int64? = nil
+    /// How many past windows have gone early in the cluster's life.
+    public var droppedWindows: UInt64 = 0
+    /// How many notices there have been in the cluster's life.
+    public var notices: UInt64 = 0
     /// Calls that this node has refused for lack of memory for their ids.
     public var refusedIds: UInt64
     /// Requests for new keys that this node has refused for lack of memory.
@@ -47,6 +53,17 @@ public struct AccountFigures: Equatable, Sendable {
 extension NodeRuntime {
     /// The last changes of keys, newest first.
     public var keyChanges: [PastKeyChange] { state.accounts.pastChanges }
+
+    /// The place behind the last notice that this node has; nil while it knows no cluster.
+    public var endOfNotices: Notice.Cursor? { state.genesis.map { Notice.Cursor(cluster: $0.cluster, count: 0) } }
+
+    /// Up to `top` notices after a cursor, or from the oldest one that is kept. Only those of the rules that `isWanted`
+    /// count. Nil while this node knows no cluster.
+    ///
+    /// It reads this node's replica, and costs nearly nothing if there is no news. So a reader can ask again and again.
+    public func notices(after cursor: Notice.Cursor?, top: Int, ofRules isWanted: (String) -> Bool) -> NoticePage? {
+        endOfNotices.map(NoticePage.init(next:))
+    }
 
     public var accountFigures: AccountFigures {
         let (counters, blocks, plans) = state.accounts.counts

@@ -15,7 +15,8 @@ extension AccountTable {
             let id: BucketID = account(of: item.key.span.bytes, rule: rule)
             let name: AccountName? = keys.name(of: id, at: clock)
             switch item.action {
-            case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset:
+            case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset,
+                .until, .newWindow, .refund, .erase:
                 continue
             case .plan: places += plans[id] == nil ? 1 : 0
             case .block: places += blocks[id] == nil ? 1 : 0
@@ -45,7 +46,7 @@ extension AccountTable {
             let customer = Customer(account: account, rule: rule, key: KeyBytes(item.key))
             var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
             switch item.action {
-            case .show: continue
+            case .show, .until, .newWindow, .refund, .erase: continue
             case .reset:
                 // A rule without rates resets none, so that of an earlier version still needs its rest.
                 if policy.hasRates {

@@ -38,8 +38,8 @@ extension ByteWriter {
             write(UInt8(4))
             write(varying: tokens)
         case .credit(let tokens):
-            write(UInt8(5))
-            write(varying: tokens)
+            write(UInt8(tokens < 0 ? 13 : 5))
+            write(varying: abs(tokens))
         case .setCredits(let tokens):
             write(UInt8(12))
             write(varying: tokens)
@@ -60,6 +60,22 @@ extension ByteWriter {
             write(UInt8(period == nil ? 10 : 11))
             write(varying: tokens)
             if let period { write(plain: period) }
+        case .until(let time, let then):
+            let (kind, number): (UInt8, Int64?) =
+                switch time {
+                case nil: (14, nil)
+                case .after(let length)?: (15, length)
+                case .at(let time)?: (16, time)
+                case .windowEnd?: (17, nil)
+                }
+            write(kind)
+            if let number { write(varying: number) }
+            write(then ?? "")
+        case .newWindow: write(UInt8(18))
+        case .refund(let tokens):
+            write(UInt8(19))
+            write(varying: tokens)
+        case .erase: write(UInt8(20))
         }
     }
 
@@ -67,7 +83,7 @@ extension ByteWriter {
         switch answer {
         case .done(nil): write(UInt8(0))
         case .done(let state?):
-            write(UInt8(state == state.inFormat11 ? 1 : 6))
+            write(UInt8(state == state.inFormat11 ? 1 : state.planEnd == nil ? 6 : 9))
             write(state.plan ?? "")
             write(state.isPlanStored)
             write(varying: state.blockedUntil ?? 0)
@@ -75,6 +91,13 @@ extension ByteWriter {
             guard state != state.inFormat11 else { return }
             write(state.terms)
             for limit in state.limits { for number in [limit.fromCredits, limit.credits] { write(varying: number) } }
+            guard let end = state.planEnd else { return }
+            write(varying: end.until)
+            write(end.then ?? "")
+        case .refunded(let tokens, let isReplayed):
+            write(UInt8(10))
+            write(varying: tokens)
+            write(isReplayed)
         // A client gets no state after a change.
         case .replayed: write(UInt8(7))
         case .conflict: write(UInt8(8))
@@ -138,6 +161,14 @@ extension ByteReader {
         case 10: return KeyRequest.Item(key: key, action: .used(try readVarying(), per: nil))
         case 11: return KeyRequest.Item(key: key, action: .used(try readVarying(), per: try readPlainPeriod()))
         case 12: return KeyRequest.Item(key: key, action: .setCredits(try readVarying()))
+        case 13: return KeyRequest.Item(key: key, action: .credit(-(try readVarying())))
+        case 14: return KeyRequest.Item(key: key, action: try .until(nil, then: readName()))
+        case 15: return KeyRequest.Item(key: key, action: try .until(.after(readVarying()), then: readName()))
+        case 16: return KeyRequest.Item(key: key, action: try .until(.at(readVarying()), then: readName()))
+        case 17: return KeyRequest.Item(key: key, action: try .until(.windowEnd, then: readName()))
+        case 18: return KeyRequest.Item(key: key, action: .newWindow)
+        case 19: return KeyRequest.Item(key: key, action: .refund(try readVarying()))
+        case 20: return KeyRequest.Item(key: key, action: .erase)
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }
@@ -145,18 +176,20 @@ extension ByteReader {
     package mutating func readKeyAnswer() throws(DecodingFailure) -> KeyAnswer {
         switch try read(UInt8.self) {
         case 0: return .done(nil)
-        case let kind where kind == 1 || kind == 6:
+        case let kind where kind == 1 || kind == 6 || kind == 9:
             let (plan, isStored, blockedUntil) = (try readName(), try readBool(), try readNumberOrNil())
             let limits: [LimitStanding] = try readEach(limit: 1 + Quota.maximumPeriods, bytesEach: 8) {
                 (reader: inout ByteReader) throws(DecodingFailure) -> LimitStanding in try reader.readStanding()
             }
             var state = KeyState(plan: plan, isPlanStored: isStored, blockedUntil: blockedUntil, limits: limits)
-            guard kind == 6 else { return .done(state) }
+            guard kind != 1 else { return .done(state) }
             state.terms = try readKeyTerms()
             for i in limits.indices {
                 (state.limits[i].fromCredits, state.limits[i].credits) = try (readVarying(), readVarying())
             }
+            if kind == 9 { state.planEnd = try PlanEnd(until: readVarying(), then: readName()) }
             return .done(state)
+        case 10: return try .refunded(readVarying(), isReplayed: readBool())
         case 2: return .noSuchRule
         case 3: return .refused(try readString())
         case 4: return .unavailable(try readString())
@@ -176,7 +209,7 @@ extension ByteReader {
         return limit
     }
 
-    private mutating func readName() throws(DecodingFailure) -> String? {
+    mutating func readName() throws(DecodingFailure) -> String? {
         let name: String = try readString(limit: Rule.maximumNameLength)
         return name.isEmpty ? nil : name
     }

@@ -31,7 +31,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// Rules can say how a reverse proxy's visitors are counted: `addressFrom`, `ipv6Prefix` and `methods`.
     case calls = 12
     /// The log counts the rates of the rules that have moved to it, by a clock of its own. So it decides a whole call
-    /// in one step. Rules can say `countedBy`.
+    /// in one step. Rules can say `countedBy`, `keepWindows`, `usageBy` and `notifyAt`. Plans can end, and keys can get
+    /// a new window or a refund, or be erased.
     case rates = 13
 
     /// The newest format that this program knows.

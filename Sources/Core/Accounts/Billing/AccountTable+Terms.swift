@@ -87,7 +87,7 @@ extension KeyTerms {
             quotas = own.map { $0.with(policy.period(like: $0.period)!.plain, countsRefused: false) }.filter {
                 seen.insert($0.period).inserted
             }
-        case .show, .reset, .block, .plan, .grant, .used: break
+        case .show, .reset, .block, .plan, .grant, .used, .until, .newWindow, .refund, .erase: break
         }
     }
 }

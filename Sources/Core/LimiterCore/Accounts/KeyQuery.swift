@@ -27,7 +27,11 @@ public struct KeyQuery: Hashable, Sendable {
     }
 
     /// Which window of each quota is wanted for a bill.
-    public enum Window: Hashable, Sendable { case current, previous }
+    public enum Window: Hashable, Sendable {
+        case current, previous
+        /// All kept windows with any usage that end after this time, in nanoseconds since 1970. Open ones count, too.
+        case since(Int64)
+    }
 
     /// Only the keys that have this plan, or the windows that had it.
     public var plan: String?
@@ -38,6 +42,10 @@ public struct KeyQuery: Hashable, Sendable {
     public var after: Cursor?
     /// If it is set, the keys have their ``KeyPage/Entry/usage``, and those without any are left out.
     public var usage: Window?
+    /// Only the usage of this period. A rule that lacks it refuses the question.
+    public var per: Period?
+    /// Only this key. The answer then has one page.
+    public var key: [UInt8]?
 
     public static let maximumTop: Int = 10_000
 
@@ -51,6 +59,7 @@ public struct KeyPage: Hashable, Sendable {
         public var key: [UInt8]
         /// Without its rate. Unless a plan is stored, it has that of its last counted request.
         public var state: KeyState
+        /// Period by period, the oldest window first.
         public var usage: [WindowUsage]
 
         public init(key: [UInt8], state: KeyState, usage: [WindowUsage] = []) {
@@ -66,6 +75,8 @@ public struct KeyPage: Hashable, Sendable {
     public var progress: Double { next.map { Double($0.last.high) / 0x1p64 } ?? 1 }
     /// Whether the rule has accounts without a name, from an earlier release or its embedded clients.
     public var isIncomplete: Bool = false
+    /// Set if the question went further back than windows are kept. Those that ended up to this time may be missing.
+    public var missingUntil: Int64?
 
     public init() {}
 }

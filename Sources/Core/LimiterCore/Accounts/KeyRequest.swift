@@ -8,13 +8,13 @@ public struct KeyRequest: Hashable, Sendable {
         case reset
         /// Blocks the key for so many nanoseconds from now; nil ends its block.
         case block(Int64?)
-        /// Stores the plan with this name; nil removes the stored plan.
+        /// Stores the plan with this name; nil removes the stored plan. Either cancels a planned end.
         case plan(String?)
         /// Adds tokens to the current window of each of the key's quotas.
         case grant(Int64)
-        /// Adds to the key's ``KeyTerms/credits``.
+        /// Adds to the key's ``KeyTerms/credits``. A negative number takes some back, but never below zero.
         case credit(Int64)
-        /// Replaces them, as after a refund.
+        /// Replaces them.
         case setCredits(Int64)
         /// Nil removes the key's own.
         case startDay(Int?)
@@ -23,6 +23,18 @@ public struct KeyRequest: Hashable, Sendable {
         case quotas([Quota])
         /// Sets the usage of the current window of a period; with nil, of the key's only quota.
         case used(Int64, per: Period?)
+        /// Lets the key's plan end by itself; nil cancels that. From then on, the plan `then` is stored, or none.
+        case until(PlanEnd.Time?, then: String?)
+        /// Ends the key's open windows, and begins whole ones. The ended ones keep the plan that they had before the
+        /// request, so it belongs after the plan and the calendar, and before a usage or a grant.
+        case newWindow
+        /// Takes spent tokens off the key's current windows. It must be a request of its own.
+        case refund(Int64)
+        /// Forgets all about the key, also its name. It must be a request of its own.
+        case erase
+
+        /// Whether it fills the key's bucket.
+        package var resetsRate: Bool { self == .reset || self == .erase }
     }
 
     /// One action for one key.
@@ -69,9 +81,21 @@ public struct KeyRequest: Hashable, Sendable {
             && items.allSatisfy { item in
                 switch item.action {
                 case .show, .reset, .block, .plan, .grant: true
-                case .credit, .setCredits, .startDay, .timeZone, .quotas, .used: false
+                case .credit, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .newWindow, .refund, .erase:
+                    false
                 }
             }
+    }
+
+    /// Whether log format 12 and client protocol 4 have it.
+    public var isOfFormat12: Bool {
+        if case .since? = query?.usage { return false }
+        return items.allSatisfy { item in
+            switch item.action {
+            case .until, .newWindow, .refund, .erase, .credit(..<0): false
+            default: true
+            }
+        }
     }
 
     /// Whether it changes nothing.
@@ -87,6 +111,7 @@ public struct KeyRequest: Hashable, Sendable {
             let more: Int =
                 switch item.action {
                 case .plan(let name?): name.utf8.count
+                case .until(_, let name): 14 + (name?.utf8.count ?? 0)
                 case .timeZone(let zone?) where zones.insert(zone.name).inserted: 80 + 8 * zone.changes.count
                 case .quotas(let quotas): 18 * quotas.count
                 case .used: 10
@@ -113,6 +138,18 @@ public struct KeyRequest: Hashable, Sendable {
             }
             switch item.action {
             case .reset where items.count > 1: return "a reset must be a request of its own"
+            case .refund where items.count > 1: return "a refund must be a request of its own"
+            case .erase where items.count > 1: return "erasing a key must be a request of its own"
+            case .refund(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
+                return "a refund must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
+            case .until(nil, .some): return "'then' needs 'until': say when the plan ends"
+            case .until(_, let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
+            case .until(.after(let time)?, _) where !Period.lengths.contains(time):
+                return "a plan must last from 1 ms to 36 years"
+            case .until(.at(let time)?, _) where time < 0: return KeyRequest.endInThePast
+            case .until(.at(let time)?, _) where time > Period.latestTime:
+                return "a plan must end before the year 2116: omit 'until' if it is to last"
+            case .credit(let tokens) where (-Quota.maximumTokens..<0).contains(tokens): continue
             case .block(let time?) where !Rule.blockTimes.contains(time):
                 return "a block must last from 1 ms to 36 years"
             case .plan(let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
@@ -136,6 +173,8 @@ public struct KeyRequest: Hashable, Sendable {
         return nil
     }
 
+    package static let endInThePast: String = "'until' is in the past: name a later time, or store the next plan now"
+
     private static func fault(ofPlan name: String) -> String {
         "there is no plan '\(name.prefix(80))': the names of plans have only a-z, 0-9, '.', '_' and '-'"
     }
@@ -148,6 +187,8 @@ public enum KeyAnswer: Hashable, Sendable {
     case done(KeyState?)
     /// The same, but an earlier request with its idempotency key has made the changes.
     case replayed(KeyState?)
+    /// A refund is committed, and has taken so many tokens off the key's windows. A replay gets the first number.
+    case refunded(Int64, isReplayed: Bool)
     /// Its idempotency key was used for another call. Nothing has changed.
     case conflict
     case listed(KeyPage)
@@ -162,6 +203,10 @@ public enum KeyAnswer: Hashable, Sendable {
     /// To a request that is not ``KeyRequest/isOfFormat11``, while nodes of that format remain.
     public static let notUpgraded: KeyAnswer = .unavailable(
         "some nodes run an earlier version, which has no ids, terms, credits or lists of keys: upgrade them")
+    /// The same for a request that is not ``KeyRequest/isOfFormat12``.
+    public static let lacksFormat13: KeyAnswer = .unavailable(
+        "some nodes run an earlier version, which cannot end plans, begin windows, refund, erase or keep past usage: "
+            + "upgrade them")
 }
 
 /// Answers requests about keys: a node, or a stand-in in tests.

@@ -10,6 +10,8 @@ public struct KeyState: Hashable, Sendable {
     public var limits: [LimitStanding]
     /// Its own calendar and quotas, and its credits.
     public var terms = KeyTerms()
+    /// Nil unless its plan will end by itself.
+    public var planEnd: PlanEnd?
 
     public init(plan: String? = nil, isPlanStored: Bool = false, blockedUntil: Int64? = nil, limits: [LimitStanding]) {
         (self.plan, self.isPlanStored, self.blockedUntil, self.limits) = (plan, isPlanStored, blockedUntil, limits)
@@ -34,8 +36,9 @@ public struct PastKeyChange: Hashable, Sendable {
     /// The index of the log entry with the change.
     public var version: UInt64
     public var rule: String
-    /// The key, cut off after ``maximumKeyBytes``.
+    /// The key, cut off after ``maximumKeyBytes``. It is empty for an erasure.
     public var key: [UInt8]
+    /// A refund has the tokens that it has returned.
     public var action: KeyRequest.Action
     /// How many more changes the same request made. Only the first of a long list is remembered.
     public var others: Int
@@ -45,7 +48,7 @@ public struct PastKeyChange: Hashable, Sendable {
 
     /// How much of a key is remembered.
     public static let maximumKeyBytes: Int = 256
-    /// How many resets are remembered, and how many other changes.
+    /// How many resets are remembered, how many refunds, and how many other changes.
     public static let maximumCount: Int = 4_096
 
     public init(

@@ -25,6 +25,10 @@ package final class AccountPolicy: Sendable {
     /// Borrowed tokens would be lost in a crash, and leave it open whether a refusal must block the key.
     package let lendsQuotas: Bool
     package let rememberIdsFor: Int64
+    package let name: String
+    package let bookkeeping: Bookkeeping
+    /// For each of ``periods``, how long after its end a window is kept, in nanoseconds.
+    package let spans: [Int64]
     /// Whether any key can have a rate.
     package let hasRates: Bool
     /// Whether no call may move it to the log.
@@ -41,7 +45,13 @@ package final class AccountPolicy: Sendable {
                 quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
-        counters = periods.map(\.counter)
+        (name, bookkeeping, counters) = (rule.name, rule.bookkeeping, periods.map(\.counter))
+        let longest: Int64 = periods.longestWithWindows.map(rule.bookkeeping.span) ?? 0
+        spans = periods.map { period in
+            max(
+                rule.bookkeeping.span(of: period),
+                period.unit != nil && period.unit == rule.bookkeeping.usageBy ? longest : 0)
+        }
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty

@@ -41,6 +41,15 @@ public enum Period: Hashable, Sendable {
         }
     }
 
+    /// The time that so many windows take at most. A month counts as 31 days and a year as 366. Several days or weeks
+    /// get an hour more, for daylight saving time.
+    package func span(ofWindows count: Int) -> Int64 {
+        let (day, hour): (Int64, Int64) = (Period.day * Period.second, 3_600 * Period.second)
+        let longest: Int64 = unit == .month || unit == .year ? length + day : length
+        let slack: Int64 = count > 1 && (unit == .day || unit == .week) ? hour : 0
+        return min(Period.latestTime / 2, (Amount(longest) * Int64(count) + slack).value)
+    }
+
     /// Which of a key's counters it uses. Another time zone or start day keeps the counter, and so the usage.
     package var counter: UInt64 {
         switch self {
@@ -75,4 +84,9 @@ public enum Period: Hashable, Sendable {
         }
         return zone.firstTime(from: time, showing: next * day)
     }
+}
+
+extension Sequence<Period> {
+    /// The longest period that does not slide; the first one if several are as long.
+    package var longestWithWindows: Period? { filter { !$0.isSliding }.max { $0.length < $1.length } }
 }

@@ -32,6 +32,11 @@ extension Rule {
         return try changed { $0.rememberIdsFor = life }
     }
 
+    /// The same rule with another `keepWindows`, `usageBy` and `notifyAt`. It must have its quotas already.
+    public func keeping(_ bookkeeping: Bookkeeping) throws(RuleError) -> Rule {
+        try changed { $0.bookkeeping = bookkeeping }
+    }
+
     /// The rule as log format 11 and client protocol 3 can express it. The log decides for such clients, so their
     /// quotas only say which costs they may ask for.
     public var inFormat11: Rule {
@@ -59,7 +64,7 @@ extension Rule {
         guard hasAccounts else { return self }
         var rule: Rule = self
         (rule.quotas, rule.plans, rule.blockFor, rule.planHeader) = ([], [], nil, nil)
-        rule.limit = limitWithoutAccounts
+        (rule.limit, rule.bookkeeping) = (limitWithoutAccounts, .standard)
         return rule
     }
 
@@ -81,10 +86,14 @@ extension Rule {
         }
     }
 
-    /// The periods of its quotas and those of its plans, one for each counter.
+    /// The periods of its quotas, of its plans and of its `usageBy`, one for each counter.
     var periods: [Period] {
-        var seen: Set<UInt64> = []
-        return (quotas + plans.flatMap { $0.quotas ?? [] }).map(\.period).filter { seen.insert($0.counter).inserted }
+        var (all, seen): ([Period], Set<UInt64>) = ((quotas + plans.flatMap { $0.quotas ?? [] }).map(\.period), [])
+        if let unit = bookkeeping.usageBy, let longest = all.longestWithWindows {
+            let zone: TimeZoneRules = if case .calendar(_, let zone, _) = longest { zone } else { .utc }
+            all.append(.calendar(unit, zone: zone))
+        }
+        return all.filter { seen.insert($0.counter).inserted }
     }
 
     /// Why its quotas and plans contradict each other or the rest of the rule; nil if they do not.
@@ -121,6 +130,9 @@ extension Rule {
         }
         if periods.count > Quota.maximumPeriods {
             return "its quotas can have at most \(Quota.maximumPeriods) different periods"
+        }
+        if bookkeeping != .standard, periods.allSatisfy(\.isSliding) {
+            return "'keepWindows', 'usageBy' and 'notifyAt' need a quota with windows: add one, or omit them"
         }
         if let blockFor, !Rule.blockTimes.contains(blockFor) { return "'blockFor' must be from 1 ms to 36 years" }
         if blockFor != nil, !limitsRate, quotas.isEmpty, plans.isEmpty, overrides.isEmpty {

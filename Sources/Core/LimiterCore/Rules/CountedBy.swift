@@ -21,7 +21,11 @@ extension Rule {
     public var needsLog: Bool { countedBy == .log || !periods.isEmpty || blockFor != nil }
 
     /// The rule as log format 12 and client protocol 4 can express it.
-    public var inFormat12: Rule { counted(by: .either) }
+    public var inFormat12: Rule {
+        var rule: Rule = counted(by: .either)
+        rule.bookkeeping = .standard
+        return rule
+    }
 
     /// The same rule with another ``countedBy``.
     public func counted(by home: CountedBy) -> Rule {

@@ -34,7 +34,7 @@ extension ByteWriter {
         write(rule.name)
         write(rule.limit)
         write(rule.maximumWait)
-        write(rule.onIsolation.rawValue)
+        write(rule.onIsolation.rawValue | (rule.bookkeeping == .standard ? 0 : 0x80))
         write(rule.exact)
         let parts: UInt8 =
             (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
@@ -49,6 +49,7 @@ extension ByteWriter {
         if rule.hasAccounts { write(accountsOf: rule) }
         if rule.visitors != .standard { write(rule.visitors) }
         if parts & 0x10 != 0 { write(rule.rememberIdsFor) }
+        if rule.bookkeeping != .standard { rule.bookkeeping.encode(into: &self) }
     }
 
     private mutating func write(_ visitors: VisitorOptions) {
@@ -135,8 +136,8 @@ extension ByteReader {
     package mutating func readRule() throws(DecodingFailure) -> Rule {
         let name = try readString(limit: Rule.maximumNameLength)
         let limit = try readLimit()
-        let wait = try read(Int64.self)
-        guard let isolation = OnIsolation(rawValue: try read(UInt8.self)) else {
+        let (wait, onIsolation): (Int64, UInt8) = try (read(), read())
+        guard let isolation = OnIsolation(rawValue: onIsolation & 0x7F) else {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
         let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
@@ -153,6 +154,7 @@ extension ByteReader {
         let visitors: VisitorOptions = flags & 0x20 != 0 ? try readVisitorOptions() : .standard
         let usual: Int64 = IdempotencyKey.defaultLife
         let life: Int64 = flags & 0x10 != 0 ? try read(Int64.self, otherThan: usual) : usual
+        let bookkeeping: Bookkeeping = onIsolation & 0x80 != 0 ? try Bookkeeping(from: &self) : .standard
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
@@ -162,7 +164,8 @@ extension ByteReader {
                 .counted(by: countedBy)
                 .with(
                     quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
-                    planHeader: accounts.planHeader)
+                    planHeader: accounts.planHeader
+                ).keeping(bookkeeping)
         } catch {
             throw DecodingFailure("\(error)")
         }

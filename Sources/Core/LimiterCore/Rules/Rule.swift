@@ -66,6 +66,8 @@ public struct Rule: Hashable, Sendable {
     public internal(set) var rememberIdsFor: Int64 = IdempotencyKey.defaultLife
     /// Where its rates are counted.
     public internal(set) var countedBy: CountedBy = .either
+    /// What it keeps of its keys' usage, and when it tells of it.
+    public internal(set) var bookkeeping: Bookkeeping = .standard
 
     public struct Override: Hashable, Sendable {
         public var key: String

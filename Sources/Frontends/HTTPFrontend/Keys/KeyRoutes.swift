@@ -107,7 +107,7 @@ struct KeyRoutes: Sendable {
             control.submit(request, by: caller.name) { continuation.resume(returning: $0) }
         }
         switch answer {
-        case .done, .replayed, .listed: return answer
+        case .done, .replayed, .listed, .refunded: return answer
         case .conflict: throw .reusedKey
         case .noSuchRule: throw await unknownRule(request.rule)
         case .refused(let reason): throw Self.refusal(reason)

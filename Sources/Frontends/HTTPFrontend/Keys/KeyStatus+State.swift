@@ -59,6 +59,7 @@ extension KeyHistory.Change {
         case .timeZone(let zone): (action, timeZone) = ("timeZone", zone?.name)
         case .quotas(let quotas): (action, quota) = ("quota", quotas.isEmpty ? nil : quotas.map(TermsText.render))
         case .used(let used, let period): (action, tokens, per) = ("used", used, period.map(QuotaText.render))
+        case .until, .newWindow, .refund, .erase: break
         }
         if !change.forgotten.isEmpty {
             forgotten = Dictionary(

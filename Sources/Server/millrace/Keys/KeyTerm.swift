@@ -42,7 +42,7 @@ enum KeyTerm: String, CaseIterable {
             case .used(let tokens, nil): fields.append(#""used":\#(tokens)"#)
             case .used(let tokens, let period?): usage.append(#""\#(QuotaText.render(period))":\#(tokens)"#)
             case .setCredits(let tokens): fields.append(#""credits":\#(tokens)"#)
-            case .show, .reset, .block, .grant, .credit: break
+            case .show, .reset, .block, .grant, .credit, .until, .newWindow, .refund, .erase: break
             }
         }
         if !usage.isEmpty { fields.append(#""used":{\#(usage.joined(separator: ","))}"#) }
