@@ -14,6 +14,8 @@ export class Client {
   acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
   /** Holds tokens until the work's real cost is known. All of them count if the reservation expires. */
   reserve(rule: string, key: string, cost: number, options?: ReserveOptions): Promise<Reservation | Refusal>;
+  /** Holds the tokens of up to 16 permits, or none. Commit one number for all, or a list in their order. */
+  reserveAll(permits: readonly Permit[], options?: ReserveAllOptions): Promise<Reservation | Refusal>;
   /** Runs `work` with a reservation, and cancels it if `work` ends without a commit. A refusal throws `Refused`. */
   withReservation<T>(
     rule: string,
@@ -22,11 +24,24 @@ export class Client {
     work: (reservation: Reservation) => T | Promise<T>,
     options?: ReserveOptions,
   ): Promise<T>;
+  /** Like `withReservation`, for up to 16 permits. */
+  withReservationAll<T>(
+    permits: readonly Permit[],
+    work: (reservation: Reservation) => T | Promise<T>,
+    options?: ReserveAllOptions,
+  ): Promise<T>;
   /**
    * Counts tokens that were used without asking. It is refused if the key cannot owe that much.
    * A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
    */
-  charge(rule: string, key: string, cost: number, options?: ChangeOptions & PlanOption): Promise<Charge | Refusal>;
+  charge(rule: string, key: string, cost: number, options?: ChargeOptions & PlanOption): Promise<Charge | Refusal>;
+  /** Charges up to 16 permits, or none if one of the keys cannot owe its cost. */
+  chargeAll(permits: readonly Permit[], options?: ChargeOptions): Promise<Charge<number[]> | Refusal>;
+  /**
+   * Takes tokens off the usage of the key's current windows, and returns spent credits first.
+   * Usage never goes below zero, and a rate gets nothing back. The access token needs the scope `keys:PREFIX`.
+   */
+  refund(rule: string, key: string, cost: number, options?: ChangeOptions & PlanOption): Promise<Refund>;
 
   /** Takes one of a key's slots, and renews its lease until it is released. */
   takeSlot(rule: string, key: string, options?: SlotOptions): Promise<Slot | Refusal>;
@@ -39,15 +54,27 @@ export class Client {
   setKey(rule: string, key: string, change: KeyChange, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
   /** Changes many keys, all or none, and returns their number. */
   setKeys(rule: string, changes: Readonly<Record<string, KeyChange>>, options?: ChangeOptions): Promise<number>;
-  /** Adds tokens to the key's current windows, or with `lasting` to its credits. */
+  /**
+   * Adds tokens to the key's current windows, or with `lasting` to its credits.
+   * With `lasting`, a negative number takes credits back. The balance never goes below zero.
+   */
   grant(rule: string, key: string, tokens: number, options?: GrantOptions): Promise<KeyState | null>;
   /** Forgets the key's usage and grants, and ends its block. Its plan stays. */
   reset(rule: string, key: string, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
+  /** Erases the key under this rule: its plan, terms, credits, usage and past windows. It may be unknown. */
+  deleteKey(rule: string, key: string, options?: ChangeOptions): Promise<void>;
 
   /** Lists the keys that have usage of a quota, a plan, a block or terms. */
-  keys(rule: string, options?: ListOptions): AsyncGenerator<KeyState & { key: string }, void>;
-  /** Lists what the keys have used of their quotas: the rows of the bill. */
+  keys(rule: string, options?: KeysOptions): AsyncGenerator<KeyState & { key: string }, void>;
+  /** Lists the rows of the bill: one for each key, period and window. By default they are of the current windows. */
   usage(rule: string, options?: UsageOptions): AsyncGenerator<Usage, void>;
+  /** Lists the rows of one key, oldest first. By default they are all that are kept. */
+  keyUsage(rule: string, key: string, options?: KeyUsageOptions): AsyncGenerator<Usage, void>;
+  /**
+   * Lists the notices, oldest first, and waits for new ones. It throws `NoticesMissed` if notices were dropped before
+   * it could read them, and `Unavailable` if no node has answered for `timeoutMs` beyond a wait of 20 seconds.
+   */
+  notices(options?: NoticeOptions): AsyncGenerator<Notice, void>;
 }
 
 export interface ClientOptions {
@@ -86,7 +113,14 @@ export interface PlanOption {
 /** A critical call may also use what the rule's `reserveForCritical` keeps. */
 export type Priority = "normal" | "critical";
 
-export interface AcquireAllOptions extends ChangeOptions {
+export interface DetailsOption {
+  /** Adds `limits` to the answer, or `permits` if the call has permits. */
+  details?: boolean | undefined;
+}
+
+export interface ChargeOptions extends ChangeOptions, DetailsOption {}
+
+export interface AcquireAllOptions extends ChangeOptions, DetailsOption {
   priority?: Priority | undefined;
   /** Replaces the client's `exactlyOnce`. */
   exactlyOnce?: boolean | undefined;
@@ -97,8 +131,6 @@ export interface AcquireOptions extends AcquireAllOptions, PlanOption {
   cost?: number | undefined;
   /** How long the call may wait for its turn. Always set it for a rule with `onLimit: {delay: …}`. */
   waitMs?: number | undefined;
-  /** Adds `limits` to the decision. */
-  details?: boolean | undefined;
 }
 
 export interface Permit extends PlanOption {
@@ -107,13 +139,13 @@ export interface Permit extends PlanOption {
   cost?: number | undefined;
 }
 
-export interface ReserveOptions extends ChangeOptions, PlanOption {
+export interface ReserveAllOptions extends ChangeOptions, DetailsOption {
   /** How long the reservation lasts. The default is a minute, and the maximum an hour. */
   ttlMs?: number | undefined;
   priority?: Priority | undefined;
-  /** Adds `limits` to the decision. */
-  details?: boolean | undefined;
 }
+
+export interface ReserveOptions extends ReserveAllOptions, PlanOption {}
 
 export interface SlotOptions extends CallOptions {
   /** The party whose share of the key's slots this is. */
@@ -139,8 +171,33 @@ export interface ListOptions extends CallOptions {
   pageSize?: number | undefined;
 }
 
-export interface UsageOptions extends ListOptions {
+export interface KeysOptions extends ListOptions {
+  /** Only the keys that have used this many percent of a quota, or more: 80 for 80 %. */
+  above?: number | undefined;
+}
+
+export interface KeyUsageOptions extends CallOptions {
+  /**
+   * All windows that end after this time, such as "2027-01-01", which means midnight in UTC. If some of these are no
+   * longer kept, the list throws `UsageMissing` after its last row.
+   */
+  since?: string | Date | undefined;
+  /** Only the rows of this period, such as "month". A bill needs that, since a call counts in each period. */
+  per?: string | undefined;
+}
+
+export interface UsageOptions extends ListOptions, KeyUsageOptions {
+  /** In place of `since`: "previous" lists each key's last ended window. */
   window?: "current" | "previous" | undefined;
+}
+
+export interface NoticeOptions extends CallOptions {
+  /** Only the notices of this rule. */
+  rule?: string | undefined;
+  /** The `cursor` of the last notice that you have handled, or "now" for new notices only. By default, all are listed. */
+  after?: string | undefined;
+  /** With `false`, the list ends instead of waiting for new notices. */
+  follow?: boolean | undefined;
 }
 
 /** The cluster's verdict. Its numbers describe the key's nearest limit. */
@@ -158,8 +215,14 @@ export interface Decision {
   detail?: string;
   /** How long the call has waited for its turn. */
   waitedMs?: number;
-  /** The rule that has decided, in `acquireAll`. */
+  /** The kind of limit that has refused. A refusal with `noRoom`, or without a `retryAfterMs`, has none. */
+  refusedBy?: "rate" | "quota" | "block";
+  /** The period of the quota that has refused, such as "month". */
+  per?: string;
+  /** In a call with permits, the rule of the permit that the numbers describe. */
   rule?: string;
+  /** In a refusal of a call with permits, the index of the permit that has refused. */
+  permit?: number;
   /** The plan that has decided. */
   plan?: string;
   /** The plan has no limit. Then `limit` and `remaining` are 2^60. */
@@ -173,11 +236,15 @@ export interface Decision {
   noRoom?: boolean;
   /** All limits of the key, if the call asked for `details`. */
   limits?: Limit[];
+  /** A decision for each permit, if the call asked for `details`. In a refusal, an allowed one would have fitted. */
+  permits?: PermitDecision[];
   /** The call's id had succeeded before, so nothing was counted now. */
   replayed: boolean;
   /** The `RateLimit`, `X-RateLimit` and `Retry-After` fields for a response of your own. */
   headers: Record<string, string>;
 }
+
+export type PermitDecision = Omit<Decision, "permit" | "permits" | "replayed" | "headers">;
 
 export interface Refusal extends Decision {
   allowed: false;
@@ -187,18 +254,26 @@ export interface Refusal extends Decision {
 export interface Reservation {
   readonly allowed: true;
   readonly id: string;
+  /** The reserved tokens. Of several permits, it is the greatest cost. */
   readonly cost: number;
   readonly decision: Decision;
   /**
-   * Counts `actual` tokens: unused ones go back, and those above `cost` are charged.
-   * After an error, it is safe to call this again with the same number. It throws `InvalidCall` if the reservation
-   * has expired, and `Refused` if the key cannot owe the tokens above `cost`. In both cases `cost` stays counted.
+   * Counts `actual` tokens: unused ones go back, and those above the reservation are charged.
+   * For several permits, `actual` is one number for all, or a list in their order. A list gets a list of results.
+   *
+   * After an error, it is safe to call this again with the same `actual`. It throws `InvalidCall` if the reservation
+   * has expired: all its tokens count then. It throws `Refused` if a key cannot owe the tokens above the reservation:
+   * the commit has happened then, but without those tokens.
    */
-  commit(actual: number, options?: CallOptions): Promise<Settlement>;
+  commit<Actual extends number | readonly number[]>(
+    actual: Actual,
+    options?: CallOptions,
+  ): Promise<Actual extends number ? Settlement : Settlement[]>;
   /** Gives all tokens back. It does nothing once `commit` was called, so it suits a `finally` block. */
   cancel(options?: CallOptions): Promise<void>;
 }
 
+/** The result of a commit. If it stands for several permits, each number is the greatest of theirs. */
 export interface Settlement {
   /** The reserved tokens that were used. */
   committed: number;
@@ -210,15 +285,23 @@ export interface Settlement {
   afterFinalBill?: boolean;
 }
 
-export interface Charge {
+export interface Charge<Tokens = number> extends Pick<Decision, "rule" | "limits" | "permits"> {
   allowed: true;
-  charged: number;
+  /** The cost, or in `chargeAll` the cost of each permit. */
+  charged: Tokens;
   limit: number;
   remaining: number;
   /** When the key's debt is paid. */
   debtMs: number;
   resetAfterMs: number;
   /** The call's id had succeeded before, so nothing was counted now. */
+  replayed: boolean;
+}
+
+export interface Refund {
+  /** The tokens that went back. They are fewer than the cost if the key had used fewer. */
+  returned: number;
+  /** The refund's idempotency key had succeeded before, so nothing went back now. */
   replayed: boolean;
 }
 
@@ -240,7 +323,14 @@ export interface Slot {
 
 /** In a change, null removes a value, and what is omitted stays as it is. */
 export interface KeyChange {
+  /** Without `until`, a plan also cancels the planned end. */
   plan?: string | null;
+  /** When the plan ends: a duration such as "14d", a time, or "windowEnd" of the key's longest quota. */
+  until?: string | Date | null;
+  /** The plan that follows at `until`. By default the key has no stored plan then. */
+  then?: string | null;
+  /** Ends the key's open windows now, keeps their rows for the bill, and begins whole ones. */
+  newWindow?: boolean;
   /** A duration, such as "1h". */
   blockFor?: string | null;
   startDay?: number | null;
@@ -257,6 +347,10 @@ export interface KeyChange {
 export interface KeyState {
   plan: string | null;
   planStored: boolean;
+  /** When the plan ends, if an end is planned. */
+  until?: string;
+  /** The plan that follows at `until`. */
+  then?: string;
   blockedUntil: string | null;
   /** The tokens that a call could take now; null if there is no limit. */
   remaining: number | null;
@@ -282,6 +376,8 @@ export interface Limit {
   credits?: number;
   fromCredits?: number;
   sliding?: boolean;
+  /** The share of the quota and its grants that is used. It may exceed 100. A rate and a quota of 0 have none. */
+  usedPercent?: number;
 }
 
 /** What a key has used in one window. */
@@ -299,6 +395,20 @@ export interface Usage {
   final: boolean;
 }
 
+/** A key has reached one of the shares in its rule's `notifyAt`. It gets each notice once in a window. */
+export interface Notice {
+  rule: string;
+  key: string;
+  /** The period of the quota. */
+  per: string;
+  /** When the window ends. */
+  end: string;
+  percent: number;
+  at: string;
+  /** Pass this as `after` to go on with the next notice. */
+  cursor: string;
+}
+
 /** The base of all errors of this package. */
 export class MillraceError extends Error {}
 
@@ -311,9 +421,11 @@ export class Unavailable extends MillraceError {
 
 /** The call is wrong, and a repeat would not help. The message says what to do. */
 export class InvalidCall extends MillraceError {
-  constructor(message: string, code?: string);
+  constructor(message: string, code?: string, reason?: "settled" | "expired");
   /** The problem's name, such as "unknown-rule". The client's own checks give "invalid-key" or "invalid-argument". */
   readonly code: string;
+  /** With the code "no-open-reservation": how the reservation has ended, if the cluster still knows. */
+  readonly reason: "settled" | "expired" | undefined;
 }
 
 /** A refusal in a call that has no decision to return: `withReservation`, `withSlot` or `commit`. */
@@ -324,6 +436,16 @@ export class Refused extends MillraceError {
 
 /** A slot's lease has ended before its release. */
 export class SlotLost extends MillraceError {}
+
+/** An export was asked for more than is kept. */
+export class UsageMissing extends MillraceError {
+  constructor(message: string, until: string);
+  /** Windows that ended up to this time may be missing from its rows. */
+  readonly until: string;
+}
+
+/** The cluster has dropped notices that the reader had not read. `keys` with `above` finds the keys at a share now. */
+export class NoticesMissed extends MillraceError {}
 
 /**
  * Middleware for Express and Connect. It takes tokens for each request, sets the `RateLimit` fields, and answers a

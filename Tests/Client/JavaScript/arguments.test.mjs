@@ -24,6 +24,12 @@ test("a value that would be changed on its way is never sent", async (t) => {
     () => client.reserve("api", "ann"),
     () => client.charge("api", "ann"),
     () => client.setKey("api", "ann", { startDay: Number.NaN }),
+    () => client.setKey("api", "ann", { until: new Date("soon") }),
+    () => client.reserveAll({ rule: "api", key: "ann" }),
+    () => client.chargeAll([{ rule: "api", key: "ann", cost: 0.5 }]),
+    () => client.refund("api", "ann", -5),
+    () => client.grant("api", "ann", -(2 ** 53), { lasting: true }),
+    () => all(client.usage("api", { since: new Date("yesterday") })),
     () => client.setKeys("api", new Map([["ann", { plan: "pro" }]])),
     () => all(client.keys("api", { prefix: "\ud800" })),
   ]) {
@@ -54,13 +60,16 @@ test("every call checks its keys", async (t) => {
   const client = new Client(node.address, patient);
   const wrongKey = { name: "InvalidCall", code: "invalid-key" };
   for (const key of ["", "a\ud800", "é".repeat(2_049), 42, undefined]) {
-    for (const method of ["acquire", "takeSlot", "keyState", "reset"]) {
+    for (const method of ["acquire", "takeSlot", "keyState", "reset", "deleteKey"]) {
       await assert.rejects(client[method]("api", key), wrongKey, method);
     }
-    for (const method of ["reserve", "charge", "grant"]) {
+    for (const method of ["reserve", "charge", "grant", "refund"]) {
       await assert.rejects(client[method]("api", key, 1), wrongKey, method);
     }
-    await assert.rejects(client.acquireAll([{ rule: "api", key }]), wrongKey);
+    for (const method of ["acquireAll", "reserveAll", "chargeAll"]) {
+      await assert.rejects(client[method]([{ rule: "api", key }]), wrongKey, method);
+    }
+    await assert.rejects(all(client.keyUsage("api", key)), wrongKey);
     await assert.rejects(client.setKey("api", key, { plan: "pro" }), wrongKey);
     if (typeof key === "string") await assert.rejects(client.setKeys("api", { [key]: { plan: "pro" } }), wrongKey);
   }

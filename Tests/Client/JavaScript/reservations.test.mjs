@@ -56,6 +56,36 @@ test("a commit without a verdict is never followed by a cancel, and can be repea
   assert.deepEqual([...new Set(node.calls.slice(1).map((call) => call.id))], ["commit-f1"]);
 });
 
+const permits = [
+  { rule: "llm", key: "ann", cost: 900, plan: "pro" },
+  { rule: "calls", key: "acme" },
+];
+
+test("each permit is charged its own rest", async (t) => {
+  const { client, node } = await setUp(t, { commit: { body: { committed: [512, 1], returned: [388, 0] } } });
+  const mine = structuredClone(permits);
+  const reservation = await client.reserveAll(mine);
+  mine[1].key = "changed";
+  assert.deepEqual(await reservation.commit([512, 4]), [
+    { committed: 512, returned: 388, charged: 0 },
+    { committed: 1, returned: 0, charged: 3 },
+  ]);
+  const rests = [0, 3].map((cost, i) => ({ ...permits[i], cost }));
+  assert.deepEqual(
+    node.calls.slice(1).map((call) => call.body),
+    [{ permits: rests }, { actual: [512, 1] }],
+  );
+});
+
+test("a wrong list of costs counts nothing, and leaves the reservation open", async (t) => {
+  const { client, steps } = await setUp(t);
+  for (const actual of [[], [1_000], [1_000, 4, 5], [1_000, -1], [1_000, null], Array(2)]) {
+    const work = (reservation) => reservation.commit(actual);
+    await assert.rejects(client.withReservationAll(permits, work), { name: "InvalidCall", message: /'actual'/ });
+  }
+  assert.deepEqual(steps(), ["reserve", "cancel"]);
+});
+
 test("a commit needs a number, and a reservation that is not cancelled", async (t) => {
   const { client, steps } = await setUp(t);
   const reservation = await client.reserve("llm", "ann", 900);

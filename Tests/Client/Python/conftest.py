@@ -22,8 +22,10 @@ class Blocking:
 
     def _run(self, pending):
         async def resolve():
-            return [entry async for entry in pending] if inspect.isasyncgen(pending) else await pending
+            return await pending
 
+        if inspect.isasyncgen(pending):
+            return iter(lambda: self._run(anext(pending, None)), None)
         result = asyncio.run_coroutine_threadsafe(resolve(), self._loop).result()
         return Blocking(result, self._loop) if isinstance(result, AsyncReservation) else result
 

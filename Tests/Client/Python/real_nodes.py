@@ -25,23 +25,38 @@ rules:
       pro: {quota: 1000000/720h}
   - {name: monthly, quota: [100/month, 1000/year]}
   - {name: bill, quota: 100000000/720h}
+  - {name: noticed, quota: 100/720h, notifyAt: [80%, 100%]}
+  - {name: kept, quota: 100/720h, keepWindows: 2, usageBy: day, plans: {pro: {quota: 1000/720h}}}
   - {name: three, rate: 3/1d}
   - {name: paced, rate: 1/3s}
   - {name: job, concurrency: 1, lease: 3s}
 """
 
 
+def is_free(port):
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
+
+
 def free_ports(count):
     """Ports below those of outgoing connections, which could take them while a node restarts."""
     ports = set()
     while len(ports) < count:
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port := random.SystemRandom().randrange(21100, 22000)))
-                ports.add(port)
-            except OSError:
-                pass
+        if is_free(port := random.SystemRandom().randrange(21100, 22000)):
+            ports.add(port)
     return list(ports)
+
+
+def free_dev_offset():
+    """A `--port-offset` for `millrace dev --nodes 1`."""
+    while True:
+        offset = random.SystemRandom().randrange(17000, 23000)
+        if all(is_free(port + offset) for port in (6381, 7101, 7201, 8081, 9081)):
+            return offset
 
 
 class RealNodes:

@@ -52,7 +52,43 @@ def test_permits_count_together_or_not_at_all(limiter, key):
     permits = [Permit("api", key, 10), Permit("three", key, 2)]
     assert limiter.acquire_all(permits)
     refusal = limiter.acquire_all(permits)
-    assert (refusal.allowed, refusal.rule, used(limiter, key)) == (False, "three", 10)
+    assert (refusal.allowed, refusal.rule, refusal.permit, used(limiter, key)) == (False, "three", 1, 10)
+    details = limiter.acquire_all(permits, details=True).permits
+    assert [(d.rule, d.allowed, d.refused_by) for d in details] == [("api", True, None), ("three", False, "rate")]
+    assert details[0].limits[0].used == 10
+
+
+def test_a_refusal_names_the_kind_of_its_limit(limiter, key):
+    assert limiter.acquire("three", key, 3).refused_by is None
+    limiter.acquire("monthly", key, 100)
+    limiter.set_key("api", key, block_for="1h")
+    refusals = [limiter.acquire(rule, key) for rule in ("three", "monthly", "api")]
+    assert [(one.refused_by, one.per) for one in refusals] == [("rate", None), ("quota", "month"), ("block", None)]
+
+
+def test_one_reservation_or_charge_covers_several_limits(limiter, key):
+    team = key + "-team"
+    permits = [Permit("api", key, 20), Permit("api", team, 10)]
+    with limiter.reserve_all(permits) as reservation:
+        settled = reservation.commit([5, 14])
+    assert [(one.committed, one.returned, one.charged) for one in settled] == [(5, 15, 0), (10, 0, 4)]
+    with limiter.reserve_all(permits) as reservation:
+        assert reservation.commit(12) == Settlement(committed=12, returned=8, charged=2, after_final_bill=False)
+    with limiter.reserve_all(permits):
+        assert (used(limiter, key), used(limiter, team)) == (17 + 20, 26 + 10)
+    assert limiter.charge_all([Permit("api", key, 0), Permit("api", team, 70)])
+    assert not limiter.charge_all([Permit("api", key, 1), Permit("three", key, 500)])
+    refusal = limiter.reserve_all(permits).decision
+    assert (refusal.allowed, refusal.refused_by, refusal.permit) == (False, "quota", 1)
+    assert (used(limiter, key), used(limiter, team)) == (17, 96)
+
+
+def test_a_late_commit_says_how_the_reservation_has_ended(limiter, cluster, key):
+    reservation = limiter.reserve("api", key, 5)
+    assert cluster.ask(0, "POST", f"/v1/reserve/{reservation.id}/cancel")[0] == 200
+    with pytest.raises(InvalidCall) as caught:
+        reservation.commit(1)
+    assert (caught.value.code, caught.value.reason) == ("no-open-reservation", "settled")
 
 
 def test_a_call_may_wait_for_longer_than_its_timeout(limiter, key):
@@ -87,7 +123,16 @@ def test_each_call_counts_once_although_its_first_answer_is_lost(connect, cluste
     limiter.reserve("api", key, 5).commit(8)
     limiter.reserve("api", key, 16).cancel()
     assert limiter.grant("api", key, 32, lasting=True).credits == 32
-    assert cluster.export("api")[key] == 1 + 2 + 4 + 8
+    permits = [Permit("api", key, 10), Permit("bill", key, 10)]
+    limiter.charge_all(permits)
+    limiter.reserve_all(permits).commit([6, 13])
+    assert limiter.refund("api", key, 3).returned == 3
+    assert limiter.grant("api", key, -5, lasting=True).credits == 27
+    assert cluster.export("api")[key] == 1 + 2 + 4 + 8 + 10 + 6 - 3
+    assert cluster.export("bill")[key] == 10 + 13
+    limiter.set_key("api", key, plan="pro", until="14d", new_window=True)
+    limiter.delete_key("api", key)
+    assert key not in cluster.export("api")
 
 
 def test_changes_of_a_key(limiter, key):
@@ -172,6 +217,8 @@ def test_tokens_and_an_authority_of_ones_own(connect, secured, key):
     assert limiter.acquire("api", key).remaining == 99
     with pytest.raises(InvalidCall) as no_scope:
         limiter.grant("api", key, 5)
+    with pytest.raises(InvalidCall, match="keys:"):
+        limiter.refund("api", key, 1)
     with pytest.raises(InvalidCall) as unknown:
         connect(addresses, token="x", ca=ssl.create_default_context(cafile=folder / "authority.pem")).reset("api", key)
     assert (no_scope.value.status, unknown.value.status) == (403, 401)

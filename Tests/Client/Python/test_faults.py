@@ -4,6 +4,7 @@ import signal
 import threading
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from itertools import islice
 
 import httpcore2
 import pytest
@@ -93,6 +94,32 @@ def test_the_export_equals_the_programs_own_count(nodes, make_client):
             worker.result()
     nodes.wait_until_ready()
     assert nodes.export("bill") == spent
+
+
+def test_a_reader_gets_each_notice_once_while_nodes_are_killed_and_paused(nodes, make_client):
+    writer = make_client("blocking", nodes.addresses, exactly_once=True, attempt_timeout=2)
+    read = {kind: [] for kind in KINDS}
+    expected = []
+
+    def follow(kind):
+        for notice in islice(make_client(kind, nodes.addresses, attempt_timeout=2).notices("noticed"), 5):
+            read[kind].append((notice.key, notice.percent))
+
+    def cause_a_notice(key):
+        assert writer.acquire("noticed", key, 80)
+        expected.append((key, 80))
+        eventually(lambda: any(r.done() and r.result() for r in readers) or read == dict.fromkeys(KINDS, expected), 120)
+
+    with ThreadPoolExecutor(len(KINDS)) as threads:
+        readers = [threads.submit(follow, kind) for kind in KINDS]
+        cause_a_notice("first")
+        for node in range(3):  # Each reader waits at one of them.
+            nodes.kill(node)
+            cause_a_notice(f"without-{node}")
+            nodes.start(node)
+            nodes.wait_until_ready()
+        nodes.processes[0].send_signal(signal.SIGSTOP)
+        cause_a_notice("paused")
 
 
 @pytest.fixture

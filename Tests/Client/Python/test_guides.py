@@ -4,7 +4,7 @@ import pytest
 
 from guide import Step, follow, step_with, steps_of
 from mock_nodes import ALLOWED, DROP, REFUSED, UNDECIDED, problem
-from real_nodes import RealNodes
+from real_nodes import RealNodes, free_dev_offset
 
 DAILY_AND_MONTHLY = "rules: [{name: api, quota: 10/day, plans: {pro: {quota: 1000000/month}}}]"
 
@@ -19,6 +19,15 @@ def test_the_guide_prints_what_it_shows(name, tmp_path):
     with RealNodes(tmp_path, 3, rules="rules: [{name: api, rate: 1/s}]") as nodes:
         nodes.wait_until_ready()
         follow(steps, nodes.addresses, tmp_path)
+
+
+@pytest.mark.system
+def test_the_recipes_print_what_they_show_on_their_own_cluster(tmp_path):
+    offset = free_dev_offset()
+    steps = steps_of("recipes")
+    for step in steps:
+        step.command = step.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
+    follow(steps, [f"127.0.0.1:{8081 + offset}"], tmp_path)
 
 
 @pytest.mark.system

@@ -115,6 +115,7 @@ def test_the_fourth_request_is_refused_although_all_have_the_visitors_id(serve, 
     assert answers[0][2]["RateLimit"].startswith('"three";r=2;')
     assert answers[0][2]["RateLimit-Policy"] == '"three";q=3;w=86400'
     assert "Retry-After" not in answers[0][2]
+    assert '"refusedBy": "rate"' in answers[3][1]
     seconds = answers[3][2]["Retry-After"]
     assert answers[3][2]["RateLimit"] == f'"three";r=0;t={seconds};a=0;w={seconds}'
 

@@ -6,10 +6,11 @@ import threading
 import anyio
 import pytest
 
-from millrace_client import AsyncClient, InvalidCall, Refused, Unavailable
+from millrace_client import AsyncClient, InvalidCall, Permit, Refused, Unavailable
 from mock_nodes import CHARGED, DROP, REFUSED, RESERVED, SETTLED, UNDECIDED, eventually, problem
 
 RESERVE, COMMIT, CANCEL, CHARGE = "/v1/reserve", "/v1/reserve/abc/commit", "/v1/reserve/abc/cancel", "/v1/charge"
+PERMITS = [Permit("llm", "ann", 900, plan="pro"), Permit("cents", "acme", 30)]
 
 
 def test_a_refused_reservation_is_false_and_opens_no_block(connect, mock):
@@ -81,6 +82,25 @@ def test_a_rest_that_the_key_cannot_owe_is_reported_after_the_commit(connect, mo
     with pytest.raises(Refused, match="the 100 tokens above"):
         connect(mock.addresses).reserve("llm", "ann", 900).commit(1000)
     assert mock.paths == [RESERVE, CHARGE, COMMIT]
+
+
+@pytest.mark.parametrize(("actual", "rests", "committed"), [([512, 34], [0, 4], [512, 30]), (40, [0, 10], [40, 30])])
+def test_each_permit_is_charged_its_own_rest(connect, mock, actual, rests, committed):
+    mock.answers = [RESERVED, CHARGED, (200, {"committed": committed, "returned": [900 - committed[0], 0]})]
+    connect(mock.addresses).reserve_all(PERMITS).commit(actual)
+    charged = [{"rule": "llm", "key": "ann", "plan": "pro"}, {"rule": "cents", "key": "acme"}]
+    assert [(request.path, request.body) for request in mock.requests[1:]] == [
+        (CHARGE, {"permits": [{**permit, "cost": rest} for permit, rest in zip(charged, rests, strict=True)]}),
+        (COMMIT, {"actual": committed}),
+    ]
+
+
+@pytest.mark.parametrize("actual", [[], [1000], [1000, 40, 5], [1000, -1], [1000, None], b"ab"], ids=str)
+def test_a_wrong_list_of_costs_counts_nothing_and_leaves_the_reservation_open(connect, mock, actual):
+    mock.answers = [RESERVED, SETTLED]
+    with pytest.raises(InvalidCall, match="'actual'"), connect(mock.addresses).reserve_all(PERMITS) as reservation:
+        reservation.commit(actual)
+    assert mock.paths == [RESERVE, CANCEL]
 
 
 def test_only_its_own_node_is_asked_to_end_an_isolated_reservation(connect, mock):

@@ -1,5 +1,6 @@
 """Only mypy reads this file. Under --strict, an ignored error that does not occur is an error too."""
 
+from datetime import UTC, date, datetime
 from typing import assert_type
 
 from fastapi import FastAPI, Request
@@ -10,6 +11,9 @@ from millrace_client import (
     AsyncClient,
     Client,
     Decision,
+    Notice,
+    Permit,
+    Refund,
     Settlement,
     Usage,
     WSGIMiddleware,
@@ -21,6 +25,12 @@ def blocking(limiter: Client, app: Flask) -> None:
     assert_type(next(limiter.usage("api")), Usage)
     with limiter.reserve("llm", "ann", 900) as reservation:
         assert_type(reservation.commit(512), Settlement)
+    with limiter.reserve_all([Permit("llm", "ann", 900), Permit("cents", "acme", 30)]) as reservation:
+        assert_type(reservation.commit([512, 17]), list[Settlement])
+    assert_type(limiter.refund("api", "ann", 5), Refund)
+    assert_type(next(limiter.key_usage("api", "ann", since=date(2027, 1, 1))), Usage)
+    limiter.set_key("api", "ann", plan="trial", until=datetime.now(UTC), then=None, new_window=True)
+    limiter.set_key("api", "ann", until=14)  # type: ignore[arg-type]
     limiter.acquire("api", "ann", cost="2")  # type: ignore[arg-type]
     limiter.set_key("api", "ann", start_day="17")  # type: ignore[arg-type]
     WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: environ["REMOTE_ADDR"])
@@ -30,6 +40,10 @@ async def concurrent(limiter: AsyncClient, app: FastAPI) -> None:
     assert_type(await limiter.acquire("api", "ann"), Decision)
     async for row in limiter.usage("api"):
         assert_type(row, Usage)
+    async for notice in limiter.notices(after="now"):
+        assert_type(notice, Notice)
+    async with limiter.reserve_all([Permit("llm", "ann", 900)]) as reservation:
+        assert_type(await reservation.commit([512]), list[Settlement])
     async with limiter.reserve("llm", "ann", 900) as reservation:
         assert_type(await reservation.commit(512), Settlement)
     assert_type((await limiter.take_slot("render", "gpu")).held, bool)

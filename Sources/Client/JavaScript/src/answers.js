@@ -1,5 +1,5 @@
 // Turns a node's answers into results and errors.
-/** @import { Charge, Decision, KeyState, Refusal } from "millrace-client" */
+/** @import { Charge, Decision, KeyState, Refund, Refusal } from "millrace-client" */
 /** @import { Answer } from "./cluster.js" */
 import { InvalidCall } from "./errors.js";
 
@@ -23,7 +23,7 @@ const FIELDS = [
  * @type {(answer: Answer) => any}
  */
 export function bodyOf({ body, problem }) {
-  if (problem !== undefined) throw new InvalidCall(`${body.detail}; ${body.remedy}`, problem);
+  if (problem !== undefined) throw new InvalidCall(`${body.detail}; ${body.remedy}`, problem, body.reason);
   return body;
 }
 
@@ -44,10 +44,13 @@ export function decisionOf(answer) {
 /** @type {(answer: Answer) => Refusal} */
 export const refusalOf = (answer) => ({ ...decisionOf(answer), allowed: false });
 
-/** @type {(answer: Answer) => Charge | Refusal} */
+/** @type {(answer: Answer) => Charge<any> | Refusal} */
 export function chargeOf(answer) {
   return answer.status === 200 ? { allowed: true, ...answer.body, replayed: isReplayed(answer) } : refusalOf(answer);
 }
+
+/** @type {(answer: Answer) => Refund} */
+export const refundOf = (answer) => ({ ...bodyOf(answer), replayed: isReplayed(answer) });
 
 /** @type {(answer: Answer) => KeyState | null} */
 export const changedKeyOf = (answer) => ("limits" in bodyOf(answer) ? answer.body : null);

@@ -1,10 +1,11 @@
 // index.d.ts describes the methods. Options that a method does not know go to the node, which checks them.
 /** @import * as API from "millrace-client" */
-import { bodyOf, changedKeyOf, chargeOf, decisionOf, reasonFor, refusalOf } from "./answers.js";
+import { bodyOf, changedKeyOf, chargeOf, decisionOf, reasonFor, refundOf, refusalOf } from "./answers.js";
 import { Cluster } from "./cluster.js";
-import { checkCount, checkKey, checkOptions, keyFromList, keyPath, listedPrefix, query, rulePath } from "./encoding.js";
-import { InvalidCall, Refused } from "./errors.js";
-import { Reservation } from "./reservation.js";
+import { checkCount, checkKey, checkOptions, checkPermits, keyPath, query, rulePath } from "./encoding.js";
+import { Refused } from "./errors.js";
+import { notices, rows } from "./lists.js";
+import { Reservation, within } from "./reservation.js";
 import { unlessAborted } from "./signals.js";
 import { Slot } from "./slot.js";
 
@@ -39,46 +40,31 @@ export class Client {
 
   /** @type {API.Client["acquireAll"]} */
   async acquireAll(permits, options = {}) {
-    if (!Array.isArray(permits)) throw new InvalidCall("'permits' must be an array of { rule, key, cost }");
-    for (const permit of permits) checkKey(permit?.key);
-    return this.#acquire({ permits }, options);
+    return this.#acquire({ permits: checkPermits(permits) }, options);
   }
 
   /** @type {API.Client["reserve"]} */
   async reserve(rule, key, cost, options = {}) {
-    const { call, fields } = splitChange(options);
-    const { signal } = call;
-    signal?.throwIfAborted();
-    const permit = { rule, key: checkKey(key), cost: checkCount("cost", cost), plan: fields.plan };
-    const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], body: { ...fields, ...permit } };
-    // The call goes on after an abort. Otherwise nobody would learn the reservation's id, and all of it would count.
-    const reserving = this.#cluster
-      .ask({ ...request, ...call, signal: undefined })
-      .then((answer) => (answer.status === 200 ? new Reservation(this.#cluster, permit, answer) : refusalOf(answer)));
-    try {
-      return await unlessAborted(reserving, signal);
-    } catch (error) {
-      // A caller with its own id can repeat the call, and expects to find the reservation open.
-      if (!options.idempotencyKey) reserving.then((late) => (late.allowed ? late.cancel() : undefined)).catch(() => {});
-      throw error;
-    }
+    const { plan, ...others } = checkOptions(options);
+    const permit = { rule, key: checkKey(key), cost: checkCount("cost", cost), plan };
+    return this.#reserve(permit, [permit], others);
+  }
+
+  /** @type {API.Client["reserveAll"]} */
+  async reserveAll(permits, options = {}) {
+    // The reservation needs its own copy, since the caller may change the permits before the commit.
+    const copies = checkPermits(permits).map((permit) => ({ ...permit, cost: permit.cost ?? 1 }));
+    return this.#reserve({ permits: copies }, copies, options);
   }
 
   /** @type {API.Client["withReservation"]} */
   async withReservation(rule, key, cost, work, options) {
-    const reservation = await this.reserve(rule, key, cost, options);
-    if (!reservation.allowed) throw new Refused(`the reservation is refused: ${reasonFor(reservation)}`, reservation);
-    const cancel = () => reservation.cancel({ timeoutMs: options?.timeoutMs });
-    let result;
-    try {
-      result = await work(reservation);
-    } catch (error) {
-      // The work's own error matters more than a cancel that fails.
-      await cancel().catch(() => {});
-      throw error;
-    }
-    await cancel();
-    return result;
+    return within(await this.reserve(rule, key, cost, options), work, options?.timeoutMs);
+  }
+
+  /** @type {API.Client["withReservationAll"]} */
+  async withReservationAll(permits, work, options) {
+    return within(await this.reserveAll(permits, options), work, options?.timeoutMs);
   }
 
   /** @type {API.Client["charge"]} */
@@ -89,6 +75,24 @@ export class Client {
     const answer = await this.#cluster.ask(request);
     if (answer.problem !== "counted-by-owners" || options.idempotencyKey != null) return chargeOf(answer);
     return chargeOf(await this.#cluster.ask({ ...request, idempotencyKey: undefined }));
+  }
+
+  /** @type {API.Client["chargeAll"]} */
+  async chargeAll(permits, options = {}) {
+    const { call, fields } = splitChange(options);
+    const body = { ...fields, permits: checkPermits(permits) };
+    return chargeOf(
+      await this.#cluster.ask({ method: "POST", path: "/v1/charge", expects: ["charged"], body, ...call }),
+    );
+  }
+
+  /** @type {API.Client["refund"]} */
+  async refund(rule, key, cost, options = {}) {
+    const { call, fields } = splitChange(options);
+    const body = { ...fields, rule, key: checkKey(key), cost: checkCount("cost", cost) };
+    return refundOf(
+      await this.#cluster.ask({ method: "POST", path: "/v1/refund", expects: ["returned"], body, ...call }),
+    );
   }
 
   /** @type {API.Client["takeSlot"]} */
@@ -149,14 +153,31 @@ export class Client {
     return this.#changeKey("POST", `${keyPath(rule, key)}/reset`, undefined, options);
   }
 
+  /** @type {API.Client["deleteKey"]} */
+  async deleteKey(rule, key, options = {}) {
+    const { call, fields } = splitChange(options);
+    const path = keyPath(rule, key) + query(fields);
+    bodyOf(await this.#cluster.ask({ method: "DELETE", path, expects: ["deleted"], ...call }));
+  }
+
   /** @type {API.Client["keys"]} */
-  keys(rule, options = {}) {
-    return this.#list(rule, "keys", options);
+  async *keys(rule, options = {}) {
+    yield* rows(this.#cluster, { rule, path: rulePath(rule), name: "keys" }, options);
   }
 
   /** @type {API.Client["usage"]} */
-  usage(rule, options = {}) {
-    return this.#list(rule, "usage", options);
+  async *usage(rule, options = {}) {
+    yield* rows(this.#cluster, { rule, path: rulePath(rule), name: "usage" }, options);
+  }
+
+  /** @type {API.Client["keyUsage"]} */
+  async *keyUsage(rule, key, options = {}) {
+    yield* rows(this.#cluster, { rule, path: keyPath(rule, key), name: "usage" }, options);
+  }
+
+  /** @type {API.Client["notices"]} */
+  notices(options = {}) {
+    return notices(this.#cluster, options);
   }
 
   /** @type {(subject: object, options: API.AcquireOptions) => Promise<API.Decision>} */
@@ -165,6 +186,30 @@ export class Client {
     const id = idempotencyKey ?? ((exactlyOnce ?? this.#exactlyOnce) ? crypto.randomUUID() : undefined);
     const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { ...fields, ...subject } };
     return decisionOf(await this.#cluster.ask({ ...call, idempotencyKey: id, waitMs, signal, timeoutMs }));
+  }
+
+  /**
+   * @param {object} subject One permit, or a list of `permits`.
+   * @param {(API.Permit & { cost: number })[]} permits
+   * @param {API.ReserveAllOptions} options
+   * @returns {Promise<API.Reservation | API.Refusal>}
+   */
+  async #reserve(subject, permits, options) {
+    const { call, fields } = splitChange(options);
+    const { signal } = call;
+    signal?.throwIfAborted();
+    const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], body: { ...fields, ...subject } };
+    // The call goes on after an abort. Otherwise nobody would learn the reservation's id, and all of it would count.
+    const reserving = this.#cluster
+      .ask({ ...request, ...call, signal: undefined })
+      .then((answer) => (answer.status === 200 ? new Reservation(this.#cluster, permits, answer) : refusalOf(answer)));
+    try {
+      return await unlessAborted(reserving, signal);
+    } catch (error) {
+      // A caller with its own id can repeat the call, and expects to find the reservation open.
+      if (!options.idempotencyKey) reserving.then((late) => (late.allowed ? late.cancel() : undefined)).catch(() => {});
+      throw error;
+    }
   }
 
   /**
@@ -178,26 +223,5 @@ export class Client {
     const { call, fields } = splitChange(options);
     const request = { method, path: path + query(fields), expects: ["limits", "changed"], body };
     return changedKeyOf(await this.#cluster.ask({ ...request, ...call }));
-  }
-
-  /** @type {(rule: string, list: "keys" | "usage", options: API.UsageOptions) => AsyncGenerator<any, void>} */
-  async *#list(rule, list, options) {
-    const { signal, timeoutMs, pageSize, prefix, ...others } = checkOptions(options);
-    const filters = { ...others, top: pageSize, prefix: listedPrefix(prefix ?? "") };
-    let after = null;
-    let isIncomplete = false;
-    do {
-      /** @type {string} */
-      const path = `${rulePath(rule)}/${list}${query({ ...filters, after })}`;
-      const page = bodyOf(
-        await this.#cluster.ask({ method: "GET", path, expects: [list], large: true, signal, timeoutMs }),
-      );
-      for (const row of page[list]) yield { ...row, key: keyFromList(row.key) };
-      after = page.next;
-      isIncomplete ||= page.incomplete;
-    } while (after);
-    if (isIncomplete) {
-      console.warn(`millrace-client: the list of '${rule}' lacks keys that release 0.2.0 has stored without names`);
-    }
   }
 }

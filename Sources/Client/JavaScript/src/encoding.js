@@ -1,4 +1,5 @@
 // Turns arguments into the parts of a request. It refuses every value that JavaScript would change on the way.
+/** @import { Permit } from "millrace-client" */
 import { InvalidCall } from "./errors.js";
 
 const MAXIMUM_KEY_BYTES = 4_096;
@@ -27,6 +28,22 @@ export function checkKey(key) {
   if (typeof key === "string" && key !== "" && key.isWellFormed() && utf8(key).length <= MAXIMUM_KEY_BYTES) return key;
   const message = `a key must be a string of 1 to ${MAXIMUM_KEY_BYTES} bytes in UTF-8, without lone surrogates`;
   throw new InvalidCall(message, "invalid-key");
+}
+
+/** @type {(permits: readonly Permit[]) => readonly Permit[]} */
+export function checkPermits(permits) {
+  if (!Array.isArray(permits)) throw new InvalidCall("'permits' must be an array of { rule, key, cost }");
+  for (const permit of permits) checkKey(permit?.key);
+  return permits;
+}
+
+/**
+ * JSON would turn an invalid date into null, which cancels a plan's end.
+ * @type {(name: string, date: Date) => string}
+ */
+function timeText(name, date) {
+  if (Number.isNaN(date.getTime())) throw new InvalidCall(`'${name}' is an invalid Date`);
+  return date.toISOString();
 }
 
 /**
@@ -71,7 +88,11 @@ export function checkNoOthers(others) {
 
 /** @type {(body: object) => Uint8Array<ArrayBuffer>} */
 export function json(body) {
-  const text = JSON.stringify(body, (name, value) => {
+  const text = JSON.stringify(body, function (name, value) {
+    // `value` is what the date's own `toJSON` has returned.
+    if (this[name] instanceof Date) return timeText(name, this[name]);
+    // The node decides where a number may be negative.
+    if (Number.isSafeInteger(value)) return value;
     if (typeof value === "string" && value !== "") checkText(name, value);
     if (typeof value === "number" || typeof value === "bigint") checkCount(name, value);
     // JSON would turn these into `{}`.
@@ -92,7 +113,7 @@ export const keyPath = (rule, key) => `${rulePath(rule)}/keys/${encodeURICompone
 export function query(parameters) {
   const pairs = Object.entries(parameters)
     .filter(([, value]) => value !== undefined && value !== null && value !== "")
-    .map(([name, value]) => [name, checkText(name, String(value))]);
+    .map(([name, value]) => [name, value instanceof Date ? timeText(name, value) : checkText(name, String(value))]);
   return pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : "";
 }
 

@@ -24,10 +24,12 @@ export class InvalidCall extends MillraceError {
   /**
    * @param {string} message
    * @param {string} [code]
+   * @param {"settled" | "expired"} [reason]
    */
-  constructor(message, code = "invalid-argument") {
+  constructor(message, code = "invalid-argument", reason) {
     super(message);
     this.code = code;
+    this.reason = reason;
   }
 }
 
@@ -46,4 +48,21 @@ export class Refused extends MillraceError {
 
 export class SlotLost extends MillraceError {
   name = "SlotLost";
+}
+
+export class UsageMissing extends MillraceError {
+  name = "UsageMissing";
+
+  /**
+   * @param {string} message
+   * @param {string} until
+   */
+  constructor(message, until) {
+    super(message);
+    this.until = until;
+  }
+}
+
+export class NoticesMissed extends MillraceError {
+  name = "NoticesMissed";
 }

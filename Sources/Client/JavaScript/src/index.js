@@ -1,3 +1,3 @@
 export { Client } from "./client.js";
-export { InvalidCall, MillraceError, Refused, SlotLost, Unavailable } from "./errors.js";
+export { InvalidCall, MillraceError, NoticesMissed, Refused, SlotLost, Unavailable, UsageMissing } from "./errors.js";
 export { rateLimit } from "./middleware.js";

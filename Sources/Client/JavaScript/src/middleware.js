@@ -40,7 +40,8 @@ export function rateLimit(client, options) {
       setFields(response, decision.headers);
       if (decision.allowed) return true;
       const remedy = decision.retryAfterMs === null ? "the request costs more than the limit" : "try again later";
-      return reject(response, 429, { detail: remedy, "violated-policies": [rule] });
+      const { refusedBy, per } = decision;
+      return reject(response, 429, { detail: remedy, "violated-policies": [rule], refusedBy, per });
     } catch (error) {
       if (signal?.aborted) return false;
       // A visitor can cause a wrong text. A key of another type is the application's mistake.

@@ -13,53 +13,80 @@ export class Reservation {
   /** @readonly */
   allowed = true;
   #cluster;
-  #permit;
+  #permits;
   #node;
   /**
    * How the caller has ended it. That holds from the first attempt, which may take effect without an answer.
-   * @type {number | "cancelled" | undefined}
+   * @type {number[] | "cancelled" | undefined}
    */
   #end;
 
   /**
    * @param {Cluster} cluster
-   * @param {API.Permit & { cost: number }} permit
+   * @param {(API.Permit & { cost: number })[]} permits
    * @param {Answer} answer
    */
-  constructor(cluster, permit, answer) {
+  constructor(cluster, permits, answer) {
     /** @type {string} */
     this.id = answer.body.id;
-    this.cost = permit.cost;
+    this.cost = Math.max(...permits.map((permit) => permit.cost));
     this.decision = decisionOf(answer);
     this.#cluster = cluster;
-    this.#permit = permit;
+    this.#permits = permits;
     // A node that was cut off has kept the reservation to itself.
     this.#node = this.decision.isolated ? answer.node : undefined;
   }
 
   /** @type {API.Reservation["commit"]} */
   async commit(actual, { signal, timeoutMs } = {}) {
-    checkCount("actual", actual);
-    this.#end ??= actual;
-    if (this.#end !== actual) {
-      const how = this.#end === "cancelled" ? "cancelled" : `committed with ${this.#end} tokens`;
-      throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
-    }
-    const committed = Math.min(actual, this.cost);
-    const charged = actual - committed;
-    // The charge comes first. If the commit then fails, the reservation expires, and the sum is still right.
-    const charge = charged > 0 ? await this.#charge(charged, { signal, timeoutMs }) : undefined;
-    const settlement = bodyOf(await this.#settle("commit", { actual: committed }, { signal, timeoutMs }));
-    if (charge && !charge.allowed) {
-      throw new Refused(`the ${charged} tokens above the reservation were not counted: ${reasonFor(charge)}`, charge);
-    }
-    return { ...settlement, charged };
+    const isList = Array.isArray(actual);
+    const each = await this.#commit(isList ? actual : this.#permits.map(() => actual), { signal, timeoutMs });
+    return /** @type {any} */ (isList ? each : greatestOf(each));
   }
 
   /** @type {API.Reservation["cancel"]} */
   async cancel({ signal, timeoutMs } = {}) {
     this.#end ??= "cancelled";
     if (this.#end === "cancelled") bodyOf(await this.#settle("cancel", undefined, { signal, timeoutMs }));
+  }
+
+  /** @type {(actual: unknown[], options: API.CallOptions) => Promise<API.Settlement[]>} */
+  async #commit(actual, options) {
+    if (actual.length !== this.#permits.length) {
+      const message = `'actual' must have one number for each permit: ${this.#permits.length}, and not ${actual.length}`;
+      throw new InvalidCall(message, "actual-of-wrong-length");
+    }
+    const parts = this.#permits.map((permit, i) => {
+      const cost = checkCount("actual", actual[i]);
+      return {
+        cost,
+        committed: Math.min(cost, permit.cost),
+        rest: { ...permit, cost: Math.max(0, cost - permit.cost) },
+      };
+    });
+    const costs = parts.map((part) => part.cost);
+    this.#end ??= costs;
+    if (String(this.#end) !== String(costs)) {
+      const how = this.#end === "cancelled" ? "cancelled" : `committed with ${this.#end.join(" and ")} tokens`;
+      throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
+    }
+    const rests = parts.map((part) => part.rest);
+    const committed = parts.map((part) => part.committed);
+    // The charge comes first. If the commit then fails, the reservation expires, and no used token is missing.
+    const charge = rests.some((rest) => rest.cost > 0) ? await this.#charge(rests, options) : undefined;
+    const body = { actual: committed.length > 1 ? committed : committed[0] };
+    const settlement = bodyOf(await this.#settle("commit", body, options));
+    if (charge && !charge.allowed) {
+      const tokens = rests.map((rest) => rest.cost).join(" and ");
+      throw new Refused(`the ${tokens} tokens above the reservation were not counted: ${reasonFor(charge)}`, charge);
+    }
+    const returned = [settlement.returned].flat();
+    return parts.map((part, i) => ({
+      ...settlement,
+      committed: part.committed,
+      returned: returned[i],
+      charged: part.rest.cost,
+    }));
   }
 
   /** @type {(step: "commit" | "cancel", body: object | undefined, options: API.CallOptions) => Promise<Answer>} */
@@ -69,9 +96,39 @@ export class Reservation {
     return this.#cluster.ask({ ...call, idempotencyKey: `${step}-${this.id}`, node: this.#node, ...options });
   }
 
-  /** @type {(cost: number, options: API.CallOptions) => Promise<API.Charge | API.Refusal>} */
-  async #charge(cost, options) {
-    const call = { method: "POST", path: "/v1/charge", expects: ["charged"], body: { ...this.#permit, cost } };
+  /** @type {(permits: API.Permit[], options: API.CallOptions) => Promise<API.Charge<unknown> | API.Refusal>} */
+  async #charge(permits, options) {
+    const body = permits.length > 1 ? { permits } : permits[0];
+    const call = { method: "POST", path: "/v1/charge", expects: ["charged"], body };
     return chargeOf(await this.#cluster.ask({ ...call, idempotencyKey: `rest-${this.id}`, ...options }));
   }
+}
+
+/** @type {(settlements: API.Settlement[]) => API.Settlement} */
+function greatestOf(each) {
+  /** @type {(name: "committed" | "returned" | "charged") => number} */
+  const most = (name) => Math.max(...each.map((settlement) => settlement[name]));
+  return { ...each[0], committed: most("committed"), returned: most("returned"), charged: most("charged") };
+}
+
+/**
+ * Runs `work` with a reservation, and cancels it if `work` ends without a commit.
+ * @template T
+ * @param {API.Reservation | API.Refusal} reservation
+ * @param {(reservation: API.Reservation) => T | Promise<T>} work
+ * @param {number | undefined} timeoutMs
+ * @returns {Promise<T>}
+ */
+export async function within(reservation, work, timeoutMs) {
+  if (!reservation.allowed) throw new Refused(`the reservation is refused: ${reasonFor(reservation)}`, reservation);
+  let result;
+  try {
+    result = await work(reservation);
+  } catch (error) {
+    // The work's own error matters more than a cancel that fails.
+    await reservation.cancel({ timeoutMs }).catch(() => {});
+    throw error;
+  }
+  await reservation.cancel({ timeoutMs });
+  return result;
 }

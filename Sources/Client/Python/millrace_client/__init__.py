@@ -1,10 +1,11 @@
 """A client of Millrace, the distributed rate limiter. Begin with `Client` or `AsyncClient`."""
 
-from ._answers import Decision, KeyState, Limit, Settlement, Usage
+from ._answers import Decision, KeyState, Limit, Notice, Refund, Settlement, Usage
 from ._asyncio import AsyncClient, AsyncReservation, AsyncSlot
 from ._blocking import Client, Reservation, Slot
-from ._calls import KeyChange, Permit
-from ._errors import InvalidCall, MillraceError, Refused, SlotLost, Unavailable
+from ._calls import Permit
+from ._changes import KeyChange
+from ._errors import InvalidCall, MillraceError, NoticesMissed, Refused, SlotLost, Unavailable, UsageMissing
 from ._middleware import ASGIMiddleware, WSGIMiddleware
 
 __all__ = [
@@ -19,7 +20,10 @@ __all__ = [
     "KeyState",
     "Limit",
     "MillraceError",
+    "Notice",
+    "NoticesMissed",
     "Permit",
+    "Refund",
     "Refused",
     "Reservation",
     "Settlement",
@@ -27,5 +31,6 @@ __all__ = [
     "SlotLost",
     "Unavailable",
     "Usage",
+    "UsageMissing",
     "WSGIMiddleware",
 ]

@@ -33,6 +33,8 @@ class Limit:
     credits: int
     from_credits: int
     sliding: bool
+    used_percent: int | None
+    """The share of the quota and its grants that is used. It may exceed 100. A rate and a quota of 0 have none."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -52,7 +54,13 @@ class Decision:
     debt: float = 0.0
     """After a charge, when the key's debt is paid."""
     rule: str | None = None
-    """In `acquire_all`, the rule that has decided."""
+    """In a call with permits, the rule of the permit that the numbers describe."""
+    permit: int | None = None
+    """In a refusal of a call with permits, the index of the permit that has refused."""
+    refused_by: Literal["rate", "quota", "block"] | None = None
+    """The kind of limit that has refused. A refusal with `no_room`, or without a `retry_after`, has none."""
+    per: str | None = None
+    """The period of the quota that has refused, such as "month"."""
     plan: str | None = None
     unlimited: bool = False
     blocked: bool = False
@@ -66,6 +74,8 @@ class Decision:
     """The call's id had succeeded before, so nothing was counted now."""
     limits: tuple[Limit, ...] = ()
     """All limits of the key, if the call asked for `details`."""
+    permits: tuple["Decision", ...] = ()
+    """A decision for each permit, if the call asked for `details`. In a refusal, an allowed one would have fitted."""
     headers: dict[str, str] = field(default_factory=dict, compare=False)
     """The `RateLimit`, `X-RateLimit` and `Retry-After` fields, for a response of your own."""
 
@@ -75,7 +85,7 @@ class Decision:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settlement:
-    """The result of a commit."""
+    """The result of a commit. If it stands for several permits, each number is the greatest of theirs."""
 
     committed: int
     """The reserved tokens that were used."""
@@ -88,12 +98,26 @@ class Settlement:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Refund:
+    """The result of a refund."""
+
+    returned: int
+    """The tokens that went back. They are fewer than the cost if the key had used fewer."""
+    replayed: bool
+    """The refund's idempotency key had succeeded before, so nothing went back now."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class KeyState:
     """A key's plan, terms and usage."""
 
     key: str
     plan: str | None
     plan_stored: bool
+    until: datetime | None
+    """When the plan ends, if an end is planned."""
+    then: str | None
+    """The plan that follows at `until`."""
     blocked_until: datetime | None
     remaining: int | None
     """The tokens that a call could take now. None if there is no limit."""
@@ -122,13 +146,33 @@ class Usage:
     """No call can change the row any more."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Notice:
+    """A key has reached one of the shares in its rule's `notifyAt`. It gets each notice once in a window."""
+
+    rule: str
+    key: str
+    per: str
+    """The period of the quota."""
+    end: datetime
+    """When the window ends."""
+    percent: int
+    at: datetime
+    cursor: str
+    """Pass this as `after` to go on with the next notice."""
+
+
 def decision_of(answer: Answer) -> Decision:
     # A customer who asks for more than the plan has is refused like any other. That is not the program's mistake.
     if answer.problem in _REFUSALS_WITHOUT_A_TIME:
         return Decision(allowed=False, retry_after=None, detail=answer.body.get("detail"))
-    body = answer.checked()
+    headers = {name: answer.headers[name.lower()] for name in _LIMIT_FIELDS if name.lower() in answer.headers}
+    return _decision_in(answer.checked(), _is_replayed(answer), headers)
+
+
+def _decision_in(body: dict[str, Any], replayed: bool, headers: dict[str, str]) -> Decision:
     return Decision(
-        allowed=body.get("allowed", answer.status == 200),
+        allowed=body.get("allowed", True),  # A charge that has counted omits the field.
         limit=body.get("limit", 0),
         remaining=body.get("remaining", 0),
         retry_after=body.get("retryAfterMs", 0) / 1000,
@@ -136,16 +180,24 @@ def decision_of(answer: Answer) -> Decision:
         waited=body.get("waitedMs", 0) / 1000,
         debt=body.get("debtMs", 0) / 1000,
         rule=body.get("rule"),
+        permit=body.get("permit"),
+        refused_by=body.get("refusedBy"),
+        per=body.get("per"),
         plan=body.get("plan"),
         unlimited=body.get("unlimited", False),
         blocked=body.get("blocked", False),
         shadow=body.get("shadow", False),
         isolated=body.get("isolated", False),
         no_room=body.get("noRoom", False),
-        replayed=answer.headers.get("idempotent-replayed") == "true",
+        replayed=replayed,
         limits=tuple(map(_limit_of, body.get("limits", ()))),
-        headers={name: answer.headers[name.lower()] for name in _LIMIT_FIELDS if name.lower() in answer.headers},
+        permits=tuple(_decision_in(permit, replayed, {}) for permit in body.get("permits", ())),
+        headers=headers,
     )
+
+
+def refund_of(answer: Answer) -> Refund:
+    return Refund(returned=answer.checked()["returned"], replayed=_is_replayed(answer))
 
 
 def reason_for(refusal: Decision) -> str:
@@ -158,6 +210,8 @@ def key_state_of(body: dict[str, Any], key: str | None = None) -> KeyState:
         key=key or key_from_list(body["key"]),
         plan=body["plan"],
         plan_stored=body["planStored"],
+        until=_time_of(body.get("until")),
+        then=body.get("then"),
         blocked_until=_time_of(body["blockedUntil"]),
         remaining=body["remaining"],
         limits=tuple(map(_limit_of, body["limits"])),
@@ -183,6 +237,22 @@ def usage_of(row: dict[str, Any]) -> Usage:
     )
 
 
+def notice_of(entry: dict[str, Any]) -> Notice:
+    return Notice(
+        rule=entry["rule"],
+        key=key_from_list(entry["key"]),
+        per=entry["per"],
+        end=datetime.fromisoformat(entry["end"]),
+        percent=entry["percent"],
+        at=datetime.fromisoformat(entry["at"]),
+        cursor=entry["cursor"],
+    )
+
+
+def _is_replayed(answer: Answer) -> bool:
+    return answer.headers.get("idempotent-replayed") == "true"
+
+
 def _limit_of(body: dict[str, Any]) -> Limit:
     return Limit(
         kind=body["kind"],
@@ -196,6 +266,7 @@ def _limit_of(body: dict[str, Any]) -> Limit:
         credits=body.get("credits", 0),
         from_credits=body.get("fromCredits", 0),
         sliding=body.get("sliding", False),
+        used_percent=body.get("usedPercent"),
     )
 
 

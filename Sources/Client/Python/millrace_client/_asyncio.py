@@ -5,18 +5,19 @@ from __future__ import annotations
 import asyncio
 import functools
 import ssl
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import dataclass, field
 from types import TracebackType
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast, overload
 
 import httpcore2
 
 from ._answers import Settlement
-from ._calls import BaseClient, Calls
+from ._calls import Calls
 from ._errors import InvalidCall
 from ._reservation import BaseReservation, Hold
+from ._settings import BaseClient
 from ._slot import BaseSlot, Lease, lost
 from ._steps import NETWORK_ERRORS, POOL_SETTINGS, Send, Sleep, Spawn, Steps, T
 
@@ -128,7 +129,11 @@ class AsyncReservation(BaseReservation):
         super().__init__(hold)
         self._driver = driver
 
-    async def commit(self, actual: int) -> Settlement:
+    @overload
+    async def commit(self, actual: int) -> Settlement: ...
+    @overload
+    async def commit(self, actual: Sequence[int]) -> list[Settlement]: ...
+    async def commit(self, actual: int | Sequence[int]) -> Settlement | list[Settlement]:
         return await self._driver.finish(self._hold.commit(actual))
 
     async def cancel(self) -> None:
@@ -240,22 +245,28 @@ def _list(
 class AsyncClient(BaseClient):
     """A client of a Millrace cluster for asyncio, with the methods of `Client`.
 
-    If a task is cancelled, its `acquire` or change of a key may or may not count. Its charge or commit goes on in the
-    background, and its reservation is cancelled there. `aclose` waits for that.
+    If a task is cancelled, its `acquire` or change of a key may or may not count. Its charge, commit or refund goes on
+    in the background, and its reservation is cancelled there. `aclose` waits for that.
     """
 
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
     reserve = _block(Calls.reserve, Driver.reserve, AsyncReservation)
+    reserve_all = _block(Calls.reserve_all, Driver.reserve, AsyncReservation)
     charge = _call(Calls.charge, must_finish=True)
+    charge_all = _call(Calls.charge_all, must_finish=True)
+    refund = _call(Calls.refund, must_finish=True)
     take_slot = _block(Calls.take_slot, Driver.run, AsyncSlot)
     key_state = _call(Calls.key_state)
     set_key = _call(Calls.set_key)
     set_keys = _call(Calls.set_keys)
     grant = _call(Calls.grant)
     reset = _call(Calls.reset)
+    delete_key = _call(Calls.delete_key)
     keys = _list(Calls.keys)
     usage = _list(Calls.usage)
+    key_usage = _list(Calls.key_usage)
+    notices = _list(Calls.notices)
 
     def _open(self, tls: ssl.SSLContext | None) -> None:
         self._driver = Driver(tls)

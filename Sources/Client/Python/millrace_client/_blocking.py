@@ -7,16 +7,17 @@ import os
 import ssl
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import CancelledError
 from contextlib import suppress
-from typing import Concatenate, ParamSpec, Self, TypeVar, cast
+from typing import Concatenate, ParamSpec, Self, TypeVar, cast, overload
 
 import httpcore2
 
 from ._answers import Settlement
-from ._calls import BaseClient, Calls
+from ._calls import Calls
 from ._reservation import BaseReservation, Hold
+from ._settings import BaseClient
 from ._slot import BaseSlot, Lease, lost
 from ._steps import NETWORK_ERRORS, POOL_SETTINGS, Send, Sleep, Spawn, Steps, T
 
@@ -89,7 +90,11 @@ class Reservation(BaseReservation):
         super().__init__(hold)
         self._driver = driver
 
-    def commit(self, actual: int) -> Settlement:
+    @overload
+    def commit(self, actual: int) -> Settlement: ...
+    @overload
+    def commit(self, actual: Sequence[int]) -> list[Settlement]: ...
+    def commit(self, actual: int | Sequence[int]) -> Settlement | list[Settlement]:
         return self._driver.run(self._hold.commit(actual))
 
     def cancel(self) -> None:
@@ -169,15 +174,21 @@ class Client(BaseClient):
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
     reserve = _block(Calls.reserve, Reservation)
+    reserve_all = _block(Calls.reserve_all, Reservation)
     charge = _call(Calls.charge)
+    charge_all = _call(Calls.charge_all)
+    refund = _call(Calls.refund)
     take_slot = _block(Calls.take_slot, Slot)
     key_state = _call(Calls.key_state)
     set_key = _call(Calls.set_key)
     set_keys = _call(Calls.set_keys)
     grant = _call(Calls.grant)
     reset = _call(Calls.reset)
+    delete_key = _call(Calls.delete_key)
     keys = _list(Calls.keys)
     usage = _list(Calls.usage)
+    key_usage = _list(Calls.key_usage)
+    notices = _list(Calls.notices)
 
     def _open(self, tls: ssl.SSLContext | None) -> None:
         self._driver = Driver(tls)

@@ -1,46 +1,30 @@
 """The calls of both clients, without their I/O."""
 
-import os
-import ssl
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Literal, TypedDict, Unpack
+from datetime import date
+from typing import Any, Literal, Unpack
 
-from ._answers import Decision, KeyState, Usage, decision_of, key_state_of, usage_of
-from ._cluster import Call, Cluster, Node
-from ._encoding import call_id, checked_count, checked_key, checked_seconds, milliseconds, present, target
-from ._errors import InvalidCall, log
+from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
+from ._changes import KeyChange, fields_of
+from ._cluster import Call, Cluster
+from ._encoding import call_id, checked_count, checked_key, checked_seconds, milliseconds, present, target, time_text
+from ._lists import notice_pages, pages
 from ._reservation import Hold
 from ._slot import Lease
-from ._steps import Steps, T
+from ._steps import Steps
 
 Priority = Literal["normal", "critical"]
 
 
 @dataclass(frozen=True, slots=True)
 class Permit:
-    """One part of `acquire_all`."""
+    """One part of `acquire_all`, `reserve_all` or `charge_all`."""
 
     rule: str
     key: str
     cost: int = 1
     plan: str | None = None
-
-
-class KeyChange(TypedDict, total=False):
-    """A change of a key. None removes a value, and what is omitted stays as it is."""
-
-    plan: str | None
-    block_for: str | None
-    """A duration, such as "1h"."""
-    start_day: int | None
-    time_zone: str | None
-    quota: str | list[str] | None
-    """The key's own quotas, such as "50000/month"."""
-    used: int | dict[str, int]
-    """Replaces the usage of its only quota, or of each period, as in {"month": 1234}."""
-    credits: int
-    """Replaces the credits that it has left."""
 
 
 class Calls:
@@ -78,12 +62,13 @@ class Calls:
         permits: Sequence[Permit],
         *,
         priority: Priority | None = None,
+        details: bool = False,
         exactly_once: bool | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
         """Takes the tokens of up to 16 permits, or none."""
-        body = present(permits=[_permit(p.rule, p.key, p.cost, p.plan) for p in permits], priority=priority)
+        body = present(permits=_permits(permits), priority=priority, details=details or None)
         call = Call("POST", target("acquire"), ("allowed",), body, self._id(exactly_once, idempotency_key))
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
@@ -101,11 +86,22 @@ class Calls:
         timeout: float | None = None,
     ) -> Steps[Hold]:
         """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count."""
-        permit = _permit(rule, key, cost, plan)
-        life = milliseconds(checked_seconds("ttl", ttl))
-        body = permit | present(ttlMs=life, priority=priority, details=details or None)
-        call = Call("POST", target("reserve"), ("allowed",), body, call_id(idempotency_key))
-        return Hold(self._cluster, permit, (yield from self._cluster.ask(call, timeout)))
+        options = present(priority=priority, details=details or None)
+        return self._reserve(_permit(rule, key, cost, plan), options, ttl, idempotency_key, timeout)
+
+    def reserve_all(
+        self,
+        permits: Sequence[Permit],
+        *,
+        ttl: float = 60,
+        priority: Priority | None = None,
+        details: bool = False,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> Steps[Hold]:
+        """Holds the tokens of up to 16 permits, or none. Commit one number for all, or a list in their order."""
+        options = present(priority=priority, details=details or None)
+        return self._reserve({"permits": _permits(permits)}, options, ttl, idempotency_key, timeout)
 
     def charge(
         self,
@@ -114,6 +110,7 @@ class Calls:
         cost: int,
         *,
         plan: str | None = None,
+        details: bool = False,
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
@@ -121,12 +118,42 @@ class Calls:
 
         A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
         """
-        body = _permit(rule, key, cost, plan)
+        body = _permit(rule, key, cost, plan) | present(details=details or None)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
         answer = yield from self._cluster.ask(call, timeout)
         if answer.problem == "counted-by-owners" and idempotency_key is None:
             answer = yield from self._cluster.ask(replace(call, idempotency_key=None), timeout)
         return decision_of(answer)
+
+    def charge_all(
+        self,
+        permits: Sequence[Permit],
+        *,
+        details: bool = False,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> Steps[Decision]:
+        """Charges up to 16 permits, or none if one of the keys cannot owe its cost."""
+        body = present(permits=_permits(permits), details=details or None)
+        call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
+        return decision_of((yield from self._cluster.ask(call, timeout)))
+
+    def refund(
+        self,
+        rule: str,
+        key: str,
+        cost: int,
+        *,
+        plan: str | None = None,
+        idempotency_key: str | None = None,
+        timeout: float | None = None,
+    ) -> Steps[Refund]:
+        """Takes tokens off the usage of the key's current windows, and returns spent credits first.
+
+        Usage never goes below zero, and a rate gets nothing back. The access token needs the scope `keys:PREFIX`.
+        """
+        call = Call("POST", target("refund"), ("returned",), _permit(rule, key, cost, plan), call_id(idempotency_key))
+        return refund_of((yield from self._cluster.ask(call, timeout)))
 
     def take_slot(
         self, rule: str, key: str, *, client: str | None = None, wait: float = 0, timeout: float | None = None
@@ -158,7 +185,7 @@ class Calls:
         Like `grant` and `reset`, it returns the new state, or None if the node could not read that in time.
         """
         path = target("rules", rule, "keys", checked_key(key), plan=requested_plan)
-        return self._change(key, "PUT", path, _fields(change), idempotency_key, timeout)
+        return self._change(key, "PUT", path, fields_of(change), idempotency_key, timeout)
 
     def set_keys(
         self,
@@ -169,7 +196,7 @@ class Calls:
         timeout: float | None = None,
     ) -> Steps[int]:
         """Changes up to 20,000 keys, all or none, and returns the number of changes."""
-        body = {"keys": {checked_key(key): _fields(change) for key, change in changes.items()}}
+        body = {"keys": {checked_key(key): fields_of(change) for key, change in changes.items()}}
         call = Call("PUT", target("rules", rule, "keys"), ("changed",), body, call_id(idempotency_key), is_large=True)
         return int((yield from self._cluster.ask(call, timeout)).checked()["changed"])
 
@@ -184,9 +211,12 @@ class Calls:
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[KeyState | None]:
-        """Adds tokens to the key's current windows, or with `lasting` to its credits."""
+        """Adds tokens to the key's current windows, or with `lasting` to its credits.
+
+        With `lasting`, a negative number takes credits back. The balance never goes below zero.
+        """
         path = target("rules", rule, "keys", checked_key(key), "grant", plan=plan)
-        body = {"tokens": checked_count("tokens", tokens), "lasting": lasting}
+        body = {"tokens": checked_count("tokens", tokens, may_be_negative=lasting), "lasting": lasting}
         return self._change(key, "POST", path, body, idempotency_key, timeout)
 
     def reset(
@@ -202,6 +232,14 @@ class Calls:
         path = target("rules", rule, "keys", checked_key(key), "reset", plan=plan)
         return self._change(key, "POST", path, None, idempotency_key, timeout)
 
+    def delete_key(
+        self, rule: str, key: str, *, idempotency_key: str | None = None, timeout: float | None = None
+    ) -> Steps[None]:
+        """Erases the key under this rule: its plan, terms, credits, usage and past windows. It may be unknown."""
+        path = target("rules", rule, "keys", checked_key(key))
+        call = Call("DELETE", path, ("deleted",), None, call_id(idempotency_key))
+        (yield from self._cluster.ask(call, timeout)).checked()
+
     def keys(
         self,
         rule: str,
@@ -209,17 +247,24 @@ class Calls:
         plan: str | None = None,
         prefix: str = "",
         blocked: bool = False,
+        above: int | None = None,
         page_size: int | None = None,
         timeout: float | None = None,
     ) -> Iterator[Steps[list[KeyState]]]:
-        """Iterates over the keys that have usage of a quota, a plan, a block or terms. `timeout` is for each page."""
-        return self._pages(rule, "keys", key_state_of, _filters(plan, prefix, blocked, page_size), timeout)
+        """Iterates over the keys that have usage of a quota, a plan, a block or terms. `timeout` is for each page.
+
+        With `above=80`, it lists only the keys that have used 80 % or more of a quota.
+        """
+        percent = None if above is None else checked_count("above", above)
+        query = _filters(plan, prefix, blocked, page_size) | {"above": percent}
+        return pages(self._cluster, (rule, "keys"), query, key_state_of, timeout)
 
     def usage(
         self,
         rule: str,
         *,
-        window: Literal["current", "previous"] = "current",
+        since: str | date | None = None,
+        window: Literal["current", "previous"] | None = None,
         per: str | None = None,
         plan: str | None = None,
         prefix: str = "",
@@ -227,12 +272,42 @@ class Calls:
         page_size: int | None = None,
         timeout: float | None = None,
     ) -> Iterator[Steps[list[Usage]]]:
-        """Iterates over the rows of the bill: one for each key and period. `timeout` is for each page.
+        """Iterates over the rows of the bill: one for each key, period and window. `timeout` is for each page.
+
+        The rows are those of the current windows. With `since`, they are those of all windows that end after that time.
+        If some of these are no longer kept, the iterator raises `UsageMissing` after its last row.
 
         A call counts in each period of its key. So a bill names one period with `per`, such as "month".
         """
-        query = _filters(plan, prefix, blocked, page_size) | {"window": window, "per": per}
-        return self._pages(rule, "usage", usage_of, query, timeout)
+        windows = {"since": time_text("since", since), "window": window, "per": per}
+        query = _filters(plan, prefix, blocked, page_size) | windows
+        return pages(self._cluster, (rule, "usage"), query, usage_of, timeout)
+
+    def key_usage(
+        self,
+        rule: str,
+        key: str,
+        *,
+        since: str | date | None = None,
+        per: str | None = None,
+        timeout: float | None = None,
+    ) -> Iterator[Steps[list[Usage]]]:
+        """Iterates over all rows that are kept of one key, oldest first. `since` and `per` are as for `usage`."""
+        query = {"since": time_text("since", since), "per": per}
+        return pages(self._cluster, (rule, "keys", checked_key(key), "usage"), query, usage_of, timeout)
+
+    def notices(
+        self, rule: str | None = None, *, after: str | None = None, follow: bool = True, timeout: float | None = None
+    ) -> Iterator[Steps[list[Notice]]]:
+        """Iterates over the notices of one rule or of all, oldest first, and waits for new ones.
+
+        `after` is the `cursor` of the last notice that you have handled, or "now" for new notices only. By default the
+        iterator begins with the oldest notice that is kept. With `follow=False`, it ends instead of waiting.
+
+        It raises `NoticesMissed` if notices were dropped before it could read them, and `Unavailable` if no node has
+        answered for `timeout` seconds beyond a wait of 20.
+        """
+        return notice_pages(self._cluster, rule, after, follow, timeout)
 
     def _id(self, exactly_once: bool | None, given: str | None) -> str | None:
         is_wanted = self._exactly_once if exactly_once is None else exactly_once
@@ -245,83 +320,23 @@ class Calls:
         state = (yield from self._cluster.ask(call, timeout)).checked()
         return key_state_of(state, key) if "limits" in state else None
 
-    def _pages(
-        self, rule: str, name: str, read: Callable[[dict[str, Any]], T], query: dict[str, Any], timeout: float | None
-    ) -> Iterator[Steps[list[T]]]:
-        """Yields the steps of each page. The driver must finish a page before it asks for the next one."""
-        cursor: str | None = None
-
-        def page() -> Steps[list[T]]:
-            nonlocal cursor
-            call = Call("GET", target("rules", rule, name, **query, after=cursor), (name,), is_large=True)
-            body = (yield from self._cluster.ask(call, timeout)).checked()
-            if body.get("incomplete"):
-                log.warning("the list of the rule %r lacks keys that release 0.2.0 or earlier has stored", rule)
-            cursor = body["next"]
-            return [read(entry) for entry in body[name]]
-
-        yield page()
-        while cursor is not None:
-            yield page()
+    def _reserve(
+        self, subject: dict[str, Any], options: dict[str, Any], ttl: float, given_id: str | None, timeout: float | None
+    ) -> Steps[Hold]:
+        """The subject is one permit, or has a list of `permits`."""
+        body = subject | options | {"ttlMs": milliseconds(checked_seconds("ttl", ttl))}
+        call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id))
+        return Hold(self._cluster, subject.get("permits", [subject]), (yield from self._cluster.ask(call, timeout)))
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
     return {"rule": rule, "key": checked_key(key), "cost": checked_count("cost", cost)} | present(plan=plan)
 
 
-def _fields(change: KeyChange) -> dict[str, Any]:
-    """The node refuses names that it does not know."""
-    names = {"block_for": "blockFor", "start_day": "startDay", "time_zone": "timeZone"}
-    return {names.get(name, name): value for name, value in change.items()}
+def _permits(permits: Sequence[Permit]) -> list[dict[str, Any]]:
+    return [_permit(permit.rule, permit.key, permit.cost, permit.plan) for permit in permits]
 
 
 def _filters(plan: str | None, prefix: str, blocked: bool, page_size: int | None) -> dict[str, Any]:
     listed_prefix = prefix.replace("\\", r"\x5c")
     return {"plan": plan, "prefix": listed_prefix or None, "blocked": "true" if blocked else None, "top": page_size}
-
-
-class BaseClient:
-    """The settings that the blocking and the async client share."""
-
-    def __init__(
-        self,
-        nodes: str | Sequence[str],
-        *,
-        token: str | None = None,
-        ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
-        exactly_once: bool = False,
-        timeout: float = 10,
-        attempt_timeout: float = 2,
-    ) -> None:
-        """Makes a client, and connects to no node yet.
-
-        Args:
-            nodes: The nodes' HTTP addresses, as HOST:PORT or as URLs. One text may have several, with commas.
-            token: The access token, if the nodes ask for one.
-            ca: The PEM file of the cluster's own certificate authority. With it, all nodes are called over TLS.
-            exactly_once: Gives each `acquire` an id, so that a repeat counts nothing. Such a call needs the log.
-            timeout: For how many seconds a call is repeated, beyond its `wait`.
-            attempt_timeout: For how many seconds a node may be silent, beyond the call's `wait`. An attempt never
-                gets more than a third of the call's timeout. Lists and `set_keys` always get that third.
-        """
-        addresses = nodes.split(",") if isinstance(nodes, str) else nodes
-        members = [Node(address.strip(), "http" if ca is None else "https") for address in addresses]
-        if not members:
-            raise InvalidCall("name at least one node")
-        if ca is not None and any(node.scheme == "http" for node in members):
-            raise InvalidCall("with 'ca', no node's address may begin with http://")
-        if token is not None:
-            token = token.strip()  # It may come from a file.
-            if not (token and token.isprintable()):
-                raise InvalidCall("the token is empty, or has a character that is not printable")
-        times = checked_seconds("timeout", timeout), checked_seconds("attempt_timeout", attempt_timeout)
-        self._calls = Calls(Cluster(members, token, *times), exactly_once)
-        if isinstance(ca, ssl.SSLContext):
-            self._open(ca)
-        else:
-            has_tls = any(node.scheme == "https" for node in members)
-            self._open(ssl.create_default_context(cafile=ca) if has_tls else None)
-
-    def _open(self, tls: ssl.SSLContext | None) -> None:
-        """Makes the driver."""
-        raise NotImplementedError

@@ -63,9 +63,18 @@ class Call:
     body: dict[str, Any] | None = None
     idempotency_key: str | None = None
     wait: float | None = None
-    """How long the call may wait for its turn, in all its attempts together."""
+    """How long the call may wait for its turn or for notices, in all its attempts together."""
     is_large: bool = False
     """A healthy node may need longer for it than `attempt_timeout`."""
+
+    def encoded(self, wait: float) -> tuple[str, bytes | None]:
+        """The target and the body of an attempt that may still wait for this long."""
+        target, body = self.target, self.body
+        if self.wait is not None and body is not None:
+            body = {**body, "waitMs": milliseconds(wait)}
+        elif self.wait is not None:
+            target += f"{'&' if '?' in target else '?'}waitMs={milliseconds(wait)}"
+        return target, None if body is None else json.dumps(body, separators=(",", ":")).encode()
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,7 +96,8 @@ class Answer:
     def checked(self) -> dict[str, Any]:
         """The body, unless it describes a problem."""
         if self.problem is not None:
-            raise InvalidCall(f"{self.body.get('detail')}; {self.body.get('remedy')}", self.problem, self.status)
+            message = f"{self.body.get('detail')}; {self.body.get('remedy')}"
+            raise InvalidCall(message, self.problem, self.status, self.body.get("reason"))
         return self.body
 
     def is_verdict_on(self, call: Call) -> bool:
@@ -146,10 +156,9 @@ class Cluster:
 
     def _attempt(self, call: Call, node: Node, wait: float, timeout: float) -> Steps[Answer | str]:
         """Returns the node's verdict, or the reason why it gave none."""
-        body = call.body if call.wait is None else {**(call.body or {}), "waitMs": milliseconds(wait)}
-        content = None if body is None else json.dumps(body, separators=(",", ":")).encode()
+        target, content = call.encoded(wait)
         sent_at = now()
-        response = yield Send(call.method, node.url(call.target), self._headers(call), content, timeout)
+        response = yield Send(call.method, node.url(target), self._headers(call), content, timeout)
         node.probe_at = now() + PROBE_INTERVAL
         if isinstance(response, Exception):
             node.health = Health.SILENT

@@ -5,6 +5,7 @@ import operator
 import re
 import uuid
 from contextlib import suppress
+from datetime import date, datetime
 from typing import Any
 from urllib.parse import quote
 
@@ -29,13 +30,22 @@ def checked_key(key: str) -> str:
     return key
 
 
-def checked_count(name: str, count: Any) -> int:
+def checked_count(name: str, count: Any, *, may_be_negative: bool = False) -> int:
     """A number of tokens. It may also be a whole float, or an integer of a library such as NumPy."""
     with suppress(TypeError):
         whole = int(count) if isinstance(count, float) and count.is_integer() else operator.index(count)
-        if whole >= 0 and not isinstance(count, bool):
+        if (whole >= 0 or may_be_negative) and not isinstance(count, bool):
             return whole
-    raise InvalidCall(f"'{name}' is {count!r}: use an int of 0 or more")
+    raise InvalidCall(f"'{name}' is {count!r}: use an int{'' if may_be_negative else ' of 0 or more'}")
+
+
+def time_text(name: str, time: str | date | None) -> str | None:
+    """A date stands for its midnight in UTC. The node checks a text."""
+    if time is None or isinstance(time, str):
+        return time
+    if not isinstance(time, date) or (isinstance(time, datetime) and time.utcoffset() is None):
+        raise InvalidCall(f"'{name}' is {time!r}: use a str, a date, or a datetime with a time zone")
+    return time.isoformat()
 
 
 def call_id(given: str | None) -> str:

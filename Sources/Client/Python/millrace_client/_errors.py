@@ -1,6 +1,7 @@
 """The exceptions. All of them can be pickled, so they survive a task queue or a process pool."""
 
 import logging
+from datetime import datetime
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -31,13 +32,17 @@ class Unavailable(MillraceError):
 class InvalidCall(MillraceError):
     """The call is wrong, and a repeat would not help.
 
-    `code` names the problem, such as "unknown-rule". `status` is the HTTP status, or None if no node was asked.
+    `code` names the problem, such as "unknown-rule". `status` is the HTTP status, or None if no node was asked. With
+    the code "no-open-reservation", `reason` is "settled" or "expired", if the cluster still knows.
     """
 
-    def __init__(self, message: str, code: str = "invalid-argument", status: int | None = None) -> None:
+    def __init__(
+        self, message: str, code: str = "invalid-argument", status: int | None = None, reason: str | None = None
+    ) -> None:
         super().__init__(message)
         self.code = code
         self.status = status
+        self.reason = reason
 
 
 class Refused(MillraceError):
@@ -50,3 +55,18 @@ class Refused(MillraceError):
 
 class SlotLost(MillraceError):
     """A slot's lease ended before its `with` block did. Another caller may have had the slot meanwhile."""
+
+
+class UsageMissing(MillraceError):
+    """An export was asked for more than is kept. Windows that ended up to `until` may be missing from its rows."""
+
+    def __init__(self, message: str, until: datetime) -> None:
+        super().__init__(message, until)
+        self.until = until
+
+
+class NoticesMissed(MillraceError):
+    """The cluster has dropped notices that the reader had not read.
+
+    `keys(rule, above=80)` finds the keys that are at a share of their quota now.
+    """

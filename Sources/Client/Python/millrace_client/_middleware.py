@@ -12,6 +12,7 @@ from ._answers import Decision
 from ._asyncio import AsyncClient
 from ._blocking import Client
 from ._calls import Priority
+from ._encoding import present
 from ._errors import InvalidCall, Unavailable, log
 from ._steps import T
 
@@ -37,9 +38,10 @@ class Rejection:
     body: bytes
 
 
-def _problem(status: HTTPStatus, detail: str, headers: dict[str, str]) -> Rejection:
+def _problem(status: HTTPStatus, detail: str, headers: dict[str, str], **members: str) -> Rejection:
     kind = _PROBLEM_TYPES.get(status, "about:blank")
-    body = json.dumps({"type": kind, "title": status.phrase, "status": status.value, "detail": detail}).encode()
+    document = {"type": kind, "title": status.phrase, "status": status.value, "detail": detail, **members}
+    body = json.dumps(document).encode()
     headers = {**headers, "Content-Type": "application/problem+json", "Content-Length": str(len(body))}
     return Rejection(status, list(headers.items()), body)
 
@@ -57,7 +59,8 @@ def _rejection(outcome: Decision | InvalidCall | Unavailable, fail_open: bool) -
         case Decision(allowed=True):
             return None
         case Decision():
-            return _problem(HTTPStatus.TOO_MANY_REQUESTS, "the request is over the limit", outcome.headers)
+            limit = present(refusedBy=outcome.refused_by, per=outcome.per)
+            return _problem(HTTPStatus.TOO_MANY_REQUESTS, "the request is over the limit", outcome.headers, **limit)
         case InvalidCall(code="invalid-key"):  # A visitor can cause this, so it must not open the limit.
             return _problem(HTTPStatus.BAD_REQUEST, "the request's key is empty, too long or not valid text", {})
         case InvalidCall():

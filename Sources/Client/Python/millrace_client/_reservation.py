@@ -1,5 +1,6 @@
 """How a reservation ends."""
 
+from collections.abc import Sequence
 from typing import Any, Literal
 
 from ._answers import Decision, Settlement, decision_of, reason_for
@@ -16,44 +17,38 @@ class Hold:
     process repeats the reservation with its idempotency key and commits again.
     """
 
-    def __init__(self, cluster: Cluster, permit: dict[str, Any], answer: Answer) -> None:
+    def __init__(self, cluster: Cluster, permits: list[dict[str, Any]], answer: Answer) -> None:
         self.decision: Decision = decision_of(answer)
         self.id: str | None = answer.body.get("id")
         self._cluster = cluster
-        self._permit = permit
+        self._permits = permits
         # A node that was cut off has kept the reservation to itself.
         self._node = answer.node if self.decision.isolated else None
         # This is set before the first attempt, which may take effect without an answer.
-        self._end: int | Literal["cancelled"] | None = None
+        self._end: list[int] | Literal["cancelled"] | None = None
 
     def require(self) -> None:
         if not self.decision:
             raise Refused(f"the reservation was refused: {reason_for(self.decision)}", self.decision)
 
-    def commit(self, actual: int) -> Steps[Settlement]:
+    def commit(self, actual: int | Sequence[int]) -> Steps[Settlement | list[Settlement]]:
         """Counts `actual` tokens. Unused tokens go back, and tokens above the reservation are charged.
 
-        After `Unavailable`, it is safe to commit again with the same number. Raises `InvalidCall` if the reservation
-        has expired, and `Refused` if the key cannot owe the tokens above it. In both cases, all reserved tokens count.
+        For several permits, `actual` is one number for all, or a list in their order. A list gets a list of results.
+
+        After `Unavailable`, it is safe to commit again with the same `actual`. Raises `InvalidCall` if the reservation
+        has expired: all its tokens count then. Raises `Refused` if a key cannot owe the tokens above the reservation:
+        the commit has happened then, but without those tokens.
         """
         self.require()
-        actual = checked_count("actual", actual)
-        if self._end not in (None, actual):
-            how = "cancelled" if self._end == "cancelled" else f"committed with {self._end} tokens"
-            raise InvalidCall(f"the reservation was {how} already; charge further tokens")
-        self._end = actual
-        committed = min(actual, self._permit["cost"])
-        rest = actual - committed
-        # The charge comes first. If the commit then fails, the reservation expires, and the sum is still right.
-        charge = (yield from self._charge(rest)) if rest else Decision(allowed=True)
-        body = yield from self._settle("commit", {"actual": committed})
-        if not charge:
-            raise Refused(f"the {rest} tokens above the reservation were not counted: {reason_for(charge)}", charge)
+        if isinstance(actual, Sequence) and not isinstance(actual, str | bytes):
+            return (yield from self._commit(actual))
+        each = yield from self._commit(len(self._permits) * [actual])
         return Settlement(
-            committed=committed,
-            returned=body["returned"],
-            charged=rest,
-            after_final_bill=body.get("afterFinalBill", False),
+            committed=max(one.committed for one in each),
+            returned=max(one.returned for one in each),
+            charged=max(one.charged for one in each),
+            after_final_bill=each[0].after_final_bill,
         )
 
     def cancel(self) -> Steps[None]:
@@ -73,13 +68,46 @@ class Hold:
                 raise
             log.warning("the reservation %s was not cancelled, so its tokens may count: %s", self.id, error)
 
-    def _charge(self, cost: int) -> Steps[Decision]:
-        call = Call("POST", target("charge"), ("charged", "allowed"), {**self._permit, "cost": cost}, f"rest-{self.id}")
+    def _commit(self, actual: Sequence[object]) -> Steps[list[Settlement]]:
+        costs = [checked_count("actual", cost) for cost in actual]
+        if len(costs) != len(self._permits):
+            raise InvalidCall(
+                f"'actual' must have one number for each permit: {len(self._permits)}, and not {len(costs)}",
+                "actual-of-wrong-length",
+            )
+        if self._end not in (None, costs):
+            how = "cancelled" if self._end == "cancelled" else f"committed with {_listed(self._end or [])} tokens"
+            raise InvalidCall(f"the reservation was {how} already; charge further tokens")
+        self._end = costs
+        committed = [min(cost, permit["cost"]) for cost, permit in zip(costs, self._permits, strict=True)]
+        rests = [cost - part for cost, part in zip(costs, committed, strict=True)]
+        # The charge comes first. If the commit then fails, the reservation expires, and no used token is missing.
+        charge = (yield from self._charge(rests)) if any(rests) else Decision(allowed=True)
+        is_joint = len(costs) > 1
+        body = yield from self._settle("commit", {"actual": committed if is_joint else committed[0]})
+        if not charge:
+            message = f"the {_listed(rests)} tokens above the reservation were not counted: {reason_for(charge)}"
+            raise Refused(message, charge)
+        is_late = body.get("afterFinalBill", False)
+        returned = body["returned"] if is_joint else [body["returned"]]
+        return [
+            Settlement(committed=part, returned=unused, charged=rest, after_final_bill=is_late)
+            for part, unused, rest in zip(committed, returned, rests, strict=True)
+        ]
+
+    def _charge(self, costs: list[int]) -> Steps[Decision]:
+        permits = [{**permit, "cost": cost} for permit, cost in zip(self._permits, costs, strict=True)]
+        body = {"permits": permits} if len(permits) > 1 else permits[0]
+        call = Call("POST", target("charge"), ("charged", "allowed"), body, f"rest-{self.id}")
         return decision_of((yield from self._cluster.ask(call)))
 
     def _settle(self, step: str, body: dict[str, Any] | None) -> Steps[dict[str, Any]]:
         call = Call("POST", target("reserve", str(self.id), step), ("returned",), body, f"{step}-{self.id}")
         return (yield from self._cluster.ask(call, only=self._node)).checked()
+
+
+def _listed(counts: list[int]) -> str:
+    return " and ".join(map(str, counts))
 
 
 class BaseReservation:

@@ -59,9 +59,35 @@ test("permits are taken all or none", async () => {
     { rule: "slow", key: "permits", cost: 2 },
   ];
   assert.equal((await client.acquireAll(permits)).allowed, true);
-  const { allowed, rule } = await client.acquireAll(permits);
-  assert.deepEqual([allowed, rule], [false, "slow"]);
+  const refusal = await client.acquireAll(permits, { details: true });
+  assert.deepEqual([refusal.allowed, refusal.rule, refusal.permit, refusal.refusedBy], [false, "slow", 1, "rate"]);
+  assert.deepEqual(
+    refusal.permits.map((permit) => permit.allowed),
+    [true, false],
+  );
   await eventually(async () => (await used("permits")) === 10);
+});
+
+test("one reservation or charge covers several limits", async () => {
+  const permitsOf = (...costs) => costs.map((cost, i) => ({ rule: "api", key: ["user", "team"][i], cost }));
+  const commit = (actual) => client.withReservationAll(permitsOf(20, 10), (reservation) => reservation.commit(actual));
+  assert.deepEqual(await commit([5, 14]), [
+    { committed: 5, returned: 15, charged: 0 },
+    { committed: 10, returned: 0, charged: 4 },
+  ]);
+  assert.deepEqual(await commit(12), { committed: 12, returned: 8, charged: 2 });
+  await client.withReservationAll(permitsOf(20, 10), () => {});
+  assert.deepEqual((await client.chargeAll(permitsOf(0, 9_970))).charged, [0, 9_970]);
+  const { allowed, refusedBy, per, permit } = await client.reserveAll(permitsOf(20, 10));
+  const [quota] = (await client.keyState("api", "team")).limits;
+  assert.deepEqual([allowed, refusedBy, per, permit], [false, "quota", quota.per, 1]);
+  assert.deepEqual([await used("user"), await used("team")], [17, 9_996]);
+});
+
+test("a late commit says how the reservation has ended", async () => {
+  const reservation = await client.reserve("api", "late", 5);
+  await fetch(`http://${cluster.addresses[0]}/v1/reserve/${reservation.id}/cancel`, { method: "POST" });
+  await assert.rejects(reservation.commit(1), { code: "no-open-reservation", reason: "settled" });
 });
 
 test("a cost that can never pass is a refusal without a retry time", async () => {
@@ -127,7 +153,14 @@ test("if the first answer to each call is lost, everything counts once", async (
   await lossy.withReservation("api", "lossy", 900, () => {});
   await lossy.grant("api", "lossy", 7, { lasting: true });
   await eventually(async () => (await used("lossy")) === 4_321);
-  assert.equal((await client.keyState("api", "lossy")).credits, 7);
+  assert.equal((await lossy.grant("api", "lossy", -2, { lasting: true })).credits, 5);
+  assert.equal((await lossy.refund("api", "lossy", 21)).returned, 21);
+  const permits = ["lossy", "lossy-team"].map((key) => ({ rule: "api", key, cost: 100 }));
+  await lossy.chargeAll(permits);
+  await lossy.withReservationAll(permits, (reservation) => reservation.commit([50, 130]));
+  assert.deepEqual([await used("lossy"), await used("lossy-team")], [4_450, 230]);
+  await lossy.deleteKey("api", "lossy");
+  assert.equal(await used("lossy"), 0);
 });
 
 test("after Unavailable, another client finishes the call with its id", async (t) => {
@@ -174,6 +207,7 @@ test("Express limits a visitor who always sends the same Idempotency-Key", async
   const responses = [];
   for (let i = 0; i < 4; i++) responses.push(await fetch(`http://${address}`, { headers: { "Idempotency-Key": "a" } }));
   assert.equal(responses.map((response) => response.status).join(), "200,200,200,429");
+  assert.equal((await responses[3].json()).refusedBy, "rate");
   const { headers } = responses[3];
   const seconds = headers.get("retry-after");
   assert.equal(headers.get("ratelimit"), `"slow";r=0;t=${seconds};a=0;w=${seconds}`);

@@ -21,6 +21,15 @@ export async function use(): Promise<number | string | null | undefined> {
   if (!reservation.allowed) return reservation.retryAfterMs;
   await reservation.commit(512);
 
+  const permits = [{ rule: "llm", key: "ann", cost: 900 }];
+  (await limiter.withReservationAll(permits, (held) => held.commit([512]))).map((settlement) => settlement.charged);
+  (await limiter.withReservationAll(permits, (held) => held.commit(512))).charged.toFixed();
+  const charge = await limiter.chargeAll(permits);
+  if (charge.allowed) charge.charged.map((tokens) => tokens.toFixed());
+  else if (charge.refusedBy === "quota") return charge.per;
+  (await limiter.setKey("api", "ann", { plan: "trial", until: new Date(), newWindow: true }))?.then?.toUpperCase();
+  for await (const notice of limiter.notices({ after: "now" })) if (notice.percent === 80) return notice.cursor;
+  for await (const row of limiter.usage("llm", { since: new Date(), per: "month" })) if (row.final) return row.end;
   for await (const row of limiter.usage("llm", { window: "previous" })) if (row.final) return row.used;
   try {
     return await limiter.withSlot("render", "gpu", (slot) => slot.generation);

@@ -7,7 +7,9 @@ import { Client, express, rateLimit } from "../support/package.mjs";
 
 let cluster;
 before(async () => {
-  cluster = await Cluster.start({ rules: "rules: [{name: api, quota: 100000000/1000d}]" });
+  cluster = await Cluster.start({
+    rules: "rules: [{name: api, quota: 100000000/1000d}, {name: noticed, quota: 100/1000d, notifyAt: [80%]}]",
+  });
 });
 after(() => cluster?.stop());
 
@@ -77,6 +79,26 @@ test("through a kill, a pause and a restart of all nodes, the export equals the 
   const usedByKey = (rows) => Object.fromEntries(rows.map((row) => [row.key, row.used]));
   assert.deepEqual(usedByKey(await all(client.usage("api"))), counts);
   assert.deepEqual(usedByKey(JSON.parse(await cluster.command("usage", "api", "--json")).usage), counts);
+});
+
+test("a reader gets each notice once while nodes are killed and paused", async () => {
+  const client = new Client(cluster.addresses, { exactlyOnce: true, timeoutMs: 120_000 });
+  const notices = client.notices({ rule: "noticed" });
+  async function expectNoticeAfter(key, fault) {
+    const waiting = notices.next();
+    await sleep(200);
+    await fault();
+    await client.acquire("noticed", key, { cost: 80 });
+    assert.equal((await waiting).value.key, key);
+  }
+
+  for (const node of [0, 1, 2]) {
+    await expectNoticeAfter(`without-${node}`, () => cluster.kill(node));
+    await cluster.restart(node);
+  }
+  await expectNoticeAfter("paused", () => cluster.signal(0, "SIGSTOP"));
+  cluster.signal(0, "SIGCONT");
+  await notices.return();
 });
 
 for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "SIGKILL" })) {

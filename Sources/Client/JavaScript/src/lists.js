@@ -1,0 +1,60 @@
+// Lists that come in pages.
+/** @import * as API from "millrace-client" */
+/** @import { Cluster } from "./cluster.js" */
+import { bodyOf } from "./answers.js";
+import { checkOptions, keyFromList, listedPrefix, query } from "./encoding.js";
+import { NoticesMissed, UsageMissing } from "./errors.js";
+
+/** How long a node holds a request for notices. Proxies commonly end a request after 30 or 60 seconds. */
+const NOTICE_WAIT_MS = 20_000;
+
+/**
+ * The rows of all pages of a list.
+ * @param {Cluster} cluster
+ * @param {{ rule: string, path: string, name: "keys" | "usage" }} list The list is below `path`.
+ * @param {API.UsageOptions} options
+ * @returns {AsyncGenerator<any, void>}
+ */
+export async function* rows(cluster, { rule, path, name }, options) {
+  const { signal, timeoutMs, pageSize, prefix, ...others } = checkOptions(options);
+  const filters = { ...others, top: pageSize, prefix: listedPrefix(prefix ?? "") };
+  const call = { method: "GET", expects: [name], large: true, signal, timeoutMs };
+  let after = null;
+  let isIncomplete = false;
+  /** @type {string[]} */
+  const gaps = [];
+  do {
+    const page = bodyOf(await cluster.ask({ ...call, path: `${path}/${name}${query({ ...filters, after })}` }));
+    for (const row of page[name]) yield { ...row, key: keyFromList(row.key) };
+    after = page.next;
+    isIncomplete ||= page.incomplete;
+    if (page.missingUntil) gaps.push(page.missingUntil);
+  } while (after);
+  if (isIncomplete) {
+    console.warn(`millrace-client: the list of '${rule}' lacks keys that release 0.2.0 has stored without names`);
+  }
+  const [missingUntil] = gaps.sort((a, b) => Date.parse(b) - Date.parse(a));
+  if (missingUntil && options.since) {
+    const problem = `the rule '${rule}' no longer keeps all windows that ended up to ${missingUntil}`;
+    throw new UsageMissing(`${problem}; use a later 'since', and raise the rule's 'keepWindows'`, missingUntil);
+  }
+}
+
+/** @type {(cluster: Cluster, options: API.NoticeOptions) => AsyncGenerator<API.Notice, void>} */
+export async function* notices(cluster, options) {
+  const { signal, timeoutMs, follow = true, ...filters } = checkOptions(options);
+  const call = { method: "GET", expects: ["notices"], signal, timeoutMs };
+  // The first request does not wait. If its node failed during a wait, "now" would be later at the next node.
+  for (let waitMs = 0; ; waitMs = follow ? NOTICE_WAIT_MS : 0) {
+    const page = bodyOf(await cluster.ask({ ...call, path: `/v1/notices${query(filters)}`, waitMs }));
+    if (page.missed) {
+      throw new NoticesMissed("notices were dropped before they were read; omit 'after' to go on with the oldest one");
+    }
+    for (const notice of page.notices) {
+      signal?.throwIfAborted();
+      yield { ...notice, key: keyFromList(notice.key) };
+    }
+    if (!follow && page.notices.length === 0) return;
+    filters.after = page.next;
+  }
+}

@@ -1,0 +1,40 @@
+"""The fields of a change of a key."""
+
+from datetime import date
+from typing import Any, TypedDict
+
+from ._encoding import time_text
+
+
+class KeyChange(TypedDict, total=False):
+    """A change of a key. None removes a value, and what is omitted stays as it is."""
+
+    plan: str | None
+    """Without `until`, a plan also cancels the planned end."""
+    until: str | date | None
+    """When the plan ends: a duration such as "14d", a datetime, or "windowEnd" of the key's longest quota."""
+    then: str | None
+    """The plan that follows at `until`. By default the key has no stored plan then."""
+    new_window: bool
+    """Ends the key's open windows now, keeps their rows for the bill, and begins whole ones."""
+    block_for: str | None
+    """A duration, such as "1h"."""
+    start_day: int | None
+    time_zone: str | None
+    quota: str | list[str] | None
+    """The key's own quotas, such as "50000/month"."""
+    used: int | dict[str, int]
+    """Replaces the usage of its only quota, or of each period, as in {"month": 1234}."""
+    credits: int
+    """Replaces the credits that it has left."""
+
+
+_JSON_NAMES = {"block_for": "blockFor", "new_window": "newWindow", "start_day": "startDay", "time_zone": "timeZone"}
+
+
+def fields_of(change: KeyChange) -> dict[str, Any]:
+    """The node refuses names that it does not know."""
+    fields = {_JSON_NAMES.get(name, name): value for name, value in change.items()}
+    if "until" in change:
+        fields["until"] = time_text("until", change["until"])
+    return fields

@@ -1,0 +1,57 @@
+"""The arguments with which a client is made."""
+
+import os
+import ssl
+from collections.abc import Sequence
+
+from ._calls import Calls
+from ._cluster import Cluster, Node
+from ._encoding import checked_seconds
+from ._errors import InvalidCall
+
+
+class BaseClient:
+    """The settings that the blocking and the async client share."""
+
+    def __init__(
+        self,
+        nodes: str | Sequence[str],
+        *,
+        token: str | None = None,
+        ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
+        exactly_once: bool = False,
+        timeout: float = 10,
+        attempt_timeout: float = 2,
+    ) -> None:
+        """Makes a client, and connects to no node yet.
+
+        Args:
+            nodes: The nodes' HTTP addresses, as HOST:PORT or as URLs. One text may have several, with commas.
+            token: The access token, if the nodes ask for one.
+            ca: The PEM file of the cluster's own certificate authority. With it, all nodes are called over TLS.
+            exactly_once: Gives each `acquire` an id, so that a repeat counts nothing. Such a call needs the log.
+            timeout: For how many seconds a call is repeated, beyond its `wait`.
+            attempt_timeout: For how many seconds a node may be silent, beyond the call's `wait`. An attempt never
+                gets more than a third of the call's timeout. Lists and `set_keys` always get that third.
+        """
+        addresses = nodes.split(",") if isinstance(nodes, str) else nodes
+        members = [Node(address.strip(), "http" if ca is None else "https") for address in addresses]
+        if not members:
+            raise InvalidCall("name at least one node")
+        if ca is not None and any(node.scheme == "http" for node in members):
+            raise InvalidCall("with 'ca', no node's address may begin with http://")
+        if token is not None:
+            token = token.strip()  # It may come from a file.
+            if not (token and token.isprintable()):
+                raise InvalidCall("the token is empty, or has a character that is not printable")
+        times = checked_seconds("timeout", timeout), checked_seconds("attempt_timeout", attempt_timeout)
+        self._calls = Calls(Cluster(members, token, *times), exactly_once)
+        if isinstance(ca, ssl.SSLContext):
+            self._open(ca)
+        else:
+            has_tls = any(node.scheme == "https" for node in members)
+            self._open(ssl.create_default_context(cafile=ca) if has_tls else None)
+
+    def _open(self, tls: ssl.SSLContext | None) -> None:
+        """Makes the driver."""
+        raise NotImplementedError

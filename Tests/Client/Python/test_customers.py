@@ -1,0 +1,102 @@
+"""A customer's life, against real nodes: plans that end, refunds, past usage, notices and erasing."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from millrace_client import InvalidCall, Refund, UsageMissing
+from mock_nodes import eventually
+
+pytestmark = pytest.mark.system
+
+YESTERDAY = datetime.now(UTC) - timedelta(days=1)
+
+
+@pytest.fixture
+def limiter(connect, cluster):
+    return connect(cluster.addresses, exactly_once=True)
+
+
+def test_a_plan_ends_by_itself(limiter, key):
+    end = (datetime.now(UTC) + timedelta(days=14)).replace(microsecond=0)
+    state = limiter.set_key("api", key, plan="pro", until=end)
+    assert (state.plan, state.until, state.then) == ("pro", end, None)
+    assert limiter.set_key("api", key, until=None).until is None
+    limiter.acquire("api", key)
+    state = limiter.set_key("api", key, until="windowEnd", then="pro")
+    assert (state.until, state.then) == (state.limits[0].resets_at, "pro")
+    limiter.set_keys("api", {key: {"plan": "pro", "until": "1s", "then": None}})
+    eventually(lambda: limiter.key_state("api", key).plan is None)
+
+
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [({"until": datetime(2026, 6, 1, 1, 2, 3, 456789, UTC)}, "past"), ({"until": "14d", "then": "gold"}, "gold")],
+)
+def test_a_wrong_end_changes_nothing(limiter, key, change, words):
+    with pytest.raises(InvalidCall, match=words):
+        limiter.set_key("api", key, plan="pro", **change)
+    assert limiter.key_state("api", key).plan is None
+
+
+def test_a_refund_returns_credits_first_and_counts_once(limiter, key):
+    limiter.grant("api", key, 50, lasting=True)
+    limiter.acquire("api", key, 120)
+    assert limiter.refund("api", key, 25, idempotency_key="call-7") == Refund(returned=25, replayed=False)
+    assert limiter.refund("api", key, 25, idempotency_key="call-7") == Refund(returned=25, replayed=True)
+    state = limiter.key_state("api", key)
+    assert (state.credits, state.limits[0].used, state.limits[0].used_percent) == (50, 95, 95)
+    assert limiter.refund("api", key, 1000).returned == 95
+
+
+def test_credits_are_taken_back_down_to_zero(limiter, key):
+    limiter.grant("api", key, 50, lasting=True)
+    assert [limiter.grant("api", key, -30, lasting=True).credits for _ in range(2)] == [20, 0]
+    with pytest.raises(InvalidCall, match="'tokens'"):
+        limiter.grant("api", key, -30)
+
+
+def test_new_windows_keep_their_rows_for_the_export(limiter, key):
+    def rows(listed):
+        return [(row.plan, row.used) for row in listed if row.per != "day"]
+
+    limiter.acquire("kept", key, 70)
+    for _ in range(2):
+        limiter.set_key("kept", key, plan="pro", new_window=True, idempotency_key="upgrade")
+        limiter.acquire("kept", key, 200)
+    assert rows(limiter.usage("kept", since=YESTERDAY, prefix=key)) == [(None, 70), ("pro", 400)]
+    assert rows(limiter.key_usage("kept", key)) == [(None, 70), ("pro", 400)]
+    assert sum(row.used for row in limiter.key_usage("kept", key, per="day")) == 470
+    with pytest.raises(UsageMissing) as caught:
+        list(limiter.key_usage("kept", key, since=YESTERDAY - timedelta(days=61)))
+    assert caught.value.until < YESTERDAY
+
+
+def test_notices_and_lists_find_the_keys_at_a_share(limiter, key):
+    ann, bob, carol = (f"{key}-{name}" for name in ("ann\\é", "bob", "carol"))
+    for customer, cost in ((ann, 80), (bob, 79), (ann, 5), (carol, 100)):
+        limiter.acquire("noticed", customer, cost)
+    notices = [notice for notice in limiter.notices("noticed", follow=False) if notice.key.startswith(key)]
+    assert [(notice.key, notice.percent) for notice in notices] == [(ann, 80), (carol, 80), (carol, 100)]
+    assert notices[0].end == limiter.key_state("noticed", ann).limits[0].resets_at
+    assert list(limiter.notices("noticed", after=notices[1].cursor, follow=False)) == notices[2:]
+    assert list(limiter.notices(after="now", follow=False)) == []
+    assert sorted(state.key for state in limiter.keys("noticed", prefix=key, above=80)) == [ann, carol]
+    with pytest.raises(InvalidCall, match="cursor"):
+        next(limiter.notices(after="damaged"))
+    with pytest.raises(InvalidCall, match="above"):
+        next(limiter.keys("noticed", above=1001))
+
+
+def test_an_erased_key_is_in_no_list(limiter, key):
+    def traces():
+        lists = limiter.keys("noticed"), limiter.usage("noticed", since=YESTERDAY), limiter.notices(follow=False)
+        return [any(entry.key == key for entry in entries) for entries in lists]
+
+    limiter.acquire("noticed", key, 80)
+    limiter.set_key("noticed", key, new_window=True, credits=5)
+    assert traces() == [True, True, True]
+    for _ in range(2):
+        limiter.delete_key("noticed", key)
+    assert traces() == [False, False, False]
+    assert limiter.key_state("noticed", key).remaining == 100
