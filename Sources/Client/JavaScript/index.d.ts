@@ -194,7 +194,10 @@ export interface UsageOptions extends ListOptions, KeyUsageOptions {
 export interface NoticeOptions extends CallOptions {
   /** Only the notices of this rule. */
   rule?: string | undefined;
-  /** The `cursor` of the last notice that you have handled, or "now" for new notices only. By default, all are listed. */
+  /**
+   * The `cursor` of the last notice that you have handled, or "now" for new notices only. By default the list begins
+   * with the oldest notice that is kept.
+   */
   after?: string | undefined;
   /** With `false`, the list ends instead of waiting for new notices. */
   follow?: boolean | undefined;

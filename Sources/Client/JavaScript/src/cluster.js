@@ -18,7 +18,7 @@ const HOUR_MS = 3_600_000;
  * @property {string} path
  * @property {string[]} expects A success has one of these fields. That tells it from the answer of some other server.
  * @property {object} [body]
- * @property {number} [waitMs] Goes into the body, or into the query if there is no body. A repeat waits only for the rest of this time.
+ * @property {number} [waitMs] Goes into the body, or else the query. A repeat waits only for the rest of this time.
  * @property {string} [idempotencyKey]
  * @property {Node} [node] The only node that can answer.
  * @property {boolean} [large] A healthy node may need longer for it than `attemptTimeoutMs`.

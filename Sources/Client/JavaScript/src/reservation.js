@@ -53,8 +53,8 @@ export class Reservation {
   /** @type {(actual: unknown[], options: API.CallOptions) => Promise<API.Settlement[]>} */
   async #commit(actual, options) {
     if (actual.length !== this.#permits.length) {
-      const message = `'actual' must have one number for each permit: ${this.#permits.length}, and not ${actual.length}`;
-      throw new InvalidCall(message, "actual-of-wrong-length");
+      const lengths = `${this.#permits.length}, and not ${actual.length}`;
+      throw new InvalidCall(`'actual' must have one number for each permit: ${lengths}`, "actual-of-wrong-length");
     }
     const parts = this.#permits.map((permit, i) => {
       const cost = checkCount("actual", actual[i]);
