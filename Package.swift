@@ -124,7 +124,7 @@ let sources: [Target] = [
         "Sources/Frontends/HTTPFrontend", "MillraceAccessTokens", "MillraceAdminAPI", "CMillraceServedFiles",
         "MillraceEnvoyRateLimit", "MillraceGubernator", "MillraceObservations", "MillraceRuleFiles", "MillraceSlots",
         httpTypes, hummingbirdCore, lifecycle, logging, nioHTTP1, nioHTTPTypes, nioPosix,
-        exclude: ["Page/page.html", "Page/page.css", "Page/page.js", "OpenAPI/openapi.json"]),
+        exclude: ["Page/page.html", "Page/page.css", "Page/Script", "OpenAPI/openapi.json"]),
     library(
         "Sources/Frontends/RESPFrontend", "MillraceAccessTokens", "MillraceAccounts", "MillraceConnections",
         "MillraceSlots", crypto, lifecycle,

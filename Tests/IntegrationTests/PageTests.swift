@@ -96,26 +96,28 @@ extension SystemTests {
                     try browser.type(String(repeating: "k", count: 257) + "\n", into: "#follow-key")
                     try browser.wait(for: "too long", in: "#follow-note")
                     try browser.wait(for: "Healthy", in: "#title")
-                    try browser.type("\n", into: "#stop")
                     for (name, left) in [("xff", 4), ("xfe", 2)] {
+                        try browser.click("#to-cluster")
                         try browser.wait(for: "\\\(name)\\x01", in: "#keys", meanwhile: ask)
-                        try browser.type("\n", into: "#keys [data-name*=\(name)] button")
+                        try browser.type("\n", into: "#keys [data-name*=\(name)] a")
                         try browser.wait(for: "\(left) of 9 tokens left", in: "#followed", meanwhile: ask)
                     }
                     #expect(try HTTPCall.send("DELETE /v1/rules/api", port: node.httpPort).status == 200)
                     try browser.wait(for: "There is no rule 'api'", in: "#follow-note")
+                    try browser.click("#to-cluster")
+                    try browser.wait(for: "No rules yet", in: "#no-rules")
                     // Eight keys reverse their ranks. Then a ninth is much busier than the one that has gone.
                     let orders = try browser.run(
                         """
                         document.activeElement.blur();
-                        view.keys = [];
+                        keyTable.keys = [];
                         const ranks = ['abcdefgh', 'hgfedcba', ...Array(20).fill('zhgfedba')];
                         return ranks.map(names => {
                           traffic.keys = [...names].map((key, i) =>
                             ({key, rule: 'r', admittedPerSecond: 20 - i, refusedPerSecond: 0, owner: null}));
                           placeKeys();
                           showKeys();
-                          return [...document.querySelectorAll('#keys button')].map(key => key.textContent).join('');
+                          return [...document.querySelectorAll('#keys a')].map(key => key.textContent).join('');
                         }).filter((order, i, all) => order !== all[i - 1]);
                         """)
                     #expect(orders as? [String] == ["abcdefgh", "abzdefgh"])
@@ -150,7 +152,7 @@ extension SystemTests {
                     let client = try cluster.nodes[1].client()
                     let isShown = try eventually(within: 60) {
                         for _ in 0..<10 { _ = try client.ask("MR.ACQUIRE", "api", Self.key) }
-                        return try browser.run("return document.querySelector('#keys button')?.textContent")
+                        return try browser.run("return document.querySelector('#keys a')?.textContent")
                             as? String == #"<img src=x onerror=alert(1)>\u{1b}[2J"#
                     }
                     let page = try browser.run("return document.body.innerText")
@@ -211,6 +213,7 @@ extension SystemTests {
                     cluster.kill(cluster.nodes[1])
                     try browser.wait(for: "Down", in: "#health.down")
                     try browser.wait(for: "Tokens unknown", in: "#followed")
+                    try browser.click("#to-cluster")
                     let survivor = try node.client(timeout: 30)
                     try browser.wait(for: "100 % of requests", in: "#errors-card.failing") {
                         _ = try survivor.ask("MR.ACQUIRE", "api", "bob")
@@ -258,7 +261,7 @@ extension SystemTests {
                     try browser.type("ann\n", into: "#follow-key")
                     try browser.wait(for: "3 of 5 tokens left", in: "#followed")
 
-                    _ = try browser.run("sessionStorage.clear(); location.reload()")
+                    _ = try browser.run("sessionStorage.clear(); location.href = '/'")
                     try tryLimit(as: editor.secret)
                     let trial: String = "Trial: 1 per hour, burst 2 · counted by the owners\nWould refuse bob"
                     try browser.wait(for: trial, in: "#rules") {
@@ -283,59 +286,8 @@ extension SystemTests {
             }
         }
 
-        private static let pictureFolder = ProcessInfo.processInfo.environment["MILLRACE_PICTURES"]
-
-        /// `MILLRACE_PICTURES=docs/images` makes the pictures of the documentation again. `pngquant` makes them small.
-        @Test("Pictures of a busy cluster that loses a node, and then its majority", .enabled(if: pictureFolder != nil))
-        func pictures() throws {
-            let folder = URL(filePath: try #require(Self.pictureFolder))
-            let rules = """
-                {"rules":[{"name":"api","rate":{"tokens":50,"per":"1s"},"burst":100},
-                          {"name":"api-next","rate":{"tokens":25,"per":"1s"},"burst":50,"tries":"api"},
-                          {"name":"login","rate":{"tokens":5,"per":"1m"}},
-                          {"name":"search","rate":{"tokens":500,"per":"1s"}}]}
-                """
-            // Requests a second at each node.
-            let load: [(rule: String, key: String, perSecond: Double)] = [
-                ("api", "tenant:acme", 20), ("api", "tenant:globex", 6), ("api", "tenant:initech", 3),
-                ("api", "tenant:umbrella", 1), ("login", "user:1042", 0.2), ("login", "203.0.113.7", 1),
-                ("search", "tenant:acme", 30), ("search", "tenant:hooli", 15), ("search", "tenant:globex", 4),
-            ]
-            try ClusterHarness.run(nodes: 3) { cluster in
-                let node = cluster.nodes[0]
-                let isApplied = try eventually(within: 60) {
-                    try HTTPCall.send("PUT /v1/rules", port: node.httpPort, body: rules).status == 200
-                }
-                #expect(isApplied)
-                let streams = load.map {
-                    Stream(name: $0.key, tokens: 1, period: 1, burst: 1, perSecond: $0.perSecond, rule: $0.rule)
-                }
-                let generator = LoadGenerator(streams, at: cluster.nodes)
-                defer { _ = generator.stop() }
-                Thread.sleep(forTimeInterval: 200)
-                try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
-                    for (name, width, height, victim) in [("desktop", 1280, 1000, 2), ("phone", 390, 844, 1)] {
-                        cluster.kill(cluster.nodes[victim])
-                        Thread.sleep(forTimeInterval: 20)
-                        for isDark in [false, true] {
-                            let file = "page-\(name)-\(isDark ? "dark" : "light").png"
-                            let picture = try browser.picture(width: width, height: height, isDark: isDark)
-                            try picture.write(to: folder.appendingPathComponent(file))
-                        }
-                    }
-                }
-            }
-        }
-
-        @Test(
-            "axe-core finds nothing that keeps people out"
-        )
+        @Test("axe-core finds nothing that keeps people out")
         func accessibility() throws {
-            let find = "import axe_selenium_python as a, os; print(os.path.dirname(a.__file__))"
-            let folder = try Binary.run(program: Tool.path("python3"), ["-c", find]).output
-                .trimmingCharacters(in: .whitespacesAndNewlines)
-            let script = try String(
-                contentsOfFile: folder + "/node_modules/axe-core/axe.min.js", encoding: .utf8)
             try ClusterHarness.run(nodes: 1) { cluster in
                 try Browser.open("http://127.0.0.1:\(cluster.nodes[0].httpPort)/") { browser in
                     // Empty tables would hide most of the page.
@@ -343,16 +295,11 @@ extension SystemTests {
                     let generator = LoadGenerator([stream], at: cluster.nodes)
                     defer { _ = generator.stop() }
                     try browser.wait(for: "<img", in: "#keys")
-                    try browser.type("\n", into: "#keys button")
+                    _ = try browser.run("document.querySelectorAll('details').forEach(d => d.open = true)")
+                    try browser.expectAccessible()
+                    try browser.type("\n", into: "#keys a")
                     try browser.wait(for: "tokens left", in: "#followed")
-                    _ = try browser.run("document.querySelectorAll('details').forEach(d => d.open = true);" + script)
-                    for (width, isDark) in [(1200, false), (390, true)] {
-                        _ = try browser.picture(width: width, height: nil, isDark: isDark)
-                        #expect(try browser.run("return document.documentElement.scrollWidth") as? Int == width)
-                        let found = try browser.runAndWait(
-                            "axe.run().then(r => arguments[0](r.violations.map(v => v.id + ': ' + v.nodes[0].html)))")
-                        #expect(found as? [String] == [])
-                    }
+                    try browser.expectAccessible()
                 }
             }
         }

@@ -57,21 +57,32 @@ final class Browser {
 
     /// Types into an element with the keyboard. A tab moves on to the next one, and a line break sends the form.
     func type(_ text: String, into selector: String) throws {
-        let found = try call("POST \(session)/element", ["using": "css selector", "value": selector])
-        guard let element = (found as? [String: String])?.values.first else { throw HarnessError("no \(selector)") }
-        _ = try call("POST \(session)/element/\(element)/value", ["text": text])
+        _ = try call("POST \(session)/element/\(try element(selector))/value", ["text": text])
     }
+
+    func click(_ selector: String) throws {
+        _ = try call("POST \(session)/element/\(try element(selector))/click", [:])
+    }
+
+    /// Clicks twice in quick succession. The second click hits the element even if the first one has moved it.
+    func doubleClick(_ selector: String) throws {
+        try click(selector)
+        let event: String = "new MouseEvent('click', {detail: 2, bubbles: true, cancelable: true})"
+        _ = try run("document.querySelector('\(selector)').dispatchEvent(\(event))")
+    }
+
+    func reload() throws { _ = try call("POST \(session)/refresh", [:]) }
 
     /// Waits until an element is visible and contains this text, and calls `meanwhile` again and again.
     func wait(for text: String, in selector: String, meanwhile: () throws -> Void = {}) throws {
-        let script = "const e = document.querySelector('\(selector)'); return e?.checkVisibility() ? e.innerText : ''"
-        var shown = ""
+        let script = "const e = document.querySelector('\(selector)'); return e?.checkVisibility() ? e.innerText : null"
+        var shown: String?
         let isShown = try eventually(within: 60, every: 0.1) {
             try meanwhile()
-            shown = try run(script) as? String ?? ""
-            return shown.contains(text)
+            shown = try run(script) as? String
+            return shown.map { text.isEmpty || $0.contains(text) } ?? false
         }
-        if !isShown { throw HarnessError("\(selector) shows '\(shown)' instead of '\(text)'") }
+        if !isShown { throw HarnessError("\(selector) shows '\(shown ?? "")' instead of '\(text)'") }
     }
 
     /// Shows the page on a screen of this size in CSS pixels, and returns a picture of it as PNG. Without a height,
@@ -101,6 +112,12 @@ final class Browser {
     func console() throws -> [String] {
         let entries = try call("POST \(session)/se/log", ["type": "browser"]) as? [[String: Any]] ?? []
         return entries.map { "\($0["level"] ?? ""): \($0["message"] ?? "")" }
+    }
+
+    private func element(_ selector: String) throws -> String {
+        let found = try call("POST \(session)/element", ["using": "css selector", "value": selector])
+        guard let element = (found as? [String: String])?.values.first else { throw HarnessError("no \(selector)") }
+        return element
     }
 
     private func call(_ line: String, _ body: [String: Any]? = nil) throws -> Any {

@@ -1,0 +1,43 @@
+// Calls to the node's HTTP API, and the access token for them.
+
+let token = sessionStorage.getItem('token') || '';
+
+// Without access tokens, the history of changes has this name as their author.
+const headers = () => token ? {Authorization: 'Bearer ' + token} : {'Millrace-User': 'page'};
+
+// Returns the response if it is a success. Otherwise it throws an error with the node's explanation and the `status`,
+// which is undefined if no answer came.
+async function call(path, {method, body, fields, seconds = 30} = {}) {
+  const response = await fetch(path, {
+    method, body: JSON.stringify(body), cache: 'no-store', signal: AbortSignal.timeout(1000 * seconds),
+    headers: {...headers(), ...method && {'Content-Type': 'application/json'}, ...fields},
+  }).catch(() => { throw new Error('this node does not answer'); });
+  if (response.ok) return response;
+  const {detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(detail), {status: response.status});
+}
+
+const get = async (path, seconds) => (await call(path, {seconds})).json();
+const failure = error => 'That did not work: ' + shown(error.message);
+
+// `\xff` stands for one byte of a key.
+const pathOf = ({rule, key}) => `/v1/rules/${rule}/keys/` + key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
+  .map((part, i) => i % 2 ? '%' + part : encodeURIComponent(part)).join('');
+
+function askForToken(problem) {
+  clearTimeout(silence);
+  cluster = outage = undefined;
+  put('refusal', token ? sentence(problem.detail) : '');
+  showHealth({state: 'unknown', title: 'Token needed', summary: 'The state of the cluster is shown after that.'});
+  $('views').hidden = true;
+  $('login').hidden = false;
+  $('token').focus();
+  return new Promise(done => $('login').addEventListener('submit', event => {
+    event.preventDefault();
+    token = $('token').value.trim();
+    sessionStorage.setItem('token', token);
+    $('token').value = '';
+    $('login').hidden = true;
+    done();
+  }, {once: true}));
+}

@@ -1,0 +1,186 @@
+// The changes of a key that the page offers. `openEditor` says what an editor is.
+
+const stillBlocked = status => status.blockedUntil ? ' It is still blocked: choose “Unblock”.' : '';
+
+// The question before a key gets lower limits; undefined if they are not lower. `when` is for a later change.
+function downgradeQuestion(after, status, rule, when) {
+  const before = limitsUnder(rule, status.plan, status.quota);
+  if (!isLower(after, before)) return undefined;
+  const spent = !when && quotasOf(status).find(({per, used}) => after.quota.some(
+    quota => quota.per === per && quota.tokens <= used));
+  return {confirm: 'Downgrade', lines: ['This is a downgrade.', `So far: ${inWords(before)}.`,
+    `${when ?? 'From now on'}: ${inWords(after)}.`, spent && `It has used ${exact(spent.used)} already, so it will be `
+      + `refused until the window ends${status.credits ? ', once its credits are spent' : ''}.`]};
+}
+
+function planEditor(status, rule) {
+  const [quota] = quotasOf(status).filter(quota => !quota.sliding), zone = zoneOf(rule, status);
+  const plans = {options: [...Object.keys(rule.plans).map(name => [name]), ['No stored plan', '']],
+    note: name => sentence(inWords(limitsUnder(rule, name)))};
+  const beginnings = {
+    now: 'The key keeps what it has used in the current window.',
+    newWindow: 'The current window ends, and stays on the bill. A whole one begins'
+      + (calendarOf(rule, status, 'month') ? ', and today becomes the billing day.' : '.'),
+    windowEnd: quota?.resetsAt && `It keeps its plan until ${dayAndClock(quota.resetsAt, zone)}.`,
+  };
+  const isNow = ({begins}) => begins !== 'windowEnd';
+  return {
+    title: 'Change the plan', submit: 'Store',
+    about: status.quota ? 'This key has its own quota, which holds under every plan.' : '',
+    fields: [
+      {name: 'plan', label: 'Plan', ...plans, value: status.planStored ? status.plan : ''},
+      {name: 'begins', label: 'Begins', note: begins => beginnings[begins], options: [['Now', 'now'],
+        hasWindows(rule) && ['Now, with a new window', 'newWindow'],
+        beginnings.windowEnd && ['When the window ends', 'windowEnd']]},
+      {name: 'ends', label: 'Ends', when: isNow, value: status.until ? 'planned' : 'never',
+        note: ends => ends === 'planned' ? dayAndClock(status.until, zone) : '',
+        options: [['Never', 'never'], status.until && ['As planned', 'planned'], ['After some days', 'days'],
+          ['On a date', 'date'], hasWindows(rule) && ['When the window ends', 'windowEnd']]},
+      {name: 'days', label: 'Days', value: '14', isNumber: true, isRequired: true,
+        when: values => isNow(values) && values.ends === 'days'},
+      {name: 'date', label: `When this day begins in ${zone}`, type: 'date', isRequired: true,
+        when: values => isNow(values) && values.ends === 'date'},
+      {name: 'next', label: 'Then', ...plans, value: status.then ?? '',
+        when: values => isNow(values) && values.ends !== 'never'},
+    ],
+    change: values => isNow(values) ? planChange(values, status, rule) : {
+      body: {until: 'windowEnd', then: values.plan || null},
+      question: downgradeQuestion(limitsUnder(rule, values.plan, status.quota), status, rule, 'When the window ends'),
+      done: `When the window ends, it gets ${planName(values.plan)}.`,
+    },
+  };
+}
+
+function planChange({plan, begins, ends, days, date, next}, status, rule) {
+  const zone = zoneOf(rule, status), body = {plan: plan || null};
+  let done = plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.';
+  if (ends !== 'never') {
+    body.until = ends === 'days' ? wholeNumber(days, 1) + 'd' : ends === 'date' ? startOfDay(date, zone)
+      : ends === 'planned' ? status.until : ends;
+    body.then = next || null;
+  }
+  if (begins === 'newWindow') {
+    body.newWindow = true;
+    // A whole month needs today as its billing day.
+    if (calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
+    done += ' A new window has begun' + (body.startDay ? `, and its billing day is ${body.startDay}.` : '.');
+  }
+  const ask = (name, when) => downgradeQuestion(limitsUnder(rule, name, status.quota),
+    body.newWindow ? {...status, limits: []} : status, rule, when);
+  return {body, done, isOnce: body.newWindow, question: ask(plan) ?? (body.until && ask(next, 'When the plan ends'))};
+}
+
+function quotaEditor(status, rule) {
+  const periods = [...new Set(allQuotasOf(rule).map(quota => quota.per))];
+  const own = limitsUnder({}, null, status.quota).quota;
+  return {
+    title: 'Give the key its own quota', submit: 'Store',
+    about: 'Its own quota replaces all quotas of its plan, now and in later windows. Leave all fields empty to use '
+      + 'those of the plan again.',
+    fields: periods.map(per => ({name: per, label: 'Tokens per ' + period(per), isNumber: true,
+      value: own.filter(quota => quota.per === per).map(quota => exact(quota.tokens))[0]})),
+    change(values) {
+      const texts = periods.filter(per => values[per]).map(per => `${wholeNumber(values[per])}/${per}`);
+      const quota = texts.length > 0 ? texts : null;
+      return {body: {quota}, question: downgradeQuestion(limitsUnder(rule, status.plan, quota), status, rule),
+        done: quota ? 'Its own quota is stored.' : 'It has the quota of its plan again.'};
+    },
+  };
+}
+
+const calendarAbout = 'The open window keeps its end. The next one may be shorter, and then has fewer tokens.';
+
+const startDayEditor = status => ({
+  title: 'Change the billing day', submit: 'Store', about: 'The key’s months begin on this day. ' + calendarAbout,
+  fields: [{name: 'day', label: 'Day of the month', value: String(status.startDay ?? ''), options: [
+    ['That of its plan or rule', ''],
+    ...Array.from({length: 31}, (_, i) => [i < 28 ? `${i + 1}` : `${i + 1}, or the month’s last day`, `${i + 1}`])]}],
+  change: ({day}) => ({body: {startDay: day ? Number(day) : null}, done: 'The billing day is stored.'}),
+});
+
+const zoneEditor = status => ({
+  title: 'Change the time zone', submit: 'Store',
+  about: 'The key’s days and months begin at midnight in this zone. ' + calendarAbout,
+  fields: [{name: 'zone', label: 'Time zone, such as Asia/Tokyo; empty for that of its plan or rule',
+    value: status.timeZone, suggestions: ['UTC', ...Intl.supportedValuesOf('timeZone')]}],
+  change: ({zone}) => ({body: {timeZone: zone || null}, done: 'The time zone is stored.'}),
+});
+
+function usedEditor(status) {
+  const quotas = quotasOf(status).filter(quota => !quota.sliding);
+  return {
+    title: 'Set the usage', submit: 'Store',
+    about: 'This replaces the usage of the current window, also on the bill. To take calls back, use “Refund”.',
+    fields: quotas.map(({per, used}) =>
+      ({name: per, label: 'Used per ' + period(per), value: exact(used), isNumber: true, isRequired: true})),
+    change(values) {
+      // The key may have spent tokens since the form was opened. So a field that was left alone is not sent.
+      const changed = quotas.filter(({per, used}) => wholeNumber(values[per]) !== used);
+      if (changed.length === 0) throw new Error('change a number first');
+      const used = Object.fromEntries(changed.map(({per}) => [per, wholeNumber(values[per])]));
+      return {body: {used}, done: 'The usage is stored.'};
+    },
+  };
+}
+
+// An editor that adds or takes away a number of tokens. `change` gets that number.
+const amountEditor = (title, submit, about, change) => status => ({
+  title, submit, about, fields: [{name: 'tokens', label: 'How many', isNumber: true, isRequired: true}],
+  change: ({tokens}) => ({method: 'POST', isOnce: true, ...change(wholeNumber(tokens, 1), status)}),
+});
+
+const grantEditor = amountEditor('Grant extra tokens', 'Grant',
+  'A grant raises the quota for the current window only. What is left of it expires with the window.',
+  (tokens, status) => ({suffix: '/grant', body: {tokens},
+    done: `Granted ${plural(tokens, 'token')} for the current window.` + stillBlocked(status)}));
+
+const creditEditor = amountEditor('Add credits', 'Add',
+  'Credits are spent once the quota is used up. They do not expire, and stay when the plan changes.',
+  (tokens, status) => ({suffix: '/grant', body: {tokens, lasting: true},
+    done: `Added ${plural(tokens, 'credit')}.` + stillBlocked(status)}));
+
+const takeBackEditor = amountEditor('Take credits back', 'Take back',
+  'This lowers the credits that are left, never below zero. Credits that were spent stay spent.',
+  tokens => ({suffix: '/grant', body: {tokens: -tokens, lasting: true},
+    done: ({credits}) => credits === undefined ? 'Took them back.' : `It has ${plural(credits, 'credit')} left.`}));
+
+const refundEditor = amountEditor('Refund tokens', 'Refund',
+  'A refund takes tokens off the current windows and their bill. Credits that were spent in them come back first.',
+  cost => ({path: '/v1/refund', body: {rule: followed.rule, key: followed.key, cost},
+    done: ({returned}) => `Refunded ${plural(returned, 'token')}.`
+      + (returned < cost ? ' It had spent no more in its current windows.' : '')}));
+
+const blockEditor = () => ({
+  title: 'Block the key', submit: 'Block', about: 'All its requests are refused until the block ends.',
+  fields: [{name: 'time', label: 'For how long, such as 15m, 1h or 30d', value: '1h', isRequired: true}],
+  change: ({time}) => ({body: {blockFor: time}, done: 'It is blocked.'}),
+});
+
+const unblockEditor = status => ({
+  title: 'Unblock the key', submit: 'Unblock', about: 'Its usage stays.'
+    + (isAboutToBeBlocked(status) ? ' It has no tokens, so its next request blocks it again.' : ''),
+  change: () => ({body: {blockFor: null}, done: 'It is no longer blocked.'}),
+});
+
+function resetEditor(status) {
+  const usage = status.limits.map(limit => `${exact(limit.used)} of ${exact(limit.limit)}`).join(' and ');
+  return {
+    title: 'Reset the usage?', submit: 'Reset', isDangerous: true,
+    about: (usage ? `It has used ${usage} tokens. ` : '') + 'A reset drops the usage and the grants of the current '
+      + 'windows, and ends a block. That usage is never billed, but the list of changes keeps the number.',
+    change: () => ({method: 'POST', suffix: '/reset', done: 'Its usage is reset, and it is not blocked.'}),
+  };
+}
+
+function eraseEditor(status) {
+  const {key, rule, elsewhere} = followed, others = [...elsewhere?.keys() ?? []].filter(other => other !== rule);
+  return {
+    title: 'Erase the key?', submit: 'Erase for good', isDangerous: true,
+    about: `This erases its plan, terms, ${status.credits ? plural(status.credits, 'credit') : 'credits'}, changes `
+      + 'and all its usage, billed or not. It cannot be undone. Its next request starts it afresh.'
+      + (others.length > 0 ? ` Other rules keep the key until you erase it there: ${others.join(', ')}.` : ''),
+    // The view would go on looking at the key, and so write its name into the log again.
+    change: () => ({method: 'DELETE', done: `“${shownKey(key)}” is erased from ${rule}.`,
+      leavesTo: others.length > 0 ? placeOfKey(key, others[0]) : '#' + new URLSearchParams({list: rule})}),
+  };
+}

@@ -1,0 +1,126 @@
+// Loads what the cluster knows about the key whose view is open.
+
+// Each look at a key is an entry in the cluster's log. So only the chosen rule is read every second. The key's past
+// and its other rules are read every ten seconds, and a key is looked for in a limited number of rules.
+const slowRefresh = 10, probedRules = 24;
+
+// The key whose view is open: {key, rule, …}. If the link names no rule, `rule` is undefined until one is chosen.
+//   state, reason         what the events say about the key, or why they say nothing
+//   status, statusReason  its limits and terms, or why they could not be read
+//   elsewhere             its status in each rule that knows it, by the rule's name
+//   usage, changes        the answers about its past, or {reason}
+//   similar               the keys that the reader may have meant, if no rule knows this one
+//   points                the tokens that it had left, for each second of the last minute
+let followed;
+
+const followedRule = () => ruleNamed(followed.rule);
+const followedStatus = () => outage || isDown() ? undefined : followed.status;
+const followedZone = () => followed.status ? zoneOf(followedRule() ?? {}, followed.status) : 'UTC';
+
+// Opens a key. Without arguments, it closes the open one.
+function follow(key, rule) {
+  if (key === followed?.key && rule === followed?.rule) return;
+  const elsewhere = key === followed?.key ? followed.elsewhere : undefined;
+  followed = key === undefined ? undefined : {key, rule, elsewhere, points: [], seconds: 0, edits: 0};
+  if (followed) refreshFollowed();
+  // The next request for events names the key.
+  reading?.abort();
+}
+
+// Why a key has no path of its own; empty if it has one.
+function whyNoPath(key) {
+  // Lists cut long keys off, and the beginning of a key is another key.
+  if (key.endsWith('…') && new Blob([key]).size > 252) return 'only its beginning is known';
+  return ['', '.', '..'].includes(key) ? 'a browser cannot ask about this key' : '';
+}
+
+// The tokens that the key has left, and its nearest limit; undefined if they are not known.
+function followedTokens() {
+  const {state} = followed, status = followedStatus();
+  if (status?.blockedUntil || hasAccounts(followedRule() ?? {})) {
+    const [nearest] = [...status?.limits ?? []].sort((a, b) => a.remaining - b.remaining);
+    return nearest && {tokens: status.remaining, limit: nearest.limit};
+  }
+  return state && !doubtAbout(state) ? {tokens: Math.max(0, state.tokens), limit: state.limit} : undefined;
+}
+
+// Called once a second.
+async function refreshFollowed() {
+  const subject = followed;
+  if (!rules || !cluster) return;
+  subject.points = [...subject.points.slice(-60), {at: Date.now(), tokens: followedTokens()?.tokens}];
+  if (subject.isLoading || document.hidden && subject.seconds > 0) return;
+  subject.isLoading = true;
+  if (subject.rule === undefined) await chooseRule(subject);
+  if (subject.rule !== undefined) await loadStatus(subject);
+  if (subject.seconds++ % slowRefresh === 0) await Promise.all([loadPast(subject), loadOtherRules(subject)]);
+  subject.isLoading = false;
+}
+
+// Opens the first rule that knows the key, and puts that rule into the link.
+async function chooseRule(subject) {
+  await loadOtherRules(subject);
+  const busy = traffic?.keys.find(({key}) => key === subject.key);
+  subject.rule = [...subject.elsewhere.keys()][0] ?? busy?.rule ?? rulesOfKeys()[0]?.name;
+  if (subject !== followed || subject.rule === undefined) return;
+  history.replaceState(null, '', placeOfKey(subject.key, subject.rule));
+  reading.abort();
+}
+
+async function loadStatus(subject) {
+  const {edits} = subject;
+  let status;
+  let statusReason = hasTokens(ruleNamed(subject.rule) ?? {}) ? whyNoPath(subject.key) : 'its rule has no tokens';
+  try {
+    if (!statusReason) status = await get(pathOf(subject), silentSeconds);
+  } catch (error) {
+    statusReason = error.message;
+  }
+  // The answer to a change that was made meanwhile is newer.
+  if (edits === subject.edits) takeStatus(subject, status, statusReason);
+  show();
+}
+
+function takeStatus(subject, status, statusReason) {
+  Object.assign(subject, {status, statusReason});
+  const {rule, elsewhere} = subject;
+  if (status && (!isBlank(status) || elsewhere?.has(rule))) elsewhere?.set(rule, status);
+}
+
+async function loadPast(subject) {
+  if (!subject.status) return;
+  const {rule, key, edits} = subject, read = path => get(path).catch(error => ({reason: error.message}));
+  const [usage, changes] = await Promise.all([hasWindows(ruleNamed(rule) ?? {}) && read(pathOf(subject) + '/usage'),
+    read('/v1/keys/history?' + new URLSearchParams({rule, key, top: mostChanges}))]);
+  if (edits === subject.edits) Object.assign(subject, {usage, changes});
+  show();
+}
+
+// Looks for the key in all rules once. After that, it reads only the rules that know it.
+async function loadOtherRules(subject) {
+  if (!subject.elsewhere) return findRules(subject);
+  const {key, elsewhere} = subject;
+  await Promise.all([...elsewhere.keys()].filter(rule => rule !== subject.rule).map(async rule => {
+    const status = await get(pathOf({rule, key}), silentSeconds).catch(() => undefined);
+    if (elsewhere.has(rule)) elsewhere.set(rule, status);
+  }));
+}
+
+// A rule knows a key that has a state or past usage there, or that somebody has changed there.
+async function findRules(subject) {
+  const {key} = subject, isReadable = !whyNoPath(key) && !isDown();
+  const read = path => isReadable ? get(path, silentSeconds).catch(() => undefined) : undefined;
+  const changes = (await read('/v1/keys/history?' + new URLSearchParams({key, top: mostChanges})))?.changes ?? [];
+  const isChanged = ({name}) => changes.some(change => change.rule === name);
+  const probed = rulesOfKeys().filter((rule, i) => i < probedRules || isChanged(rule)).slice(0, 2 * probedRules);
+  const answers = await Promise.all(probed.map(async rule => {
+    const path = pathOf({rule: rule.name, key}), status = await read(path);
+    const isKnown = status && (!isBlank(status) || isChanged(rule)
+      || hasWindows(rule) && (await read(path + '/usage'))?.usage.length > 0);
+    return isKnown ? [[rule.name, status]] : [];
+  }));
+  subject.elsewhere = new Map(answers.flat());
+  show();
+  if (subject.elsewhere.size > 0 || !isReadable) return;
+  keysMeantBy(key).then(keys => subject.similar = keys).then(show);
+}

@@ -1,0 +1,48 @@
+// A key's plan, terms and balances, each with the buttons that change it.
+
+const inWindowOf = per => per === 'day' ? 'today' : /^\d/.test(per) ? 'in this window of ' + lasting(per)
+  : 'this ' + per;
+
+// The rows that apply to a key in this rule. Each is {name, value, note, buttons: {text: editor}}.
+function termsOf(status, rule) {
+  const zone = zoneOf(rule, status), windows = quotasOf(status).filter(quota => !quota.sliding);
+  const month = calendarOf(rule, status, 'month'), origin = isOwn => isOwn ? 'its own' : 'from its plan or rule';
+  return [
+    rule.plans && {name: 'Plan', value: status.plan ?? 'none', buttons: {Change: planEditor},
+      note: status.until ? `until ${dayAndClock(status.until, zone)}, then ${planName(status.then)}`
+        : !status.plan ? 'the rule’s own limits apply' : status.planStored ? '' : 'by its address'},
+    hasWindows(rule) && {name: 'Credits', value: exact(status.credits ?? 0), note: 'last until they are spent',
+      buttons: {Add: creditEditor, ...status.credits && {'Take back': takeBackEditor}}},
+    windows.length > 0 && {name: 'Usage', buttons: {Refund: refundEditor, Set: usedEditor},
+      value: windows.map(({used, per}) => `${exact(used)} ${inWindowOf(per)}`).join('\n')},
+    allQuotasOf(rule).length > 0 && {name: 'Quota', note: origin(status.quota),
+      value: limitsUnder(rule, status.plan, status.quota).quota.toSorted((a, b) => lengthOf(b.per) - lengthOf(a.per))
+        .map(quota => `${exact(quota.tokens)} per ${period(quota.per)}`).join('\n') || 'none',
+      buttons: {...windows.length > 0 && {Grant: grantEditor}, Change: quotaEditor}},
+    month && {name: 'Billing day', value: String(status.startDay ?? month.startDay), note: origin(status.startDay),
+      buttons: {Change: startDayEditor}},
+    calendarOf(rule, status) && {name: 'Time zone', value: zone, note: origin(status.timeZone),
+      buttons: {Change: zoneEditor}},
+    {name: 'Block', value: status.blockedUntil ? 'until ' + dayAndClock(status.blockedUntil, zone) : 'none',
+      buttons: status.blockedUntil ? {Unblock: unblockEditor} : {Block: blockEditor}},
+  ].filter(Boolean);
+}
+
+function showTerms(status) {
+  const rule = followedRule();
+  $('terms-card').hidden = !status || !rule;
+  if (!status || !rule) return;
+  list($('terms'), termsOf(status, rule), term => term.name, term => make('li', '',
+    make('span', 'label', term.name), make('span', 'value', make('span'), make('span', 'note')), make('span', 'line'),
+  ), (row, term) => {
+    const [, value, buttons] = row.children;
+    set(value.firstChild, term.value);
+    set(value.lastChild, term.note ?? '');
+    list(buttons, Object.entries(term.buttons), ([text]) => text, ([text, editor]) => Object.assign(
+      make('button', 'small', text), {ariaLabel: `${term.name}: ${text}`, onclick: () => openEditor(editor)}));
+  });
+  put('key-result', ...followed.result ?? ['']);
+}
+
+on('reset', 'click', () => openEditor(resetEditor));
+on('erase', 'click', () => openEditor(eraseEditor));

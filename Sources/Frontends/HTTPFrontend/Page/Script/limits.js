@@ -1,0 +1,64 @@
+// What rules, plans and the states of keys say.
+
+const hasAccounts = rule => Boolean(rule.quota?.length || rule.plans || rule.blockFor);
+const hasTokens = rule => Boolean(rule.rate) || hasAccounts(rule);
+
+function quotaOf({tokens, per, timeZone = 'UTC', startDay = 1, sliding}) {
+  const notes = [sliding && 'sliding', timeZone === 'UTC' ? '' : timeZone, [1, 'monday'].includes(startDay) ? ''
+    : 'from ' + (per === 'week' ? sentence(startDay) : 'day ' + startDay)].filter(Boolean);
+  return `quota ${exact(tokens)} per ${period(per)}` + (notes.length ? ` (${notes.join(', ')})` : '');
+}
+
+// The rate and the quotas of a rule or a plan.
+function limitsOf({rate, burst, quota = []}) {
+  const parts = rate ? [`${exact(rate.tokens)} per ${period(rate.per)}`] : [];
+  if (rate && burst !== rate.tokens) parts.push(`burst ${exact(burst)}`);
+  return [...parts, ...quota.map(quotaOf)];
+}
+
+const ruleNamed = name => rules?.find(rule => rule.name === name);
+
+// The rules in which a key can be looked up. Those with quotas, plans or blocks come first.
+const rulesOfKeys = () => (rules ?? []).filter(rule => hasTokens(rule) && !rule.tries)
+  .sort((a, b) => hasAccounts(b) - hasAccounts(a));
+
+// The quotas of a rule, and then those of its plans.
+const allQuotasOf = rule => [rule, ...Object.values(rule.plans ?? {})].flatMap(({quota = []}) => quota);
+const hasWindows = rule => allQuotasOf(rule).some(quota => !quota.sliding);
+
+// The limits of a key with this plan, and with its `own` quotas such as ["50000/month"]: {rate, burst, quota}.
+function limitsUnder(rule, planName, own) {
+  const plan = rule.plans?.[planName] ?? {}, {rate, burst} = plan.rate || plan.unlimited ? plan : rule;
+  const quota = own?.map(text => text.split('/')).map(([tokens, per]) => ({tokens: Number(tokens), per}));
+  return {rate, burst, quota: quota ?? plan.quota ?? (plan.unlimited ? [] : rule.quota ?? [])};
+}
+
+const inWords = limits => limitsOf(limits).join(', ') || 'no limit';
+
+// Whether the limits `after` refuse some traffic that the limits `before` admit.
+function isLower(after, before) {
+  const speed = ({rate}) => rate ? rate.tokens / lengthOf(rate.per) : Infinity;
+  // The most tokens that `before` admits in a period. A day's quota counts 31 times in a month.
+  const most = per => Math.min(...before.quota.map(old => old.tokens * Math.ceil(lengthOf(per) / lengthOf(old.per))));
+  return speed(after) < speed(before) || after.burst < before.burst
+    || after.quota.some(quota => quota.tokens < most(quota.per));
+}
+
+// The quotas in a key's state, the longest first. `tokens` is the quota with its grants, but without credits.
+const quotasOf = status => (status?.limits ?? []).filter(limit => limit.kind === 'quota')
+  .map(limit => ({...limit, tokens: limit.limit - (limit.credits ?? 0) - (limit.fromCredits ?? 0)}))
+  .sort((a, b) => lengthOf(b.per) - lengthOf(a.per));
+
+const toneOf = ({remaining, usedPercent}) => remaining === 0 ? 'errors' : usedPercent >= 80 ? 'refused' : '';
+
+// Whether a key has no usage, stored plan, block or terms, like one that was mistyped.
+const isBlank = status => Boolean(status) && !status.planStored && !status.blockedUntil && !status.until
+  && !status.credits && !status.quota && !status.startDay && !status.timeZone
+  && status.limits.every(limit => !limit.used && !limit.previousUsed);
+
+// The quota whose calendar a key has for a period: that of its plan, or else the first one of its rule.
+const calendarOf = (rule, status, per) => [...limitsUnder(rule, status.plan).quota, ...allQuotasOf(rule)]
+  .find(quota => quota.timeZone && (!per || quota.per === per));
+
+const zoneOf = (rule, status) => status.timeZone
+  ?? (calendarOf(rule, status, quotasOf(status)[0]?.per) ?? calendarOf(rule, status))?.timeZone ?? 'UTC';

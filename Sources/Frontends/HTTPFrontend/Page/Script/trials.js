@@ -1,0 +1,40 @@
+// The form that tries another limit beside a rule.
+
+function showTrialChoices() {
+  const names = (rules ?? []).filter(rule => rule.rate && !rule.tries).map(rule => rule.name);
+  offer($('trial-rule'), names.map(name => [name]));
+  $('trial-details').hidden = names.length === 0;
+}
+
+async function beginTrial(rule, trial) {
+  const name = trial ? trial.name : rule.name.slice(0, 58) + '-trial';
+  if (!trial && ruleNamed(name)) throw new Error(`a rule ${name} exists already`);
+  const tokens = wholeNumber($('trial-tokens').value), burst = wholeNumber($('trial-burst').value || String(tokens));
+  const rate = {tokens, per: $('trial-per').value.trim()}, {overrides, onLimit, reserveForCritical} = trial || rule;
+  const body = {tries: rule.name, rate, burst, overrides, onLimit, reserveForCritical};
+  await call('/v1/rules/' + name, {method: 'PUT', body});
+  return `${name} is tried beside ${rule.name}.`;
+}
+
+async function endTrial(rule, trial) {
+  if (!trial) throw new Error(`no limit is tried beside ${rule.name}`);
+  await call('/v1/rules/' + trial.name, {method: 'DELETE'});
+  return `${trial.name} is deleted.`;
+}
+
+// Calls `change` with the form's rule and its trial, and shows the result.
+async function changeTrial(change) {
+  try {
+    const name = $('trial-rule').value;
+    await loadRules();
+    const rule = rules.find(rule => rule.name === name && !rule.tries);
+    if (!rule) throw new Error(`no rule '${name}' is in force`);
+    put('trial-result', await change(rule, rules.find(trial => trial.tries === name)), 'note');
+    await loadRules();
+  } catch (error) {
+    put('trial-result', failure(error), 'wrong');
+  }
+}
+
+on('trial', 'submit', () => changeTrial(beginTrial));
+on('end-trial', 'click', () => changeTrial(endTrial));
