@@ -39,6 +39,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var passed: PassedCalls
     /// Whether the node of this connection takes whole calls.
     private var passesCalls: Bool { holder.passesCalls }
+    /// Whether it speaks client protocol 5, and so knows the calls of log format 13.
+    private var knowsFormat13: Bool = false
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
 
@@ -68,9 +70,9 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     ///
     /// `entropy` is a random number for this connection. Get it from the operating system and not from a generator in
     /// this process, since a copy of the process must get a different number. Nodes before client protocol 4 take no
-    /// calls.
-    public mutating func connected(entropy: UInt64, takesCalls: Bool = true) {
-        holder.passesCalls = takesCalls
+    /// calls, and those before protocol 5 do not know log format 13.
+    public mutating func connected(entropy: UInt64, takesCalls: Bool = true, knowsFormat13: Bool = true) {
+        (holder.passesCalls, self.knowsFormat13) = (takesCalls, takesCalls && knowsFormat13)
         isConnected = true
         reachableSince = nil
         self.entropy = entropy
@@ -268,14 +270,15 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         if let goesAt, now >= goesAt || holder.hasReturnedAll { (self.goesAt, outputs.isToldToGo) = (nil, true) }
         outputs.decided = holder.takeDecided()
-        outputs.decided += passed.decided.takeAll()
         holder.tellWatchers(on: store)
         if node != nil {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
-            if !passesCalls { outputs.keyAnswers += keyRequests.giveUpBeyondFormat11() }
+            if !knowsFormat13 { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat12, with: .lacksFormat13) }
+            if !passesCalls { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat11, with: .notUpgraded) }
             outputs.messages += keyRequests.takeUnsent()
-            if passesCalls { outputs.messages += passed.takeUnsent() }
+            if passesCalls { outputs.messages += passed.takeUnsent(knowsFormat13: knowsFormat13) }
         }
+        outputs.decided += passed.decided.takeAll()
         var result = ClientOutputs()
         swap(&result, &outputs)
         return result

@@ -172,7 +172,7 @@ extension Holder {
     package mutating func giveUp(_ turn: GivenUpTurn, store: some AllowanceStore, now: ClockTime) {
         accounts.send(.giveUp(turn), OpenAccounts.Asked(concernsLoan: true, since: now))
         guard let rate = turn.tokens?.rate else { return }
-        let ended = EndedReservation(reserved: rate, actual: 0)
+        let ended = EndedReservation(turn: rate)
         // A node expects the rest when it applies the operation. It tells the owner at once as well, since the caller's
         // retry would overtake the log, and miss its own dead turn. An owner takes a turn back only once.
         if role.isClient {

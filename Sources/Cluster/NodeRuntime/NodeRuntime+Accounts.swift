@@ -270,6 +270,7 @@ extension NodeRuntime {
         case (.keyRequest(let number), .changed(let answer)): continueKeyRequest(number, after: answer, now: now)
         case (.keyRequest(let number), .answer(let answer)): continueKeyRequest(number, afterReading: answer, now: now)
         case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)
+        case (.holder(let number), .notEnded(let why)): holder.receive(why, to: number, now: now)
         case (.change(let number), .answer(let answer)):
             guard let at = changes.firstIndex(where: { $0.number == number }) else { return }
             changes.remove(at: at)

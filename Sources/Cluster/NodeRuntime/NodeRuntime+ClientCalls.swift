@@ -22,8 +22,10 @@ extension NodeRuntime {
         guard holder.knowsCalls, let directory,
             var request = call.request(in: directory, caller: configuration.incarnation ^ client.rawValue)
         else { return outputs.clientMessages.append((client, .callReply(number: number, .declined))) }
-        guard clientCalls.counts[client, default: 0] < ClientCalls.maximumPerClient else {
-            let reply: CallReply = .answered(.unavailable(.overloaded, limit: request.bucket.burst), JointAnswer())
+        let isFull: Bool = clientCalls.counts[client, default: 0] >= ClientCalls.maximumPerClient
+        if isFull || call.needsFormat13 && state.format < .rates {
+            let cause: Decision.Cause = isFull ? .overloaded : .notUpgraded
+            let reply: CallReply = .answered(.unavailable(cause, limit: request.bucket.burst), JointAnswer())
             return outputs.clientMessages.append((client, .callReply(number: number, reply)))
         }
         clientCalls.lastNumber += 1

@@ -385,6 +385,7 @@ extension AccountOperation {
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
+        case .end(_, .each(let list), _): 64 + 9 * list.count
         default: 224 + keyBytes
         }
     }

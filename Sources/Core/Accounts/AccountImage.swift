@@ -11,6 +11,7 @@ package struct AccountImage: Sendable {
     fileprivate var changes: [PastKeyChange]
     fileprivate var proposers: [AccountTable.Proposer]
     fileprivate var reservations: ReservationTable<Reserved>
+    fileprivate var pastReservations: PastReservations
     fileprivate var clockSteps: [ClockStep]
     fileprivate var era: UInt8
     fileprivate var knowsCalls: Bool
@@ -93,6 +94,7 @@ package struct AccountImage: Sendable {
         waitingCalls.encode(into: &writer)
         guard let rates else { return }
         clock.refill.encode(into: &writer)
+        pastReservations.encode(into: &writer)
         rates.homes.encode(into: &writer)
         rates.table.encode(into: &writer, ratesOf: keys, at: clock.refill.time)
     }
@@ -120,7 +122,8 @@ extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
             clock: clock, keys: keys, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
-            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
+            reservations: reservations, pastReservations: pastReservations, clockSteps: clockSteps, era: era,
+            knowsCalls: knowsCalls, plain: plain,
             books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls,
             rates: knowsRates ? (rates, homes) : nil)
     }
@@ -183,6 +186,7 @@ extension AccountTable {
         try waitingCalls.read(from: &reader)
         guard knowsRates else { return }
         clock.refill = try RefillClock(from: &reader)
+        try pastReservations.read(from: &reader)
         try homes.read(from: &reader)
         try rates.read(from: &reader, ratesInto: &keys)
     }

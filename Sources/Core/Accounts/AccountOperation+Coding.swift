@@ -87,9 +87,9 @@ extension ByteWriter {
             write(reserved)
             write(call)
         case .end(let id, let actual, let call):
-            write(UInt8(6))
+            write(UInt8(actual.list == nil ? 6 : 16))
             write(id)
-            write(varying: actual)
+            actual.encode(into: &self)
             write(call != nil)
             call?.encode(into: &self)
         case .drains(let account, let interval, let unit):
@@ -239,9 +239,10 @@ extension ByteReader {
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
         case 5: return .reserve(try readReserved(), call: try read())
-        case 6:
+        case let kind where kind == 6 || kind == 16:
             return .end(
-                reservation: try read(), actual: try readVarying(), id: try readBool() ? CallID(from: &self) : nil)
+                reservation: try read(), actual: try ActualCosts(from: &self, isList: kind == 16),
+                id: try readBool() ? CallID(from: &self) : nil)
         case 7:
             return .drains(try readBucketID(), interval: try readVarying(), unit: try readVarying(upTo: .max - 1) + 1)
         case 8: return .setClock

@@ -102,7 +102,7 @@ public enum AccountOperation: Hashable, Sendable {
     indirect case change(KeyRequest, by: ChangeOrigin)
     /// Keeps a reservation. It comes last in its call.
     indirect case reserve(Reserved, call: UInt32)
-    case end(reservation: UInt64, actual: Int64, id: CallID? = nil)
+    case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil)
     /// Undoes a call that waits for its turn, once none of its callers does.
     indirect case giveUp(GivenUpTurn)
     /// Lets the ids of requests before this second of steady time go, because memory is short.
@@ -142,6 +142,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.terms != nil || request.limits.isRate
         case .putBack(let returned): returned.limits.isRate
         case .giveUp(let turn): turn.tokens?.quotas?.limits.isRate == true
+        case .end(_, .each, _): true
         default: false
         }
     }
@@ -228,8 +229,10 @@ public enum AccountOutcome: Hashable, Sendable {
     case answer(AccountAnswer)
     /// To a change. If it is done, it has no state yet.
     case changed(KeyAnswer)
-    /// To the end of a reservation or a turn; nil if that was not open, or stays so.
+    /// To the end of a reservation or a turn; nil if the turn was not open, or stays so.
     indirect case ended(EndedReservation?)
+    /// To the end of a reservation that has changed nothing.
+    case notEnded(IneffectiveEnd)
     /// To plain commands that were executed, one for each.
     case plain([PlainResult])
     /// To a request of another node. Only that node needs the answer.

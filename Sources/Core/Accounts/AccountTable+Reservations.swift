@@ -24,21 +24,37 @@ extension AccountTable {
         return reservations.add(reserved.entry(until: deadline), as: reserved.id)
     }
 
-    /// Ends a reservation, and puts its rest back into the windows that have counted it. Nil if it is not open.
-    mutating func end(reservation id: UInt64, actual: Int64) -> EndedReservation? {
-        guard let entry = reservations.take(id) else { return nil }
-        var ended = EndedReservation(reserved: entry.value, actual: actual)
-        var returned: Int64 = 0
-        for part in entry.value.parts where part.cost > 0 {
-            updateBucket(of: part.account) { $0.takeBack(max(0, part.cost - actual), of: id) }
+    /// Ends the reservations whose time has run out. All their tokens stay counted.
+    mutating func expireReservations() {
+        for reserved in reservations.takeExpired(at: clock.steady) where knowsRates {
+            pastReservations.add(reserved.id, .expired)
         }
-        for part in entry.value.parts where actual < part.cost {
-            let (tokens, isLate) = putBack(part.cost - actual, of: part)
-            if isLate { ended.result.isAfterFinalBill = true }
-            returned = max(returned, tokens)
+    }
+
+    /// Ends a reservation, and puts the rest of each permit back into the rate and the windows that have counted it.
+    mutating func end(reservation id: UInt64, actual: ActualCosts) -> AccountOutcome {
+        guard let reserved = reservations[id] else { return .notEnded(.notOpen(pastReservations[id])) }
+        let parts: [Reserved.Part] = reserved.parts
+        guard actual.fits(permits: parts.count) else { return .notEnded(.wrongLength(permits: parts.count)) }
+        _ = reservations.take(id)
+        if knowsRates { pastReservations.add(id, .settled) }
+        for (i, part) in parts.enumerated() where part.cost > 0 {
+            updateBucket(of: part.account) { $0.takeBack(max(0, part.cost - actual[i]), of: id) }
         }
-        if ended.result.isAfterFinalBill { ended.result.tokens = actual + returned }
-        return ended
+        var results: [EndedReservation.Result] = EndedReservation.Result.all(
+            holding: parts.map(\.cost), largest: reserved.cost, actual: actual)
+        var returned: [Int64] = Array(repeating: 0, count: results.count)
+        for (i, part) in parts.enumerated() where actual[i] < part.cost {
+            let (tokens, isLate) = putBack(part.cost - actual[i], of: part)
+            // One number for all permits has one result.
+            let at: Int = min(i, results.count - 1)
+            if isLate { results[at].isAfterFinalBill = true }
+            returned[at] = max(returned[at], tokens)
+        }
+        for i in results.indices where results[i].isAfterFinalBill && actual[i] <= results[i].tokens {
+            results[i].tokens = actual[i] + returned[i]
+        }
+        return .ended(EndedReservation(reserved, actual: actual, results: results))
     }
 
     /// It is late if a quota of the plan that has admitted it keeps the tokens for its bill. Then only those count as

@@ -24,6 +24,8 @@ package struct AccountTable: ~Copyable {
     var turns = SharedTurns()
     var closing = WindowClosing()
     package internal(set) var reservations = ReservationTable<Reserved>()
+    /// Empty before log format 13.
+    var pastReservations: PastReservations = PastReservations()
     /// The last times that an operator has set the clock, and the number of all, modulo 256.
     var clockSteps: [ClockStep] = []
     var era: UInt8 = 0
@@ -114,7 +116,7 @@ package struct AccountTable: ~Copyable {
         let before: ClusterClock = clock
         if knowsCalls { clock.advance(by: batch.clock, withRates: knowsRates) } else { clock.follow(batch.clock) }
         if knowsCalls { closing.follow(from: before, to: clock) }
-        _ = reservations.takeExpired(at: clock.steady)
+        expireReservations()
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12))
         sweep(steps)
@@ -243,7 +245,7 @@ package struct AccountTable: ~Copyable {
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
         case .reserve: return apply(together: [operation], drift: drift)[0]
         case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
-        case .end(let id, let actual, nil): return .ended(end(reservation: id, actual: actual))
+        case .end(let id, let actual, nil): return end(reservation: id, actual: actual)
         case .drains(let account, let interval, let unit):
             reservations.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
         case .setClock: setClockToWall()

@@ -109,7 +109,7 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         byKey[key]?.contains { matches(open[$0]!.value) } ?? false
     }
 
-    subscript(id: UInt64) -> Value? { open[id]?.value }
+    package subscript(id: UInt64) -> Value? { open[id]?.value }
 
     mutating func update(of key: BucketID, _ body: (inout Value) -> Void) {
         for id in byKey[key] ?? [] { body(&open[id]!.value) }

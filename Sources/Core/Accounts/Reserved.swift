@@ -85,33 +85,3 @@ public struct Reserved: Hashable, Sendable {
         }
     }
 }
-
-/// A reservation that the log has just ended. Its rates do not have their rest yet.
-public struct EndedReservation: Hashable, Sendable {
-    package var reserved: Reserved
-    package var actual: Int64
-    package var result: Result
-
-    /// What its caller is told, and the repeats of that call.
-    package struct Result: Hashable, Sendable {
-        /// The reserved tokens, less the unused ones that have gone back nowhere.
-        package var tokens: Int64
-        /// See ``JointAnswer/isAfterFinalBill``.
-        package var isAfterFinalBill: Bool = false
-
-        package init(tokens: Int64) { self.tokens = tokens }
-
-        package init(firstResult: UInt64) {
-            (tokens, isAfterFinalBill) = (Int64(firstResult & ~Result.flag), firstResult & Result.flag != 0)
-        }
-
-        /// See ``AccountAnswer/firstResult``.
-        var firstResult: UInt64 { UInt64(tokens) | (isAfterFinalBill ? Result.flag : 0) }
-
-        private static let flag: UInt64 = 1 << 63
-    }
-
-    package init(reserved: Reserved, actual: Int64) {
-        (self.reserved, self.actual, result) = (reserved, actual, Result(tokens: reserved.cost))
-    }
-}

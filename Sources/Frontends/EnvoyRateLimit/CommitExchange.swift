@@ -35,6 +35,7 @@ struct CommitExchange: Exchange {
             throw CallFailure(
                 .invalidArgument, "more was used than was reserved: all reserved tokens count as used; charge the rest")
         case .notOpen: throw CallFailure(.notFound, "there is no such open reservation: commit it once, and in time")
+        case .wrongLength: throw CallFailure(.invalidArgument, "the reservation needs one amount for all its limits")
         case nil: throw CallFailure(.unavailable, "the cluster has not confirmed the commit: try again, at any node")
         }
     }

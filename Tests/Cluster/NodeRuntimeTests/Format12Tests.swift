@@ -44,6 +44,30 @@ struct Format12Tests {
         #expect(script.used() == [60, 25])
     }
 
+    @Test func aChargeOfSeveralPermitsAndAListOfActualCostsNeedTheUpgrade() throws {
+        let script = try script()
+        script.decide(Call(reserving: [script.permit(60)], id: 7, life: 60 * second))
+        func calls() -> [Call] {
+            [
+                Call(charging: [script.permit(3), script.permit(4, rule: "small")]),
+                Call(ending: 7, actual: .each([25])),
+            ]
+        }
+        #expect(calls().map { script.decide($0).cause } == [.notUpgraded, .notUpgraded])
+        #expect(script.used() == [60, 60] && script.used(rule: "small") == [0])
+        script.upgrade()
+        script.cluster.run(for: 5 * second)
+        #expect(calls().map { script.decide($0).outcome } == [.allowed, .allowed])
+        #expect(script.used()[1] == 28 && script.used(rule: "small") == [4])
+    }
+
+    @Test(arguments: [70, 500] as [Int64]) func aRefusalNamesItsLimit(quota: Int64) throws {
+        let script = try script(quota: quota)
+        script.take(60)
+        let refusal: Decision = script.take(quota == 70 ? 20 : 50)
+        #expect(refusal.refusedBy == (quota == 70 ? refusal.account.map { .quota($0.limits[1]) } : .rate))
+    }
+
     @Test func aRefusedCallForSeveralPermitsBillsNothing() throws {
         let script = try script()
         let call = Call(taking: [script.permit(30), script.permit(6, rule: "small")])

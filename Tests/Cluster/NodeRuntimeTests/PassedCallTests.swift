@@ -18,9 +18,9 @@ struct PassedCallTests {
 
         init(takesCalls: Bool = true) throws { try connect(takesCalls: takesCalls) }
 
-        func connect(takesCalls: Bool = true) throws {
+        func connect(takesCalls: Bool = true, knowsFormat13: Bool = true) throws {
             runtime.disconnected()
-            runtime.connected(entropy: 1, takesCalls: takesCalls)
+            runtime.connected(entropy: 1, takesCalls: takesCalls, knowsFormat13: knowsFormat13)
             let rate: Limit = try limit(1, burst: 10)
             let rules: [Rule] = [
                 try Rule(name: "api", limit: rate), try Rule(name: "lax", limit: rate, onIsolation: .allow),
@@ -63,7 +63,9 @@ struct PassedCallTests {
             for case .report(let report) in outputs.messages where !report.items.isEmpty { hasAsked = true }
         }
 
-        var ends: [Int64] { calls.compactMap { if case .end(7, let actual) = $0.call.kind { actual } else { nil } } }
+        var ends: [Int64] {
+            calls.compactMap { if case .end(7, .all(let actual)) = $0.call.kind { actual } else { nil } }
+        }
         var hasLeft: Bool { runtime.hasLeft }
     }
 
@@ -125,6 +127,51 @@ struct PassedCallTests {
         #expect(client.hasAsked)
     }
 
+    @Test(arguments: ["api", "lax"]) func aRequestDoesNotOvertakeAnEndOfAnyOfItsPermits(rule: String) throws {
+        let client = try Client()
+        client.submit(Call(ending: 7, actual: .each([1, 1]), of: ["api", "lax"].map { client.permit($0).bucket }))
+        client.submit(Call(taking: 1, from: client.permit(rule).bucket, key: [1]))
+        #expect(!client.hasAsked)
+        try client.reply(Self.ended)
+        #expect(client.hasAsked)
+    }
+
+    @Test func aNodeWithProtocol4GetsNoCallThatItCannotTake() throws {
+        let client = try Client()
+        try client.connect(knowsFormat13: false)
+        let permits: [JointCall.Permit] = [client.permit("api"), client.permit("lax")]
+        client.submit(Call(charging: permits))
+        client.submit(Call(reserving: permits, id: 7, life: second))
+        #expect(client.calls.isEmpty && !client.hasAsked && client.outcomes == [.unavailable, .unavailable])
+    }
+
+    @Test func aChargeWithoutAReplyIsNeverAllowed() throws {
+        let client = try Client()
+        client.submit(Call(charging: [client.permit("lax"), client.permit("lax")]))
+        client.pass(2 * second)
+        #expect(client.outcomes == [.unavailable])
+    }
+
+    /// The rate and the quota have the same figures, so only the node can say which has refused.
+    @Test func aReplyNamesTheRefusingLimitFromProtocol5On() throws {
+        let limits: [LimitStanding] = [.rate, .quota].map {
+            .init(kind: $0, limit: 3, used: 3, resetAfter: 5, window: 6)
+        }
+        var refusal = Decision(outcome: .limited, limit: 3, retryAfter: 5, resetAfter: 5)
+        func reply(naming limit: Int?) -> ClientMessage {
+            refusal.account = AccountDetails(
+                plan: (nil, false), limits: limits, blockedUntil: nil, tokens: 0, view: nil, refusingLimit: limit)
+            return .callReply(number: 1, .answered(refusal, JointAnswer(decisions: [refusal])))
+        }
+        #expect(reply(naming: 1).inProtocol4 == reply(naming: nil))
+        guard
+            case .callReply(_, .answered(let read, _)) = try ClientCodec.decode(
+                ClientCodec.encode(reply(naming: 1))[...])
+        else { throw InvalidValue("no answer") }
+        #expect(read.refusedBy == .quota(limits[1]))
+        #expect(throws: DecodingFailure.self) { try ClientCodec.decode(ClientCodec.encode(reply(naming: 2))[...]) }
+    }
+
     @Test func aReplyCannotNameAPermitThatWasNotAsked() throws {
         let client = try Client()
         client.reserve()
@@ -165,10 +212,18 @@ struct PassedCallTests {
         client.reserve()
         client.submit(Call(taking: [client.permit("api"), client.permit("login")]))
         client.submit(Call(ending: 7, actual: 1))
+        client.submit(Call(ending: 8, actual: .each([1, 200])))
+        client.submit(Call(charging: [client.permit("api"), client.permit("login")]))
+        var (late, listed) = (JointAnswer(end: .notOpen), JointAnswer(end: .exceeded(reserved: 2)))
+        (late.earlierEnd, listed.returned) = (.expired, [1, -198])
+        let ends: [CallReply] = [late, listed, JointAnswer(end: .wrongLength(permits: 2))].map {
+            .answered(Self.allowed, $0)
+        }
         var blocked = Decision(outcome: .limited, limit: 3, retryAfter: 5)
         let limits: [LimitStanding] = [.init(kind: .quota, limit: 3, used: 4, resetAfter: 5, window: 6)]
         blocked.account = AccountDetails(plan: "pro", limits: limits, blockedUntil: 9)
-        let replies: [ClientMessage] = [.declined, Self.ended, .answered(blocked, JointAnswer(decisions: [blocked]))]
+        let replies: [ClientMessage] =
+            ([.declined, Self.ended, .answered(blocked, JointAnswer(decisions: [blocked]))] + ends)
             .map { (reply: CallReply) in .callReply(number: 1, reply) }
         #expect(try replies.map { try ClientCodec.decode(ClientCodec.encode($0)[...]) } == replies)
         let originals: [[UInt8]] = (replies + client.calls.map { .call(number: $0, $1) }).map { ClientCodec.encode($0) }

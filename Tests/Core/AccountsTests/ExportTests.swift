@@ -136,7 +136,7 @@ struct ExportTests {
         _ = ledger.apply(.reserve(Reserved(id: 1, life: hour, caller: 0, cost: 10, parts: [part]), call: 0))
         ledger.wait(62 * second)
         var lines = ledger.usage(.previous)
-        _ = ledger.apply(.end(reservation: 1, actual: 4))
+        _ = ledger.apply(.end(reservation: 1, actual: .all(4)))
         ledger.putBack(20, of: answer)
         lines += ledger.usage(.previous)
         #expect(lines.map(\.used) == [30, 24] && lines.map(\.isFinal) == [false, true])
@@ -154,7 +154,7 @@ struct ExportTests {
         try ledger.restart()
         _ = ledger.apply(.readClock)
         var lines = ledger.usage(.previous)
-        _ = ledger.apply(.end(reservation: 1, actual: 4))
+        _ = ledger.apply(.end(reservation: 1, actual: .all(4)))
         lines += ledger.usage(.previous)
         #expect(lines.map(\.used) == [30, billed] && lines.map(\.isFinal) == [wasFinal, true])
     }

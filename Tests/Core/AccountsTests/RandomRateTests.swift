@@ -90,7 +90,7 @@ struct RandomRateTests {
         for i in 5..<7 { requests[i].call = 1 }
         let returned = AccountReturn(3, of: requests[0].account, requests[0].limits, countedBy: loan)
         let ends: [AccountOperation] = [
-            .giveUp(log.turn(of: turn)), .putBack(returned), .end(reservation: 7, actual: 1),
+            .giveUp(log.turn(of: turn)), .putBack(returned), .end(reservation: 7, actual: .all(1)),
         ]
         return (log, ends + requests.map { .request($0) })
     }

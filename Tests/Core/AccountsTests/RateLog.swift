@@ -101,7 +101,7 @@ final class RateLog {
         return apply(operations).prefix(permits.count).map(\.answer)
     }
 
-    func end(_ reservation: UInt64, actual: Int64) { apply([.end(reservation: reservation, actual: actual)]) }
+    func end(_ reservation: UInt64, actual: Int64) { apply([.end(reservation: reservation, actual: .all(actual))]) }
 
     func endLoan(of answer: AccountAnswer, unspent: Int64) {
         apply([.putBack(AccountReturn(unspent, of: ledger.account("k"), ledger.limits(), countedBy: answer))])

@@ -77,7 +77,7 @@ struct RememberedCallTests {
             outcomes.append(ledger.apply(.giveUp(turn)))
         }
         let (used, again) = (ledger.look()[0].used, ledger.take(3, id: "a"))
-        #expect(outcomes == [.ended(nil), .ended(nil), .ended(.init(reserved: first.tokens!.rate, actual: 0))])
+        #expect(outcomes == [.ended(nil), .ended(nil), .ended(.init(turn: first.tokens!.rate))])
         #expect(used == 0 && again.counted == 3)
     }
 

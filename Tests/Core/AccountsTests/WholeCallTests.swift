@@ -72,6 +72,22 @@ struct WholeCallTests {
         #expect(usage == [3, 3, 3])
     }
 
+    @Test func eachPermitOfAReservationCanHaveItsOwnActualCost() {
+        log.call([log.permit(20), log.permit(8, rule: "small"), log.permit(30)], reserving: 7)
+        #expect(log.apply([.end(reservation: 7, actual: .each([1, 2]))]) == [.notEnded(.wrongLength(permits: 3))])
+        #expect(usage == [50, 50, 8])
+        log.apply([.end(reservation: 7, actual: .each([1, 2, 40]))])
+        #expect(usage == [31, 31, 2])
+    }
+
+    @Test func aChargeCountsWholeOrNotAtAll() {
+        // "small" can pay 10 tokens, and owe 36,000.
+        var permits: [AccountRequest] = [log.permit(2_000), log.permit(20_000, rule: "small")]
+        for i in permits.indices { permits[i].purpose = .charge }
+        #expect([log.call(permits), log.call(permits)].map { $0.map(\.admitted) } == [[1, 1], [1, 0]])
+        #expect(usage == [2_000, 2_000, 20_000])
+    }
+
     @Test func aRefusedOptionalPermitGetsNoRest() {
         log.ask(log.permit(10, rule: "small"))
         log.call([log.permit(8), log.permit(8, rule: "small", need: .optional)], reserving: 7)

@@ -27,7 +27,9 @@ import Testing
                 ])
             let fifth = try await bench.acquire(Self.call)
             #expect(fifth.status == 429)
-            #expect(fifth.body == #"{"allowed":false,"limit":4,"remaining":0,"retryAfterMs":500,"resetAfterMs":2000}"#)
+            #expect(
+                fifth.body == #"{"allowed":false,"limit":4,"remaining":0,"retryAfterMs":500,"resetAfterMs":2000,"#
+                    + #""refusedBy":"rate"}"#)
             #expect(fifth.headers["content-type"] == "application/json")
             #expect(fifth.headers["ratelimit-policy"] == #""api";q=4;w=2"#)
             #expect(fifth.headers["ratelimit"] == #""api";r=0;t=1;a=0;w=1"#)

@@ -173,7 +173,7 @@ import Testing
             for body in [
                 #"{"rule":"api","key":"k","cost":0}"#, #"{"rule":"api","key":"k","ttlMs":0}"#,
                 #"{"rule":"api","key":"k","ttlMs":3600001}"#, #"{"rule":"api","key":"k","waitMs":1}"#,
-                #"{"permits":[{"rule":"api","key":"k"}]}"#,
+                #"{"permits":[{"rule":"api","key":"k"},{"rule":"api","key":"l","cost":0}]}"#,
             ] { #expect(try await bench.call("POST", "/v1/reserve", body).status == 400, "\(body)") }
             #expect(try await bench.acquire(#"{"rule":"api","key":"k","ttlMs":5}"#).status == 400)
             #expect(try await bench.call("POST", "/v1/reserve/xyz/commit", #"{"actual":1}"#).status == 404)

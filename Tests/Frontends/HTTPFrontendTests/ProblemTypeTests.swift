@@ -22,7 +22,8 @@ import Testing
                 refused.body
                     == #"{"type":"https://iana.org/assignments/http-problem-types#quota-exceeded","#
                     + #""title":"The request is over the limit","status":429,"violated-policies":["api"],"#
-                    + #""allowed":false,"limit":4,"remaining":0,"retryAfterMs":500,"resetAfterMs":2000}"#)
+                    + #""allowed":false,"limit":4,"remaining":0,"retryAfterMs":500,"resetAfterMs":2000,"#
+                    + #""refusedBy":"rate"}"#)
             // The same policy as in the header fields.
             #expect(refused.headers["ratelimit-policy"]?.hasPrefix(#""api";"#) == true)
             let permits = #"{"permits":[{"rule":"api","key":"k"},{"rule":"slow","key":"k"}]}"#

@@ -29,12 +29,14 @@ struct PendingKeyRequests {
         unsent.isEmpty ? [] : unsent.takeAll().map { .keyRequest(number: $0, pending[$0]!.request) }
     }
 
-    /// Gives up the requests that a node of an earlier release could not read.
-    mutating func giveUpBeyondFormat11() -> [(number: UInt64, answer: KeyAnswer)] {
-        let new: [UInt64] = unsent.filter { !pending[$0]!.request.isOfFormat11 }
+    /// Gives up the requests that a node of an earlier release could not read. They get this answer.
+    mutating func giveUp(unless isReadable: (KeyRequest) -> Bool, with answer: KeyAnswer)
+        -> [(number: UInt64, answer: KeyAnswer)]
+    {
+        let new: [UInt64] = unsent.filter { !isReadable(pending[$0]!.request) }
         for number in new { pending[number] = nil }
         unsent.removeAll { pending[$0] == nil }
-        return new.map { ($0, .notUpgraded) }
+        return new.map { ($0, answer) }
     }
 
     /// The request with this number; nil if it was given up or not sent.

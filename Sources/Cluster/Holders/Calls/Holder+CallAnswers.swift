@@ -84,7 +84,7 @@ extension Holder {
         decision.isReplayed = !isConflict
         switch isConflict ? nil : call.waiting.request.joint?.kind {
         case .reserve?: joint.reservation = earlier.firstResult
-        case .end(_, let actual)?: joint = JointAnswer(max(0, actual), of: .init(firstResult: earlier.firstResult))
+        case .charge?, .end?: break
         case .acquire?, nil:
             guard !isConflict, call.waiting.request.purpose != .charge, let view = call.permits[0].account?.view
             else { break }

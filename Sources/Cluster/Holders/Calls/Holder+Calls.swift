@@ -16,7 +16,8 @@ extension Holder {
             waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && !knowsCalls ? .notUpgraded : nil
         guard request.joint == nil else {
             let call = OpenCall(waiting, permits: permits(of: request))
-            return obstacle.map { turnAway(call, $0, now: now) } ?? calls.ready.append(call)
+            return (obstacle ?? (call.isSplitCharge ? .notUpgraded : nil)).map { turnAway(call, $0, now: now) }
+                ?? calls.ready.append(call)
         }
         if let obstacle { return decide(waiting, .unavailable(obstacle, limit: request.bucket.burst)) }
         guard request.cost <= Quota.maximumTokens else {
@@ -44,12 +45,14 @@ extension Holder {
             return [PermitProgress(own, need: .required)]
         }
         // A shadow rule refuses nobody, so it moves no other rule.
-        let needsLog: Bool = hasID || joint.kind != .acquire || joint.permits.count { !$0.bucket.isShadow } > 1
+        let reserves: Bool = if case .reserve = joint.kind { true } else { false }
+        let needsLog: Bool = hasID || reserves || joint.permits.count { !$0.bucket.isShadow } > 1
         return joint.permits.map { permit in
             let moves: Bool = needsLog || permit.bucket.isShadow && joint.permits.count > 1
             var own = PendingRequest(
                 bucket: moves ? inLog(permit.bucket, key: KeyBytes(permit.key)) : permit.bucket, key: permit.key,
-                cost: min(max(0, permit.cost), Quota.maximumTokens), number: 0)
+                cost: min(max(0, permit.cost), Quota.maximumTokens),
+                purpose: joint.kind == .charge && permit.cost > 0 ? .charge : .take, number: 0)
             // Most of a reservation usually comes back, so it earns its holder no allowance.
             own.isDemand = joint.kind == .acquire
             own.mayBeBlocked = hasID || request.mayBeBlocked && permit.bucket.ruleHash != 0
@@ -68,7 +71,7 @@ extension Holder {
     /// Takes a call through its next stages, until it must wait for an answer.
     mutating func advance(_ call: OpenCall, store: some AllowanceStore, replica: Replica, now: ClockTime) {
         if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
-            return end(reservation: id, actual: max(0, actual), for: call, now: now)
+            return end(reservation: id, actual: actual, for: call, now: now)
         }
         // An answer that comes at once must not make the call ready.
         call.awaited += 1

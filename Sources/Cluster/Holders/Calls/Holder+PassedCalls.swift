@@ -16,7 +16,7 @@ extension Holder {
             return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
         case _ where request.idempotencyKey != nil: return NamedCall(call, in: directory)
         case .acquire where call.permits.count == 1 || call.permits.allSatisfy(\.bucket.isInLog): return nil
-        case .acquire, .reserve: return NamedCall(call, in: directory)
+        case .acquire, .charge, .reserve: return NamedCall(call, in: directory)
         }
     }
 
@@ -24,7 +24,8 @@ extension Holder {
     /// and its decision may block a key or return tokens to it.
     mutating func makeWay(for request: PendingRequest, store: some AllowanceStore, now: ClockTime) {
         let permits: [JointCall.Permit] = request.joint?.permits ?? []
-        for bucket in permits.isEmpty ? [request.bucket] : permits.map(\.bucket) where bucket.id != .none {
+        for bucket in request.joint.map({ $0.refilled + permits.map(\.bucket) }) ?? [request.bucket]
+        where bucket.id != .none {
             if permits.isEmpty {
                 let rate: BucketID = accounts.open[bucket.id]?.loan?.view.rate?.id ?? bucket.id
                 store.withTable(for: rate) { $0.doubtRefusals(of: rate, scaled: drift.longest(now.ns)) }

@@ -43,35 +43,56 @@ extension Holder {
         guard late.request.bucket.onIsolation == .deny, !late.hasID, let id = late.step?.call?.reservation?.id else {
             return
         }
-        accounts.send(.end(reservation: id, actual: 0), OpenAccounts.Asked(since: now))
+        accounts.send(.end(reservation: id, actual: .all(0)), OpenAccounts.Asked(since: now))
     }
 
     /// Carries out the next step of a call that ends a reservation.
-    mutating func end(reservation id: UInt64, actual: Int64, for call: OpenCall, now: ClockTime) {
+    mutating func end(reservation id: UInt64, actual: ActualCosts, for call: OpenCall, now: ClockTime) {
         if let failure = call.verdict { return answer(call, failure, JointAnswer()) }
         expireReservations(now: now)
-        if call.end == nil, let local = calls.reservations.take(id)?.value {
-            call.end = JointAnswer(actual, of: .init(tokens: local.map(\.request.cost).max() ?? 0))
-            settle(local, actual: actual, now: now)
-        }
+        if call.end == nil { call.end = endHere(id, actual: actual, now: now) }
         guard call.end != nil || !knowsCalls else {
             return send(.end(reservation: id, actual: actual, id: call.id), for: call, now: now)
         }
-        answer(call, Decision(outcome: .allowed, limit: 0), call.end ?? JointAnswer(end: .notOpen))
+        var decision = Decision(outcome: .allowed, limit: 0)
+        decision.isReplayed = call.isEndReplayed
+        answer(call, decision, call.end ?? JointAnswer(end: .notOpen))
     }
 
     /// Takes the log's answer that a reservation or a turn has ended.
     package mutating func receive(
         _ ended: EndedReservation?, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
+        takeEnd(number, now: now) { holder, call in
+            guard let ended else { return }
+            call?.end = JointAnswer(ended.actual, results: ended.results)
+            for (i, part) in ended.reserved.parts.enumerated() {
+                holder.tell(min(ended.actual[i], part.cost), of: part, now: now)
+            }
+            holder.refundTurn(ended, store: store, now: now)
+        }
+    }
+
+    /// Takes the log's answer that the end of a reservation has changed nothing.
+    package mutating func receive(_ ineffective: IneffectiveEnd, to number: UInt64, now: ClockTime) {
+        takeEnd(number, now: now) { _, call in
+            guard let call, case .end(_, let actual)? = call.waiting.request.joint?.kind else { return }
+            switch ineffective {
+            case .notOpen(let earlier):
+                call.end = JointAnswer(end: .notOpen)
+                call.end?.earlierEnd = earlier
+            case .wrongLength(let permits): call.end = JointAnswer(end: .wrongLength(permits: permits))
+            case .replayed(let results): (call.end, call.isEndReplayed) = (JointAnswer(actual, results: results), true)
+            }
+        }
+    }
+
+    /// Closes the operation with this number. `body` gets the call that waits for it, if one still does.
+    private mutating func takeEnd(_ number: UInt64, now: ClockTime, _ body: (inout Holder, OpenCall?) -> Void) {
         guard let asked = accounts.takeAsked(number) else { return }
         accounts.heardAt = now
         let step: OpenCall.Step? = asked.requests.dropFirst(asked.timedOut).first?.step
-        step?.call?.end = ended.map { JointAnswer($0.actual, of: $0.result) } ?? JointAnswer(end: .notOpen)
-        if let ended {
-            for part in ended.reserved.parts { tell(min(ended.actual, part.cost), of: part, now: now) }
-            refundTurn(ended, store: store, now: now)
-        }
+        body(&self, step?.call)
         guard let step else { return }
         accounts.waitingCount -= 1
         calls.answered(step)
@@ -79,7 +100,7 @@ extension Holder {
 
     /// Drops the cached refusals of a reservation's keys, since its rest has come back.
     package mutating func expectRest(of ended: EndedReservation, store: some AllowanceStore, now: ClockTime) {
-        for part in ended.reserved.parts where ended.actual < part.cost {
+        for (i, part) in ended.reserved.parts.enumerated() where ended.actual[i] < part.cost {
             if accounts.open[part.account]?.loan?.view.answer.lent == 0 {
                 forgetLoan(of: part.account, store: store, now: now)
             }
@@ -111,14 +132,25 @@ extension Holder {
     }
 
     mutating func expireReservations(now: ClockTime) {
-        for local in calls.reservations.takeExpired(at: now.ns) { settle(local, actual: .max, now: now) }
+        for local in calls.reservations.takeExpired(at: now.ns) { settle(local, actual: .all(.max), now: now) }
     }
 
-    /// Ends a reservation that was kept here. Only its quotas get the rest back, and not its rates.
-    private mutating func settle(_ permits: [PermitProgress], actual: Int64, now: ClockTime) {
-        for permit in permits {
+    /// Ends a reservation if it was kept here. Returns nil if it was not.
+    private mutating func endHere(_ id: UInt64, actual: ActualCosts, now: ClockTime) -> JointAnswer? {
+        guard let permits = calls.reservations[id] else { return nil }
+        guard actual.fits(permits: permits.count) else { return JointAnswer(end: .wrongLength(permits: permits.count)) }
+        _ = calls.reservations.take(id)
+        settle(permits, actual: actual, now: now)
+        let costs: [Int64] = permits.map(\.request.cost)
+        return JointAnswer(
+            actual, results: EndedReservation.Result.all(holding: costs, largest: costs.max() ?? 0, actual: actual))
+    }
+
+    /// Returns the rest of a reservation that was kept here. Only its quotas get that back, and not its rates.
+    private mutating func settle(_ permits: [PermitProgress], actual: ActualCosts, now: ClockTime) {
+        for (i, permit) in permits.enumerated() {
             var request: PendingRequest = permit.request
-            request.cost = min(actual, request.cost)
+            request.cost = min(actual[i], request.cost)
             putBack(permit, used: request.cost)
             guard request.bucket.isWatched, request.cost > 0 else { continue }
             watched.append(WatchedRequest(request, permit.decision(now: now), arrived: now))
@@ -127,9 +159,12 @@ extension Holder {
 }
 
 extension JointAnswer {
-    /// The answer to the end of a reservation.
-    init(_ actual: Int64, of result: EndedReservation.Result) {
-        self.init(end: actual > result.tokens ? .exceeded(reserved: result.tokens) : .returned(result.tokens - actual))
-        isAfterFinalBill = result.isAfterFinalBill
+    /// The answer to the end of a reservation. It has one result for each number in `actual`.
+    fileprivate init(_ actual: ActualCosts, results: [EndedReservation.Result]) {
+        let rests: [Int64] = results.indices.map { results[$0].tokens - actual[$0] }
+        let above: Int? = rests.firstIndex { $0 < 0 }
+        self.init(end: above.map { .exceeded(reserved: results[$0].tokens) } ?? .returned(rests.max() ?? 0))
+        isAfterFinalBill = results.contains(where: \.isAfterFinalBill)
+        if actual.list != nil { returned = rests }
     }
 }

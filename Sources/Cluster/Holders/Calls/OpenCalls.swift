@@ -56,6 +56,8 @@ final class OpenCall {
     var verdict: Decision?
     /// How the reservation has ended, if the call ends one.
     var end: JointAnswer?
+    /// Whether an earlier call with its idempotency key has ended that reservation.
+    var isEndReplayed: Bool = false
     /// The log's answer, if the log knew the call's idempotency key already.
     var earlier: AccountAnswer?
 
@@ -67,6 +69,12 @@ final class OpenCall {
     var reservation: (id: UInt64, life: Int64, caller: UInt64)? {
         guard case .reserve(let id, let life, let caller)? = waiting.request.joint?.kind else { return nil }
         return (id, max(0, life), caller)
+    }
+
+    /// Whether it charges several permits, and the log cannot count them all. An owner could not undo its part.
+    var isSplitCharge: Bool {
+        waiting.request.joint?.kind == .charge && permits.count { $0.need == .required } > 1
+            && !permits.allSatisfy(\.request.bucket.isInLog)
     }
 
     /// The permits that keep it from passing.

@@ -16,6 +16,8 @@ struct PassedCalls {
         var followers: [Submitted] = []
 
         var isEnd: Bool { if case .end = call.kind { true } else { false } }
+        /// The buckets whose later requests wait for it.
+        var refilled: [BucketID] { caller?.request.joint?.refilled.map(\.id) ?? [] }
     }
 
     private var pending: [UInt64: Pending] = [:]
@@ -55,7 +57,7 @@ struct PassedCalls {
         pending[lastNumber] = new
         unsent.insert(lastNumber)
         deadlines.insert(lastNumber, at: now + timeout)
-        if new.isEnd, let id = caller?.request.bucket.id, id != .none { lastEnds[id] = lastNumber }
+        for id in new.refilled { lastEnds[id] = lastNumber }
     }
 
     /// Lets a request wait for the end of a reservation of its key. Returns false if there is none.
@@ -68,8 +70,13 @@ struct PassedCalls {
         return true
     }
 
-    mutating func takeUnsent() -> [ClientMessage] {
+    /// The messages for a node. If it does not know log format 13, the calls that need that fail instead.
+    mutating func takeUnsent(knowsFormat13: Bool) -> [ClientMessage] {
         guard !unsent.isEmpty else { return [] }
+        for number in unsent.sorted() where !knowsFormat13 && pending[number]!.call.needsFormat13 {
+            var call: Pending = remove(number)
+            fail(&call, .notUpgraded)
+        }
         let due: [UInt64] = unsent.sorted()
         unsent = []
         sent.formUnion(due)
@@ -135,7 +142,7 @@ struct PassedCalls {
         var call: Pending = pending.removeValue(forKey: number)!
         unsent.remove(number)
         sent.remove(number)
-        if let id = call.caller?.request.bucket.id, lastEnds[id] == number { lastEnds[id] = nil }
+        for id in call.refilled where lastEnds[id] == number { lastEnds[id] = nil }
         followerCount -= call.followers.count
         released += call.followers.takeAll()
         return call
@@ -144,13 +151,13 @@ struct PassedCalls {
     private mutating func cancel(_ call: Pending, now: ClockTime) {
         // With an idempotency key, it stays for the repeat.
         if case .reserve(let id, _, _) = call.call.kind, call.call.idempotencyKey == nil {
-            add(NamedCall(ending: id, actual: 0), for: nil, now: now)
+            add(NamedCall(ending: id, actual: .all(0)), for: nil, now: now)
         }
     }
 
     private mutating func fail(_ call: inout Pending, _ cause: Decision.Cause) {
         let decisions: [Decision] = (call.caller?.request.joint?.permits ?? []).map { permit in
-            guard cause == .timeout, permit.bucket.onIsolation == .allow else {
+            guard cause == .timeout, permit.bucket.onIsolation == .allow, call.call.kind != .charge else {
                 return .unavailable(cause, limit: permit.bucket.burst)
             }
             var decision = Decision(outcome: .allowed, limit: permit.bucket.burst)

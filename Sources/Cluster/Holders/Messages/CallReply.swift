@@ -19,17 +19,7 @@ public enum CallReply: Hashable, Sendable {
         writer.write(each: joint.decisions) { $0.write($1) }
         writer.write(varying: Int64(joint.deciding))
         writer.write(joint.reservation ?? 0)
-        switch joint.end {
-        case nil: writer.write(UInt8(0))
-        case .notOpen: writer.write(UInt8(1))
-        case .returned(let tokens):
-            writer.write(UInt8(2))
-            writer.write(varying: tokens)
-            writer.write(joint.isAfterFinalBill)
-        case .exceeded(let tokens):
-            writer.write(UInt8(3))
-            writer.write(varying: tokens)
-        }
+        writer.write(endOf: joint)
     }
 
     static func read(from reader: inout ByteReader) throws(DecodingFailure) -> CallReply {
@@ -41,20 +31,48 @@ public enum CallReply: Hashable, Sendable {
         }
         joint.deciding = Int(try reader.readVarying(upTo: Int64(max(0, joint.decisions.count - 1))))
         if case let id = try reader.read(UInt64.self), id != 0 { joint.reservation = id }
-        switch try reader.read(UInt8.self) {
-        case 0: break
-        case 1: joint.end = .notOpen
-        case 2: (joint.end, joint.isAfterFinalBill) = (.returned(try reader.readVarying()), try reader.readBool())
-        case 3: joint.end = .exceeded(reserved: try reader.readVarying())
-        case let kind: throw DecodingFailure("an unknown end \(kind) of a reservation")
-        }
+        try reader.readEnd(into: &joint)
+        return .answered(decision, joint)
+    }
+
+    /// The same without what client protocol 4 lacks. Its clients make no calls whose answers need more.
+    var inProtocol4: CallReply {
+        guard case .answered(var decision, var joint) = self else { return self }
+        decision.account = decision.account?.inProtocol4
+        for i in joint.decisions.indices { joint.decisions[i].account = joint.decisions[i].account?.inProtocol4 }
+        joint.earlierEnd = nil
         return .answered(decision, joint)
     }
 }
 
 extension ByteWriter {
+    /// The kinds from 4 on are new in client protocol 5.
+    fileprivate mutating func write(endOf joint: JointAnswer) {
+        if !joint.returned.isEmpty {
+            write(UInt8(6))
+            write(each: joint.returned) { $0.write($1) }
+        }
+        switch joint.end {
+        case nil: write(UInt8(0))
+        case .notOpen:
+            write(UInt8(joint.earlierEnd == nil ? 1 : 4))
+            if let earlier = joint.earlierEnd { write(earlier.rawValue) }
+        case .returned(let tokens):
+            write(UInt8(2))
+            write(varying: tokens)
+            write(joint.isAfterFinalBill)
+        case .exceeded(let tokens):
+            write(UInt8(3))
+            write(varying: tokens)
+        case .wrongLength(let permits):
+            write(UInt8(5))
+            write(varying: Int64(permits))
+        }
+    }
+
     fileprivate mutating func write(_ decision: Decision) {
-        write(decision.outcome.rawValue)
+        // The upper bits name the refusing limit, from 1. They are 0 in client protocol 4.
+        write(decision.outcome.rawValue | UInt8((decision.account?.refusingLimit ?? -1) + 1) << 2)
         write(decision.cause.rawValue)
         for number in [decision.limit, decision.remaining, decision.retryAfter, decision.resetAfter, decision.dueIn] {
             write(number)
@@ -76,8 +94,32 @@ extension ByteWriter {
 }
 
 extension ByteReader {
+    fileprivate mutating func readEnd(into joint: inout JointAnswer) throws(DecodingFailure) {
+        var kind: UInt8 = try read()
+        if kind == 6 {
+            for _ in 0..<(try readCount(limit: JointCall.maximumPermits, bytesEach: 8)) {
+                joint.returned.append(try read())
+            }
+            guard !joint.returned.isEmpty else { throw DecodingFailure("an empty list of returned tokens") }
+            kind = try read()
+        }
+        switch kind {
+        case 0: break
+        case 1: joint.end = .notOpen
+        case 2: (joint.end, joint.isAfterFinalBill) = (.returned(try readVarying()), try readBool())
+        case 3: joint.end = .exceeded(reserved: try readVarying())
+        case 4:
+            (joint.end, joint.earlierEnd) = (.notOpen, ReservationEnd(rawValue: try read()))
+            guard joint.earlierEnd != nil else { throw DecodingFailure("an unknown earlier end of a reservation") }
+        case 5: joint.end = .wrongLength(permits: Int(try readVarying(upTo: Int64(JointCall.maximumPermits))))
+        default: throw DecodingFailure("an unknown end \(kind) of a reservation")
+        }
+    }
+
     fileprivate mutating func readDecision() throws(DecodingFailure) -> Decision {
-        guard let outcome = Decision.Outcome(rawValue: try read()), let cause = Decision.Cause(rawValue: try read())
+        let first: UInt8 = try read()
+        let refusingLimit: Int? = first >> 2 == 0 ? nil : Int(first >> 2) - 1
+        guard let outcome = Decision.Outcome(rawValue: first & 3), let cause = Decision.Cause(rawValue: try read())
         else { throw DecodingFailure("an unknown outcome of a call") }
         var decision = Decision(
             outcome: outcome, limit: try read(), remaining: try read(), retryAfter: try read(), resetAfter: try read(),
@@ -89,11 +131,14 @@ extension ByteReader {
         (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
         try skipIdleTime()
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
+        guard refusingLimit ?? -1 < state?.limits.count ?? 0 else {
+            throw DecodingFailure("a refusal by a limit that its key does not have")
+        }
         guard let state else { return decision }
         for limit in state.limits where limit.kind == .rate { try skipIdleTime() }
         decision.account = AccountDetails(
             plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
-            tokens: try read(), view: nil, borrowed: try read())
+            tokens: try read(), view: nil, borrowed: try read(), refusingLimit: refusingLimit)
         return decision
     }
 

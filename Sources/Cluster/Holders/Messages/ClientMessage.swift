@@ -133,6 +133,17 @@ extension ClientMessage {
         return messages
     }
 
+    /// A node's message as a client of protocol 4 can read it.
+    public var inProtocol4: ClientMessage {
+        switch self {
+        case .callReply(let number, let reply): return .callReply(number: number, reply.inProtocol4)
+        case .keyAnswer(let number, .done(var state)):
+            state?.planEnd = nil
+            return .keyAnswer(number: number, .done(state))
+        default: return self
+        }
+    }
+
     /// A node's message as a client before protocol 4 can read it; nil if it is of no use there. Its rules need
     /// ``Rule/inFormat11``.
     public var inFormat11: ClientMessage? {

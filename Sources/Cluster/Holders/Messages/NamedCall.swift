@@ -22,7 +22,7 @@ public struct NamedCall: Hashable, Sendable {
     /// The maximum number of permits.
     package static let maximumPermits: Int = 16
 
-    init(ending id: UInt64, actual: Int64) { kind = .end(id: id, actual: max(0, actual)) }
+    init(ending id: UInt64, actual: ActualCosts) { kind = .end(id: id, actual: actual) }
 
     /// Nil if no message can express the call.
     package init?(_ call: JointCall, in directory: RuleDirectory) {
@@ -50,6 +50,17 @@ public struct NamedCall: Hashable, Sendable {
             JointCall(.acquire, permits: [.init(bucket: request.bucket, key: request.key, cost: request.cost)]),
             in: directory)
         wait = request.purpose == .charge ? -1 : min(max(0, request.maximumWait), Rule.maximumDelay)
+    }
+
+    /// Whether only a cluster with log format 13 takes it. A reservation with several permits is among those calls,
+    /// because its commit may have a list.
+    package var needsFormat13: Bool {
+        switch kind {
+        case .acquire: false
+        case .charge: true
+        case .reserve: permits.count > 1
+        case .end(_, let actual): actual.list != nil
+        }
     }
 
     /// The call under the node's rules; nil if they lack one of its rules or plans. `caller` stands for the client.
@@ -86,10 +97,15 @@ public struct NamedCall: Hashable, Sendable {
     func encode(into writer: inout ByteWriter) {
         switch kind {
         case .acquire: writer.write(UInt8(0))
-        case .reserve(let id, let number, _), .end(let id, let number):
-            writer.write(UInt8(permits.isEmpty ? 2 : 1))
+        case .charge: writer.write(UInt8(3))
+        case .reserve(let id, let life, _):
+            writer.write(UInt8(1))
             writer.write(id)
-            writer.write(varying: number)
+            writer.write(varying: life)
+        case .end(let id, let actual):
+            writer.write(UInt8(actual.list == nil ? 2 : 4))
+            writer.write(id)
+            actual.encode(into: &writer)
         }
         writer.write(each: permits) { writer, permit in
             writer.write(counted: permit.rule)
@@ -106,12 +122,14 @@ public struct NamedCall: Hashable, Sendable {
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
         let tag: UInt8 = try reader.read()
-        let id: UInt64 = tag == 0 ? 0 : try reader.read()
+        let id: UInt64 = tag == 0 || tag == 3 ? 0 : try reader.read()
         switch tag {
         case 0: kind = .acquire
         case 1 where id != 0:
             kind = .reserve(id: id, life: try reader.readVarying(upTo: JointCall.maximumClientLife), caller: 0)
-        case 2 where id != 0: kind = .end(id: id, actual: try reader.readVarying())
+        case 2 where id != 0, 4 where id != 0:
+            kind = .end(id: id, actual: try ActualCosts(from: &reader, isList: tag == 4))
+        case 3: kind = .charge
         default: throw DecodingFailure("a call of kind \(tag) for the reservation \(id)")
         }
         for _ in 0..<(try reader.readCount(limit: NamedCall.maximumPermits, bytesEach: 18)) {
@@ -131,7 +149,7 @@ public struct NamedCall: Hashable, Sendable {
         guard idempotencyKey != nil || !permits.contains(where: \.isForRepeats) else {
             throw DecodingFailure("a repeat without an idempotency key")
         }
-        guard permits.isEmpty == (tag == 2), !permits.contains(where: \.key.isEmpty) else {
+        guard permits.isEmpty == (tag == 2 || tag == 4), !permits.contains(where: \.key.isEmpty) else {
             throw DecodingFailure("a call of kind \(tag) with \(permits.count) permits, or with an empty key")
         }
     }

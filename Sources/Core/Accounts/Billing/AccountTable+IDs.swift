@@ -51,14 +51,24 @@ extension AccountTable {
         return result
     }
 
-    /// Ends a reservation once. Its accounts are not known afterwards, so the key is also remembered under its id.
-    mutating func end(reservation id: UInt64, actual: Int64, as call: CallID) -> AccountOutcome {
-        let (own, part) = (BucketID(high: id, low: 0), reservations[id]?.parts.first)
-        let scopes: [BucketID] = part.map { [own, $0.account] } ?? [own]
-        for scope in scopes { if let known = recall(call, in: scope, at: clock) { return .answer(known) } }
-        guard let ended = end(reservation: id, actual: actual) else { return .ended(nil) }
-        for scope in scopes { remember(call, in: scope, rule: part?.rule, result: ended.result.firstResult) }
-        return .ended(ended)
+    /// Ends a reservation once. Its accounts are not known afterwards, so the key is also remembered under its id: once
+    /// for each actual cost, since an entry has room for one result.
+    mutating func end(reservation id: UInt64, actual: ActualCosts, as call: CallID) -> AccountOutcome {
+        let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
+        let part: Reserved.Part? = reservations[id]?.parts.first
+        for scope in part.map({ [own[0], $0.account] }) ?? [own[0]] {
+            guard let known = recall(call, in: scope, at: clock) else { continue }
+            guard known.refusal == .replayed else { return .answer(known) }
+            let others: [UInt64] = own.dropFirst().map { recall(call, in: $0, at: clock)?.firstResult ?? 0 }
+            return .notEnded(.replayed(([known.firstResult] + others).map { .init(firstResult: $0) }))
+        }
+        let outcome: AccountOutcome = end(reservation: id, actual: actual)
+        guard case .ended(let ended?) = outcome else { return outcome }
+        for (scope, result) in zip(own, ended.results) {
+            remember(call, in: scope, rule: part?.rule, result: result.firstResult)
+        }
+        if let part { remember(call, in: part.account, rule: part.rule, result: ended.results[0].firstResult) }
+        return outcome
     }
 
     // MARK: The budget

@@ -43,7 +43,7 @@ extension AccountTable {
         {
             store(nil as Block?, as: turn.account)
         }
-        return EndedReservation(reserved: tokens.rate, actual: 0)
+        return EndedReservation(turn: tokens.rate)
     }
 
     /// Keeps the repeat of a call that was given up off a second bill: it counts in no period whose window had to keep

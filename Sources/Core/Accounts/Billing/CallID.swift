@@ -34,13 +34,17 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
             switch request.joint?.kind {
             case .end?: .end
             case .reserve?: .reserve
+            case .charge?: .charge
             case .acquire?, nil: request.purpose == .charge ? .charge : .take
             }
         let (joint, cost) = (request.joint, request.cost)
         self.init(key, kind) { state in
             guard let joint else { return state.absorb(UInt64(bitPattern: cost)) }
             if case .end(let id, let actual) = joint.kind {
-                for word in [id, UInt64(bitPattern: actual)] { state.absorb(word) }
+                state.absorb(id)
+                for number in actual.list.map({ [Int64($0.count)] + $0 }) ?? [actual[0]] {
+                    state.absorb(UInt64(bitPattern: number))
+                }
             }
             for permit in joint.permits {
                 state.absorb(UInt64(bitPattern: permit.cost))

@@ -15,6 +15,8 @@ public final class AccountDetails: Equatable, Sendable {
     let view: AccountView?
     /// See ``AccountAnswer/borrowed``.
     package let borrowed: Int64
+    /// The place in ``limits`` of the one that has refused the request; nil if none has, or if a block has.
+    package let refusingLimit: Int?
 
     /// Details for a stand-in in tests, or from a message.
     public convenience init(
@@ -26,8 +28,9 @@ public final class AccountDetails: Equatable, Sendable {
 
     package init(
         plan: (name: String?, isStored: Bool), limits: [LimitStanding], blockedUntil: Int64?, tokens: Int64,
-        view: AccountView?, borrowed: Int64 = 0
+        view: AccountView?, borrowed: Int64 = 0, refusingLimit: Int? = nil
     ) {
+        self.refusingLimit = refusingLimit
         self.borrowed = view?.answer.borrowed ?? borrowed
         (self.plan, isPlanStored) = plan
         (self.limits, self.blockedUntil, self.tokens, self.view) = (limits, blockedUntil, tokens, view)
@@ -53,11 +56,18 @@ public final class AccountDetails: Equatable, Sendable {
         for i in later.indices { later[i].resetAfter = max(time, later[i].resetAfter) - time }
         return AccountDetails(
             plan: (plan, isPlanStored), limits: later, blockedUntil: blockedUntil, tokens: tokens, view: view,
+            borrowed: borrowed, refusingLimit: refusingLimit)
+    }
+
+    /// The same as client protocol 4 has it, which does not name the refusing limit.
+    package var inProtocol4: AccountDetails {
+        AccountDetails(
+            plan: (plan, isPlanStored), limits: limits, blockedUntil: blockedUntil, tokens: tokens, view: view,
             borrowed: borrowed)
     }
 
     public static func == (a: AccountDetails, b: AccountDetails) -> Bool {
-        (a.plan, a.isPlanStored, a.limits, a.blockedUntil, a.tokens)
-            == (b.plan, b.isPlanStored, b.limits, b.blockedUntil, b.tokens)
+        (a.plan, a.isPlanStored, a.limits, a.blockedUntil, a.tokens, a.refusingLimit)
+            == (b.plan, b.isPlanStored, b.limits, b.blockedUntil, b.tokens, b.refusingLimit)
     }
 }

@@ -128,8 +128,9 @@ package final class AccountView: @unchecked Sendable {
         of cost: Int64, after spent: Int64, counted: Int64, rate: Decision?, listsLimits: Bool = true, now: ClockTime
     ) -> Decision {
         let after: Int64 = (Amount(spent) + counted).value
-        var decision: Decision = decision(
-            after: after, tokens: 0, rate: rate?.isAllowed == true ? rate : nil, listsLimits: listsLimits, now: now)
+        let shown: Decision? = rate?.isAllowed == true ? rate : nil
+        var decision: Decision = decision(after: after, tokens: 0, rate: shown, listsLimits: false, now: now)
+        var refusing: Int?
         (decision.outcome, decision.retryAfter, decision.dueIn) = (.limited, 0, 0)
         // The request must wait for the last of the windows that have too little left.
         for i in answer.windows.indices {
@@ -144,7 +145,7 @@ package final class AccountView: @unchecked Sendable {
                 continue
             }
             (decision.limit, decision.remaining) = (short.limitWithCredits, short.remaining)
-            decision.resetAfter = short.resetAfter
+            (decision.resetAfter, refusing) = (short.resetAfter, i)
             decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
         }
         if answer.refusal == .noRoom {
@@ -152,7 +153,10 @@ package final class AccountView: @unchecked Sendable {
             decision.resetAfter = 0
         }
         if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
-        if decision.hasNoRoom || answer.blockedUntil > 0 { decision.remaining = 0 }
+        if decision.hasNoRoom || answer.blockedUntil > 0 { (decision.remaining, refusing) = (0, nil) }
+        if listsLimits {
+            decision.account = details(after: after, tokens: 0, rate: shown, refusingQuota: refusing, now: now)
+        }
         return decision
     }
 
@@ -175,7 +179,9 @@ package final class AccountView: @unchecked Sendable {
         answer.particulars?.indices.map { standing(of: $0, after: spent, now: heardAt).credits }.max() ?? 0
     }
 
-    private func details(after spent: Int64, tokens: Int64, rate decided: Decision?, now: ClockTime) -> AccountDetails {
+    private func details(
+        after spent: Int64, tokens: Int64, rate decided: Decision?, refusingQuota: Int? = nil, now: ClockTime
+    ) -> AccountDetails {
         var limits: [LimitStanding] = []
         limits.reserveCapacity(answer.windows.count + 1)
         if let rate = answer.rate?.bucket(for: account) ?? rate {
@@ -186,9 +192,12 @@ package final class AccountView: @unchecked Sendable {
                 decided.map { $0.limit == rate.with(.critical).burst } == true ? .critical : .normal
             limits.append(LimitStanding(rate: answer.rate == nil ? rate : rate.with(priority), decided ?? full))
         }
+        let isOverRate: Bool = decided?.outcome == .limited && !limits.isEmpty
+        let refusing: Int? = isOverRate ? 0 : refusingQuota.map { limits.count + $0 }
         for window in answer.windows.indices { limits.append(standing(of: window, after: spent, now: now)) }
         return AccountDetails(
             plan: (tier?.name, answer.isPlanStored), limits: limits,
-            blockedUntil: answer.blockedUntil > 0 ? answer.blockedUntil : nil, tokens: tokens, view: self)
+            blockedUntil: answer.blockedUntil > 0 ? answer.blockedUntil : nil, tokens: tokens, view: self,
+            refusingLimit: refusing)
     }
 }

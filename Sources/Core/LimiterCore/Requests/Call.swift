@@ -64,6 +64,14 @@ public struct Call: Sendable {
             maximumWait: bucket.terms.maximumDebt, number: 0)
     }
 
+    /// Charges the tokens of all permits, or of none if one would have too large a debt.
+    public init(charging permits: [JointCall.Permit]) {
+        let critical: [JointCall.Permit] = permits.map {
+            .init(bucket: $0.bucket.with(.critical), key: $0.key, cost: $0.cost)
+        }
+        request = PendingRequest(JointCall(.charge, permits: critical), number: 0)
+    }
+
     /// Forgets what a key has used. The decision describes the key before.
     public init(resetting bucket: RequestedBucket, key: [UInt8]) {
         request = PendingRequest(bucket: bucket, key: key, cost: 0, purpose: .reset, number: 0)
@@ -86,8 +94,13 @@ public struct Call: Sendable {
     /// Ends a reservation of which `actual` tokens were used. An embedded client names the bucket, so that its later
     /// calls for that key do not overtake this one.
     public init(ending id: UInt64, actual: Int64, of bucket: RequestedBucket? = nil) {
-        request = PendingRequest(JointCall(.end(id: id, actual: actual)), number: 0)
-        if let bucket { request.bucket = bucket }
+        self.init(ending: id, actual: .all(actual), of: bucket.map { [$0] } ?? [])
+    }
+
+    /// The same for a reservation with several permits. A list has at most ``JointCall/maximumPermits`` numbers.
+    public init(ending id: UInt64, actual: ActualCosts, of buckets: [RequestedBucket] = []) {
+        precondition(actual.list?.count ?? 0 <= JointCall.maximumPermits, "too many actual costs")
+        request = PendingRequest(JointCall(.end(id: id, actual: actual.clamped), refilled: buckets), number: 0)
     }
 
     /// The same call, but it counts once however often it is repeated with this key. Looks ignore the key, and so do

@@ -28,15 +28,19 @@ public final class JointCall: Sendable {
     public enum Kind: Hashable, Sendable {
         /// Spends the tokens of all permits, or none.
         case acquire
+        /// Counts the tokens of all permits, or of none if the debt of one would be too large.
+        case charge
         /// Holds them for `life` nanoseconds. `id` is random and not 0. `caller` is a hash of the caller's address, by
         /// which the greediest callers are refused first.
         case reserve(id: UInt64, life: Int64, caller: UInt64)
         /// Ends a reservation of which `actual` tokens were used. It has no permits.
-        case end(id: UInt64, actual: Int64)
+        case end(id: UInt64, actual: ActualCosts)
     }
 
     public let kind: Kind
     public let permits: [Permit]
+    /// For an end at an embedded client: the buckets that get tokens back. Its later calls for those wait for the end.
+    package let refilled: [RequestedBucket]
 
     /// The maximum number of permits.
     public static let maximumPermits: Int = 256
@@ -53,12 +57,12 @@ public final class JointCall: Sendable {
         }
     }
 
-    public init(_ kind: Kind, permits: [Permit] = []) {
+    public init(_ kind: Kind, permits: [Permit] = [], refilled: [RequestedBucket] = []) {
         let isEnd: Bool = if case .end = kind { true } else { false }
         precondition(
             permits.isEmpty == isEnd && permits.count <= JointCall.maximumPermits, "\(kind) of \(permits.count) permits"
         )
-        (self.kind, self.permits) = (kind, permits)
+        (self.kind, self.permits, self.refilled) = (kind, permits, refilled)
     }
 }
 
@@ -66,12 +70,15 @@ public final class JointCall: Sendable {
 public struct JointAnswer: Equatable, Sendable {
     /// How a reservation has ended.
     public enum End: Hashable, Sendable {
-        /// So many tokens were not used, and go back.
+        /// So many tokens were not used, and go back. Of several permits, it is the largest number.
         case returned(Int64)
-        /// More was used than these reserved tokens, which all count as used.
+        /// More was used than these reserved tokens, which all count as used. Of several permits, it is the first that
+        /// has used too many. The others get their rest back all the same.
         case exceeded(reserved: Int64)
         /// It has ended or expired before, or was never made.
         case notOpen
+        /// It has so many permits, and the list of actual costs has another length. The reservation stays open.
+        case wrongLength(permits: Int)
     }
 
     /// The decision about each permit. If the call is refused, those that are allowed have taken nothing, and say so.
@@ -80,6 +87,11 @@ public struct JointAnswer: Equatable, Sendable {
     public var deciding: Int
     /// For the end of a reservation, unless the call's decision is unavailable.
     public var end: End?
+    /// If the actual costs were a list, the tokens that each permit gets back. A permit that has used 5 more than it had
+    /// reserved has -5.
+    public var returned: [Int64] = []
+    /// How a reservation that is not open has ended; nil if that was long ago, or if it was never made.
+    public var earlierEnd: ReservationEnd?
     /// Whether a quota of the reservation's plan keeps its unused tokens, because its bill is final. Then ``end``
     /// counts only what the plan's other quotas or the key's credits get back.
     public var isAfterFinalBill: Bool = false
@@ -96,7 +108,8 @@ extension PendingRequest {
     public init(_ joint: JointCall, number: UInt64) {
         let nothing = BucketTerms(emissionInterval: 1, tolerance: 1, unit: 1, isExact: false)
         self.init(
-            bucket: joint.permits.first?.bucket ?? RequestedBucket(id: .none, range: RangeID(0), terms: nothing),
+            bucket: joint.permits.first?.bucket ?? joint.refilled.first
+                ?? RequestedBucket(id: .none, range: RangeID(0), terms: nothing),
             key: [], cost: 0, number: number)
         self.joint = joint
     }

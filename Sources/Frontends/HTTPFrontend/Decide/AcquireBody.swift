@@ -41,7 +41,7 @@ struct AcquireBody {
     var waitMs: Int64?
     /// How long a reservation may stay open, in milliseconds; nil if the caller does not say.
     var ttlMs: Int64?
-    /// Whether the answer lists all limits of the key.
+    /// Whether the answer lists all limits of the key, or of each permit.
     var wantsDetails: Bool = false
     /// Several permits, of which the caller wants all or none. If there are any, they have the rules, keys and costs.
     var permits: [AcquireBody] = []

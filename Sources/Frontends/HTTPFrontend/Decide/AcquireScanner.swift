@@ -19,8 +19,8 @@ struct AcquireScanner {
         return request
     }
 
-    /// Parses the body of a commit: `{"actual":n}`.
-    static func scanActual(_ body: Span<UInt8>) throws(ScanError) -> Int64 {
+    /// Parses the body of a commit: `{"actual":812}`, or `{"actual":[812,24]}`.
+    static func scanActual(_ body: Span<UInt8>) throws(ScanError) -> ActualCosts {
         var scanner = AcquireScanner()
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: "{"), body) else {
@@ -36,7 +36,7 @@ struct AcquireScanner {
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: ":"), body) else { throw scanner.json.error("expected ':'", body) }
         scanner.json.skipSpace(body)
-        let actual = try scanner.json.integer(body, field: "actual")
+        let actual: ActualCosts = try scanner.actualCosts(body)
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: "}"), body) else { throw scanner.json.error("expected '}'", body) }
         scanner.json.skipSpace(body)
@@ -163,13 +163,9 @@ struct AcquireScanner {
                 throw ScanError(offset: end, message: "the field '\(name)' belongs in each of the permits")
             }
             if waitMs != nil { throw ScanError(offset: end, message: "several permits cannot wait: omit 'waitMs'") }
-            if details == true { throw ScanError(offset: end, message: "details are those of one key: omit 'details'") }
-            if ttlMs != nil {
-                throw ScanError(offset: end, message: "several permits cannot be reserved: omit 'ttlMs'")
-            }
             return AcquireBody(
                 rule: AcquireBody.Text(range: 0..<0), key: AcquireBody.Text(range: 0..<0), cost: 1,
-                priority: priority ?? .normal, permits: permits ?? [])
+                priority: priority ?? .normal, ttlMs: ttlMs, wantsDetails: details ?? false, permits: permits ?? [])
         }
     }
 
@@ -206,6 +202,23 @@ struct AcquireScanner {
     }
 
     // MARK: Values
+
+    private mutating func actualCosts(_ body: Span<UInt8>) throws(ScanError) -> ActualCosts {
+        let start: Int = json.offset
+        guard json.take(UInt8(ascii: "["), body) else { return .all(try json.integer(body, field: "actual")) }
+        var list: [Int64] = []
+        repeat {
+            json.skipSpace(body)
+            guard list.count < AcquireBody.maximumPermits else {
+                throw ScanError(
+                    offset: start, message: "field 'actual': more than \(AcquireBody.maximumPermits) numbers")
+            }
+            list.append(try json.integer(body, field: "actual"))
+            json.skipSpace(body)
+        } while json.take(UInt8(ascii: ","), body)
+        guard json.take(UInt8(ascii: "]"), body) else { throw json.error("expected ',' or ']'", body) }
+        return .each(list)
+    }
 
     private mutating func priority(_ body: Span<UInt8>) throws(ScanError) -> Priority {
         let start = json.offset

@@ -24,13 +24,7 @@ struct Acquirer: Sendable {
         case decided(Decision, DecisionAnswer)
         case undecided(PendingRequest, DecisionAnswer)
         /// The request is for several permits.
-        case permits([ResolvedRequest])
-    }
-
-    /// One of several permits, or a reservation.
-    struct ResolvedRequest {
-        var permit: JointCall.Permit
-        var answer: DecisionAnswer
+        case permits(ResolvedCall)
     }
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
@@ -47,22 +41,21 @@ struct Acquirer: Sendable {
             let decision = await pending.decide(request, by: handler).decision
             if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
             return answer.response(try await waitForTurn(decision, client: channel), to: head)
-        case .permits(let requests):
-            return try await acquire(requests, for: head, client: channel)
+        case .permits(let call):
+            return try await acquire(call, for: head, client: channel)
         }
     }
 
     /// Takes the tokens of all permits, or none.
-    private func acquire(_ requests: [ResolvedRequest], for head: HTTPRequest, client channel: any Channel) async throws
+    private func acquire(_ resolved: ResolvedCall, for head: HTTPRequest, client channel: any Channel) async throws
         -> Response
     {
-        let answer: Call.Answer = try await submit(
-            Call(taking: requests.map(\.permit)).idempotent(by: IdempotencyKey(of: head)))
+        let call = Call(taking: resolved.permits, describesAll: resolved.wantsDetails)
+        var answer: Call.Answer = try await submit(call.idempotent(by: IdempotencyKey(of: head)))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
-        let deciding: DecisionAnswer = requests[answer.deciding].answer
         // Only the repeat of a call without permits can have a turn.
-        let decision: Decision = try await waitForTurn(answer.decision, client: channel)
-        return deciding.response(decision, to: head, rule: deciding.rule)
+        answer.decision = try await waitForTurn(answer.decision, client: channel)
+        return resolved.response(answer, to: head)
     }
 
     /// Submits a call, and waits for its answer.
@@ -84,14 +77,14 @@ struct Acquirer: Sendable {
         } catch {
             throw Acquirer.problem(error)
         }
-        guard request.permits.isEmpty else {
-            return .permits(
-                try request.permits.map { permit throws(Problem) in
-                    try resolve(permit, priority: request.priority, in: bytes)
-                })
-        }
         if request.ttlMs != nil {
             throw .malformed("'ttlMs' is for reservations", remedy: "POST it to \(Route.reserve.rawValue)")
+        }
+        guard request.permits.isEmpty else {
+            return .permits(
+                try ResolvedCall(request) { permit throws(Problem) in
+                    try part(permit, priority: request.priority, in: bytes)
+                })
         }
         var (bucket, directory, answer) = try resolve(request, priority: request.priority, in: bytes)
         if let waitMs = request.waitMs, bucket.mayWait {
@@ -121,11 +114,11 @@ struct Acquirer: Sendable {
     }
 
     /// Checks one permit. All permits are checked first, so that a request that can never pass takes no tokens.
-    func resolve(
-        _ request: borrowing AcquireBody, priority: Priority, in bytes: Span<UInt8>
-    ) throws(Problem) -> ResolvedRequest {
+    func part(_ request: borrowing AcquireBody, priority: Priority, in bytes: Span<UInt8>) throws(Problem)
+        -> ResolvedCall.Part
+    {
         let (bucket, _, answer) = try resolve(request, priority: priority, in: bytes)
-        return ResolvedRequest(
+        return ResolvedCall.Part(
             permit: .init(bucket: bucket, key: request.key.bytes(in: bytes), cost: request.cost), answer: answer)
     }
 

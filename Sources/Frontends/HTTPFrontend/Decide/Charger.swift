@@ -3,66 +3,107 @@ import HummingbirdCore
 import MillraceLimiterCore
 import NIOCore
 
-/// Answers `POST /v1/charge`: a bucket pays for tokens that were used without asking.
+/// Answers `POST /v1/charge`: keys pay for tokens that were used without asking.
 struct Charger: Sendable {
     let acquirer: Acquirer
 
     func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
-        let (resolved, request) = try resolve(body)
-        let (bucket, key): (RequestedBucket, [UInt8]) = (resolved.permit.bucket, resolved.permit.key)
-        // A charge of 0 only looks at the key. So does one that no plan can owe, to learn the bound of the key's plan.
-        let isRejected: Bool = bucket.rejects(charge: request.cost)
-        let call: Call =
-            request.cost == 0 || isRejected
-            ? Call(taking: 0, from: bucket, key: key) : Call(charging: request.cost, to: bucket, key: key)
-        var decision: Decision = try await acquirer.submit(call.idempotent(by: IdempotencyKey(of: head))).decision
-        if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
-        let largest: Int64 = min(decision.account?.largestCharge ?? .max, bucket.terms.largestCharge)
-        // `Acquirer.answer` asks whether a call that throws is a repeat. The log has said so already for any other.
-        if isRejected { throw Charger.problem(request.cost, above: largest) }
-        if request.cost > largest, !decision.isAllowed, !decision.isConflict {
-            return Charger.problem(request.cost, above: largest).response
+        let resolved: ResolvedCall = try resolve(body)
+        let permits: [JointCall.Permit] = resolved.permits
+        let id: IdempotencyKey? = try IdempotencyKey(of: head)
+        if let place = permits.firstIndex(where: { $0.bucket.rejects(charge: $0.cost) }) {
+            // No plan can owe so much. A look finds the bound of the key's own plan.
+            let permit: JointCall.Permit = permits[place]
+            let look: Call.Answer = try await submit(Call(taking: 0, from: permit.bucket, key: permit.key))
+            let largest: Int64 = Charger.largestCharge(to: permit.bucket, by: look.decision)
+            // `Acquirer.answer` asks whether a call that throws is a repeat. The log says so for any other.
+            throw resolved.problem(Charger.problem(permit.cost, above: largest), ofPermit: place)
         }
-        if request.cost == 0 { decision.dueIn = Charger.debtOfRate(by: decision, at: bucket) }
-        // The debt would be too large, or the idempotency key is taken.
-        guard decision.isAllowed else { return resolved.answer.response(decision, to: head) }
-        var json = JSONText()
-        json.object { json in
-            json.field("charged", request.cost)
-            json.field("limit", decision.limit)
-            json.field("remaining", decision.remaining)
-            json.field("debtMs", DecisionAnswer.ceiling(decision.debt, 1_000_000))
-            json.field("resetAfterMs", DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
-        }
-        return AdminRoutes.ok(json).marked(replayed: decision.isReplayed)
+        let answer: Call.Answer = try await submit(Charger.call(for: resolved).idempotent(by: id))
+        return answer.decision.isAllowed ? receipt(of: resolved, answer) : refusal(of: resolved, answer, to: head)
     }
 
-    /// Checks the body of a charge, and finds its bucket.
-    func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, AcquireBody) {
+    private func submit(_ call: Call) async throws(Problem) -> Call.Answer {
+        let answer: Call.Answer = try await acquirer.submit(call)
+        if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
+        return answer
+    }
+
+    private static func call(for resolved: ResolvedCall) -> Call {
+        guard !resolved.isList else { return Call(charging: resolved.permits) }
+        let only: JointCall.Permit = resolved.parts[0].permit
+        // A charge of 0 only looks at the key.
+        return only.cost == 0
+            ? Call(taking: 0, from: only.bucket, key: only.key)
+            : Call(charging: only.cost, to: only.bucket, key: only.key)
+    }
+
+    /// Checks the body of a charge, and finds its buckets.
+    private func resolve(_ body: ByteBuffer) throws(Problem) -> ResolvedCall {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
-        guard request.permits.isEmpty, request.waitMs == nil, request.ttlMs == nil, request.priority == .normal,
-            !request.wantsDetails
-        else {
-            throw .malformed("a charge has a rule, a key, a cost and a plan", remedy: "omit the other fields")
+        guard request.waitMs == nil, request.ttlMs == nil, request.priority == .normal else {
+            throw .malformed(
+                "a charge has a rule, a key, a cost and a plan, or a list of permits",
+                remedy: "omit 'waitMs', 'ttlMs' and 'priority'")
         }
-        // The cost may be above the burst: the bucket goes into debt.
-        var look = request
-        look.cost = 0
-        let resolved = try acquirer.resolve(look, priority: .critical, in: bytes)
-        let bucket: RequestedBucket = resolved.permit.bucket
-        if !bucket.isAccount, bucket.rejects(charge: request.cost) {
-            throw Charger.problem(request.cost, above: bucket.terms.largestCharge)
+        return try ResolvedCall(request) { permit throws(Problem) in
+            // The cost may be above the burst: the bucket goes into debt.
+            var look: AcquireBody = permit
+            look.cost = 0
+            var part: ResolvedCall.Part = try acquirer.part(look, priority: .critical, in: bytes)
+            part.permit.cost = permit.cost
+            if case let bucket = part.permit.bucket, !bucket.isAccount, bucket.rejects(charge: permit.cost) {
+                throw Charger.problem(permit.cost, above: bucket.terms.largestCharge)
+            }
+            return part
         }
-        return (resolved, request)
     }
 
-    /// How long the key's rate is in debt, in nanoseconds.
-    private static func debtOfRate(by look: Decision, at bucket: RequestedBucket) -> Int64 {
+    // MARK: Answers
+
+    /// The answer to a charge that has counted. Of several permits, it describes the one with the longest debt.
+    private func receipt(of resolved: ResolvedCall, _ answer: Call.Answer) -> Response {
+        let decisions: [Decision] = answer.joint?.decisions ?? [answer.decision]
+        let debts: [Int64] = zip(resolved.permits, decisions).map { Charger.debt(after: $0, by: $1) }
+        let place: Int = debts.firstIndex { $0 > 0 && $0 == debts.max() } ?? answer.deciding
+        var json = JSONText()
+        json.object { json in
+            json.field("charged", resolved.permits.map(\.cost), asList: resolved.isList)
+            json.field("limit", decisions[place].limit)
+            json.field("remaining", decisions[place].remaining)
+            json.field("debtMs", DecisionAnswer.ceiling(debts[place], 1_000_000))
+            json.field("resetAfterMs", DecisionAnswer.ceiling(decisions[place].resetAfter, 1_000_000))
+            if resolved.isList { json.field("rule", resolved.parts[place].answer.rule) }
+            if let details = resolved.details(of: answer) { json.field(details.name, raw: details.json) }
+        }
+        return AdminRoutes.ok(json).marked(replayed: answer.decision.isReplayed)
+    }
+
+    /// The answer if a debt would be too large, now or at any time, or if the idempotency key is taken.
+    private func refusal(of resolved: ResolvedCall, _ answer: Call.Answer, to head: HTTPRequest) -> Response {
+        let bucket: RequestedBucket = resolved.parts[answer.deciding].permit.bucket
+        let largest: Int64 = Charger.largestCharge(to: bucket, by: answer.decision)
+        // The permits of one key add up.
+        let total: Amount = resolved.permits[...answer.deciding].filter { $0.bucket.id == bucket.id }
+            .reduce(Amount(0)) { $0 + $1.cost }
+        guard total.value > largest, !answer.decision.isConflict else { return resolved.response(answer, to: head) }
+        return resolved.problem(Charger.problem(total.value, above: largest), ofPermit: answer.deciding).response
+    }
+
+    /// How long a key is in debt after a charge, in nanoseconds.
+    private static func debt(after permit: JointCall.Permit, by decision: Decision) -> Int64 {
+        guard permit.cost == 0 else { return decision.debt }
+        // A look does not say how long the rate is in debt.
         let rate: LimitStanding? =
-            bucket.isAccount ? look.account?.limits.first { $0.kind == .rate } : LimitStanding(rate: bucket, look)
-        return rate.map { max(0, $0.usage - $0.window) } ?? 0
+            permit.bucket.isAccount
+            ? decision.account?.limits.first { $0.kind == .rate } : LimitStanding(rate: permit.bucket, decision)
+        return max(decision.debt, rate.map { $0.usage - $0.window } ?? 0)
+    }
+
+    private static func largestCharge(to bucket: RequestedBucket, by decision: Decision) -> Int64 {
+        min(decision.account?.largestCharge ?? .max, bucket.terms.largestCharge)
     }
 
     private static func problem(_ cost: Int64, above largest: Int64) -> Problem {

@@ -18,6 +18,16 @@ struct DecisionAnswer {
     /// Whether the body lists all limits of the key.
     var hasDetails: Bool = false
 
+    /// What only the answer to a list of permits, a reservation or a charge has.
+    struct Extras {
+        /// The place of the permit that the answer describes, if the request has a list.
+        var permit: Int?
+        /// The identifier of a new reservation.
+        var reservation: String?
+        /// The field that takes the place of `limits`.
+        var details: (name: String, json: String)?
+    }
+
     static let policyName = HTTPField.Name("RateLimit-Policy")!
     static let rateLimitName = HTTPField.Name("RateLimit")!
     static let legacyLimitName = HTTPField.Name("X-RateLimit-Limit")!
@@ -35,7 +45,7 @@ struct DecisionAnswer {
     }
 
     /// Says why, if a request can never pass: its idempotency key is taken, or it costs more than the key ever has.
-    private func impossibility(_ decision: Decision) -> Problem? {
+    func impossibility(_ decision: Decision) -> Problem? {
         if decision.isConflict { return .reusedKey }
         guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil, !decision.isIsolated
         else { return nil }
@@ -55,18 +65,14 @@ struct DecisionAnswer {
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
     ///
-    /// A request that had to wait has had its turn. `rule` is the rule that decided, if there were several.
-    /// `reservation` is the identifier of a new reservation.
-    func response(
-        _ decision: Decision, to head: HTTPRequest, rule decidedBy: String? = nil,
-        reservation: String? = nil
-    ) -> Response {
+    /// A request that had to wait has had its turn.
+    func response(_ decision: Decision, to head: HTTPRequest, with extras: Extras? = nil) -> Response {
         if let problem = impossibility(decision) { return problem.response }
         let isProblem = !decision.isAllowed && Problem.isAccepted(by: head)
         var fields = HTTPFields()
         fields.reserveCapacity(9)
         addFields(of: decision, isProblem: isProblem, to: &fields)
-        let body = body(decision, isProblem: isProblem, rule: decidedBy, reservation: reservation)
+        let body = body(decision, isProblem: isProblem, with: extras)
         return Response(
             status: decision.isAllowed ? .ok : refusal, headers: fields,
             body: ResponseBody(byteBuffer: body.buffer))
@@ -81,13 +87,50 @@ struct DecisionAnswer {
         return text.end(body(decision, isProblem: isProblem), form: form, date: date)
     }
 
-    private func body(
-        _ decision: Decision, isProblem: Bool, rule decidedBy: String? = nil,
-        reservation: String? = nil
-    ) -> TextBytes {
+    /// The decision about one permit of a list, as an entry of the field `permits`.
+    func entry(of decision: Decision) -> String {
+        var shown: Decision = decision
+        // A list never waits. After a charge, this would be its debt.
+        shown.dueIn = 0
+        var entry = TextBytes(capacity: 512)
+        entry.add(#"{"rule":"#, quoted: rule)
+        entry.add(",")
+        writeFigures(shown, into: &entry)
+        writeCircumstances(shown, into: &entry)
+        entry.add(#","limits":"#)
+        entry += limits(of: shown)
+        entry.add("}")
+        return entry.string
+    }
+
+    /// All limits of the key, in JSON. A key that nobody could decide about has none.
+    func limits(of decision: Decision) -> String {
+        let isRate: Bool = !bucket.isAccount && decision.outcome != .unavailable
+        let limits: [LimitStanding] =
+            decision.account?.limits ?? (isRate ? [LimitStanding(rate: bucket, decision)] : [])
+        return String(buffer: AdminJSON.encode(KeyStatus(KeyState(limits: limits)).limits))
+    }
+
+    private func body(_ decision: Decision, isProblem: Bool, with extras: Extras? = nil) -> TextBytes {
         var body = TextBytes(capacity: isProblem ? 512 : 128)
         body.add("{")
         if isProblem { writeProblem(decision, into: &body) }
+        writeFigures(decision, into: &body)
+        if extras?.permit != nil { body.add(#","rule":"#, quoted: rule) }
+        if let reservation = extras?.reservation { body.add(#","id":"#, quoted: reservation) }
+        writeCircumstances(decision, into: &body)
+        if !decision.isAllowed, let permit = extras?.permit { body.add(#","permit":"#, Int64(permit)) }
+        if let (name, json) = extras?.details ?? (hasDetails ? ("limits", limits(of: decision)) : nil) {
+            body.add(",", quoted: name)
+            body.add(":")
+            body += json
+        }
+        body.add("}")
+        return body
+    }
+
+    @inline(__always)
+    private func writeFigures(_ decision: Decision, into body: inout TextBytes) {
         let retryAfter = decision.isAllowed ? 0 : decision.retryAfter
         body.add(decision.isAllowed ? #""allowed":true"# : #""allowed":false"#)
         body.add(#","limit":"#, decision.limit)
@@ -97,8 +140,11 @@ struct DecisionAnswer {
         if decision.isAllowed, decision.dueIn > 0 {
             body.add(#","waitedMs":"#, DecisionAnswer.ceiling(decision.dueIn, 1_000_000))
         }
-        if let decidedBy { body.add(#","rule":"#, quoted: decidedBy) }
-        if let reservation { body.add(#","id":"#, quoted: reservation) }
+    }
+
+    /// Writes the fields that say how and why the decision was made.
+    @inline(__always)
+    private func writeCircumstances(_ decision: Decision, into body: inout TextBytes) {
         if decision.isShadowed { body.add(#","shadow":true"#) }
         if decision.isIsolated { body.add(#","isolated":true"#) }
         if decision.hasNoRoom { body.add(#","noRoom":true"#) }
@@ -107,14 +153,16 @@ struct DecisionAnswer {
             if account.blockedUntil != nil { body.add(#","blocked":true"#) }
             if isUnlimited(decision) { body.add(#","unlimited":true"#) }
         }
-        if hasDetails {
-            let limits: [LimitStanding] =
-                decision.account?.limits ?? (bucket.isAccount ? [] : [LimitStanding(rate: bucket, decision)])
-            body.add(#","limits":"#)
-            body += String(buffer: AdminJSON.encode(KeyStatus(KeyState(limits: limits)).limits))
+        if !decision.isAllowed { writeRefusingLimit(decision, into: &body) }
+    }
+
+    private func writeRefusingLimit(_ decision: Decision, into body: inout TextBytes) {
+        switch decision.refusedBy {
+        case .rate: body.add(#","refusedBy":"rate""#)
+        case .quota(let quota): body.add(#","refusedBy":"quota","per":"#, quoted: quota.per)
+        case .block: body.add(#","refusedBy":"block""#)
+        case nil: break
         }
-        body.add("}")
-        return body
     }
 
     /// The members of the problem type `quota-exceeded` in draft-ietf-httpapi-ratelimit-headers.

@@ -18,7 +18,7 @@ struct LimitList {
     }
 
     /// The name of the limit that has refused the request.
-    var violated: String { refusing.map { name(of: limits[$0]) } ?? limits.first.map(name) ?? rule }
+    var violated: String { decision.describedLimit.map { name(of: limits[$0]) } ?? limits.first.map(name) ?? rule }
 
     func writePolicies(into value: inout TextBytes) {
         for (i, limit) in limits.enumerated() {
@@ -36,7 +36,7 @@ struct LimitList {
             LimitList.writeState(of: rule, remaining: decision.remaining, seconds: seconds, into: &value)
         }
         let isClosed: Bool = decision.hasNoRoom || decision.account?.blockedUntil != nil
-        let (refusing, isRefused): (Int?, Bool) = (refusing, !decision.isAllowed)
+        let (refusing, isRefused): (Int?, Bool) = (decision.describedLimit, !decision.isAllowed)
         for (i, limit) in limits.enumerated() {
             if i > 0 { value.add(", ") }
             let seconds: Int64 =
@@ -54,15 +54,6 @@ struct LimitList {
         value.add(";t=", seconds)
         value.add(";a=", remaining)
         value.add(";w=", seconds)
-    }
-
-    /// The place of the limit that a refusal describes.
-    private var refusing: Int? {
-        guard !decision.isAllowed else { return nil }
-        let alike: [Int] = limits.indices.filter {
-            limits[$0].limitWithCredits == decision.limit && limits[$0].remaining == decision.remaining
-        }
-        return alike.first { limits[$0].resetAfter == decision.resetAfter } ?? alike.first
     }
 
     private func name(of limit: LimitStanding) -> String {

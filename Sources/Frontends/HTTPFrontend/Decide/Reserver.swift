@@ -13,7 +13,7 @@ struct Reserver: Sendable {
     func reserve(_ body: ByteBuffer, for head: HTTPRequest, from address: String) async throws -> Response {
         let (resolved, ttl) = try resolve(body)
         let id: UInt64 = .random(in: 1 ... .max)
-        let call = Call(reserving: [resolved.permit], id: id, life: ttl * 1_000_000, from: address)
+        let call = Call(reserving: resolved.permits, id: id, life: ttl * 1_000_000, from: address)
         let answer: Call.Answer = try await acquirer.submit(call.idempotent(by: IdempotencyKey(of: head)))
         let decision: Decision = answer.decision
         if decision.cause == .overloaded {
@@ -23,83 +23,126 @@ struct Reserver: Sendable {
                 remedy: "commit or cancel some, or try again later")
         }
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
-        return resolved.answer.response(
-            decision, to: head,
+        return resolved.response(
+            answer, to: head,
             reservation: decision.isAllowed ? String(answer.joint?.reservation ?? id, radix: 16) : nil)
     }
 
-    /// Checks the body of a reservation, and finds its bucket.
-    func resolve(_ body: ByteBuffer) throws(Problem) -> (Acquirer.ResolvedRequest, ttl: Int64) {
+    /// Checks the body of a reservation, and finds its buckets.
+    private func resolve(_ body: ByteBuffer) throws(Problem) -> (ResolvedCall, ttl: Int64) {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
-        guard request.permits.isEmpty, request.waitMs == nil else {
-            throw .malformed(
-                "a reservation has a rule, a key, a cost, a plan and a ttlMs", remedy: "omit 'permits' and 'waitMs'")
-        }
-        guard request.cost > 0 else {
-            throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
-        }
+        guard request.waitMs == nil else { throw .malformed("a reservation never waits", remedy: "omit 'waitMs'") }
         let ttl = request.ttlMs ?? Call.defaultTTL
         guard (1...Call.maximumTTL).contains(ttl) else {
             throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(Call.maximumTTL) milliseconds")
         }
-        return (try acquirer.resolve(request, priority: request.priority, in: bytes), ttl)
+        let resolved = try ResolvedCall(request) { permit throws(Problem) in
+            guard permit.cost > 0 else {
+                throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
+            }
+            return try acquirer.part(permit, priority: request.priority, in: bytes)
+        }
+        // Before log format 13, it could not be committed with a list.
+        if resolved.parts.count > 1, acquirer.path.directory?.logCountsRates != true {
+            throw Acquirer.problem(.notUpgraded)
+        }
+        return (resolved, ttl)
     }
 
     // MARK: Settling
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
     func commit(_ id: String, _ body: ByteBuffer, for head: HTTPRequest) async throws(Problem) -> Response {
-        let actual: Int64
+        let actual: ActualCosts
         do { actual = try AcquireScanner.scanActual(body.readableBytesUInt8Span) } catch {
-            throw Acquirer.problem(error)
+            throw .malformed(
+                "body, byte \(error.offset): \(error.message)",
+                remedy: #"send JSON such as {"actual":812}, or {"actual":[812,24]} with a number for each permit"#)
         }
         return try await settle(id, actual: actual, for: head)
     }
 
     func cancel(_ id: String, for head: HTTPRequest) async throws(Problem) -> Response {
-        try await settle(id, actual: 0, for: head)
+        try await settle(id, actual: .all(0), for: head)
     }
 
-    private func end(_ id: String, actual: Int64, once key: IdempotencyKey?) async throws(Problem) -> (
-        JointAnswer?, isReplayed: Bool
-    ) {
-        guard let number = UInt64(id, radix: 16), number != 0 else { return (JointAnswer(end: .notOpen), false) }
+    private func settle(_ id: String, actual: ActualCosts, for head: HTTPRequest) async throws(Problem) -> Response {
+        let key: IdempotencyKey? = try IdempotencyKey(of: head)
+        guard let number = UInt64(id, radix: 16), number != 0 else { throw Reserver.notOpen(id, since: nil) }
         let answer: Call.Answer = try await acquirer.submit(Call(ending: number, actual: actual).idempotent(by: key))
         if answer.decision.isConflict { throw .reusedKey }
-        return (answer.joint, answer.decision.isReplayed)
-    }
-
-    private func settle(_ id: String, actual: Int64, for head: HTTPRequest) async throws(Problem) -> Response {
-        let returned: Int64
-        let (answer, isReplayed) = try await end(id, actual: actual, once: IdempotencyKey(of: head))
-        switch answer?.end {
-        case .returned(let tokens): returned = tokens
-        case .exceeded(let cost):
-            throw Problem(
-                status: .unprocessableContent, name: "actual-above-reserved", title: "More was used than was reserved",
-                detail: "\(actual) tokens were used of \(cost) reserved; all \(cost) count as used",
-                remedy:
-                    "POST the rest to \(Route.charge.rawValue), and reserve the most that the work can cost: what is "
-                    + "not used goes back",
-                headers: isReplayed ? [HTTPField(name: IdempotencyKey.replayedName, value: "true")] : [])
-        case .notOpen:
-            throw Problem(
-                status: .notFound, name: "no-open-reservation", title: "There is no such open reservation",
-                detail: "'\(String(id.prefix(40)))' has been settled, has expired, or was never made",
-                remedy: "settle a reservation once, and in time; an expired one counts as used")
+        if answer.decision.cause == .notUpgraded { throw Acquirer.problem(.notUpgraded) }
+        let joint: JointAnswer = answer.joint ?? JointAnswer()
+        switch joint.end {
+        case .returned(let most):
+            var json = JSONText()
+            json.object { json in
+                json.field("committed", actual.list ?? [actual[0]], asList: actual.list != nil)
+                json.field("returned", actual.list == nil ? [most] : joint.returned, asList: actual.list != nil)
+                if joint.isAfterFinalBill { json.field("afterFinalBill", true) }
+            }
+            return AdminRoutes.ok(json).marked(replayed: answer.decision.isReplayed)
+        case .exceeded(let reserved):
+            let permit: Int? = joint.returned.firstIndex { $0 < 0 }
+            var problem: Problem = Reserver.exceeded(reserved, by: actual[permit ?? 0], ofPermit: permit)
+            if answer.decision.isReplayed {
+                problem.headers = [.init(name: IdempotencyKey.replayedName, value: "true")]
+            }
+            throw problem
+        case .notOpen: throw Reserver.notOpen(id, since: joint.earlierEnd)
+        case .wrongLength(let permits): throw Reserver.wrongLength(actual.list?.count ?? 1, permits: permits)
         case nil:
             throw .unavailable(
                 "the cluster has not confirmed the end of the reservation",
                 remedy: "try again, at any node: a reservation ends only once")
         }
-        var json = JSONText()
-        json.object { json in
-            json.field("committed", actual)
-            json.field("returned", returned)
-            if answer?.isAfterFinalBill == true { json.field("afterFinalBill", true) }
-        }
-        return AdminRoutes.ok(json).marked(replayed: isReplayed)
+    }
+
+    // MARK: Problems
+
+    private static func exceeded(_ reserved: Int64, by actual: Int64, ofPermit permit: Int?) -> Problem {
+        Problem(
+            status: .unprocessableContent, name: "actual-above-reserved", title: "More was used than was reserved",
+            detail: "\(actual) tokens were used of \(reserved) reserved; all \(reserved) count as used",
+            remedy:
+                "POST the rest to \(Route.charge.rawValue), and reserve the most that the work can cost: what is "
+                + "not used goes back",
+            members: permit.map { [("permit", String($0))] } ?? [])
+    }
+
+    private static func notOpen(_ id: String, since end: ReservationEnd?) -> Problem {
+        let (reason, fate, remedy): (String?, String, String) =
+            switch end {
+            case .settled:
+                (
+                    "settled", "has been committed or cancelled already",
+                    "settle a reservation once; to repeat a commit safely, give it an 'Idempotency-Key'"
+                )
+            case .expired:
+                (
+                    "expired", "has expired, so all its tokens count as used",
+                    "reserve with a longer 'ttlMs', or commit sooner"
+                )
+            case nil:
+                (
+                    nil, "was never made, or has ended too long ago to say how",
+                    "send the 'id' from the answer to \(Route.reserve.rawValue), once, and within its 'ttlMs'"
+                )
+            }
+        return Problem(
+            status: .notFound, name: "no-open-reservation", title: "There is no such open reservation",
+            detail: "'\(String(id.prefix(40)))' \(fate)", remedy: remedy,
+            members: reason.map { [("reason", "\"\($0)\"")] } ?? [])
+    }
+
+    private static func wrongLength(_ length: Int, permits: Int) -> Problem {
+        Problem(
+            status: .badRequest, name: "actual-of-wrong-length", title: "The list of actual costs has the wrong length",
+            detail:
+                "'actual' has \(length) number\(length == 1 ? "" : "s"), but the reservation has \(permits) "
+                + "permit\(permits == 1 ? "" : "s"); it is still open",
+            remedy: "send one number for each permit, in their order, or one number for all")
     }
 }

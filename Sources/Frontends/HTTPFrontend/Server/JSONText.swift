@@ -48,6 +48,13 @@ struct JSONText {
 
     mutating func field(_ name: String, _ number: some BinaryInteger) { field(name, raw: String(number)) }
 
+    /// Adds a list of numbers, or else the only one of them.
+    mutating func field(_ name: String, _ numbers: [Int64], asList: Bool) {
+        guard asList else { return field(name, numbers[0]) }
+        self.name(name)
+        array(numbers) { $0.raw(String($1)) }
+    }
+
     mutating func field(_ name: String, _ flag: Bool) { field(name, raw: flag ? "true" : "false") }
 
     /// Adds a number. JSON has no infinities, so they become 0.

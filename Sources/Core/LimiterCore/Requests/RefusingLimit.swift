@@ -1,0 +1,35 @@
+/// The limit that has refused a request.
+public enum RefusingLimit: Hashable, Sendable {
+    /// The key's rate has too few tokens now. The caller should slow down.
+    case rate
+    /// This quota has too few tokens left in its window.
+    case quota(LimitStanding)
+    /// The key is blocked.
+    case block
+}
+
+extension Decision {
+    /// The limit that has refused the request. If several would, a block comes before a quota, and a quota before the
+    /// rate. Among quotas, it is the one with the longest wait.
+    ///
+    /// It is nil if no limit of the key has refused: the request has passed or was not decided, its idempotency key is
+    /// taken, or there is no room for a new key.
+    public var refusedBy: RefusingLimit? {
+        guard outcome == .limited, !hasNoRoom, !isConflict else { return nil }
+        guard let account else { return .rate }
+        if account.refusingLimit == nil, account.blockedUntil != nil { return .block }
+        guard let place = describedLimit, account.limits[place].kind == .quota else { return .rate }
+        return .quota(account.limits[place])
+    }
+
+    /// The place in ``AccountDetails/limits`` of the limit that a refusal describes.
+    package var describedLimit: Int? {
+        guard !isAllowed, let account else { return nil }
+        if let place = account.refusingLimit { return place }
+        // A block names no limit, and neither does a node with client protocol 4. So look for the same figures.
+        let alike: [Int] = account.limits.indices.filter {
+            account.limits[$0].limitWithCredits == limit && account.limits[$0].remaining == remaining
+        }
+        return alike.first { account.limits[$0].resetAfter == resetAfter } ?? alike.first
+    }
+}
