@@ -33,9 +33,9 @@ extension ReplicatedState {
         accounts.homes.moving.filter { accounts.homes[$0]!.since > ranges[range].followed }
     }
 
-    /// Whether the log needs a batch to take keys over, or to give them their rules' new rates.
+    /// Whether the log needs a batch to take keys over, or to let them follow their rules and plans.
     package var awaitsBatch: Bool {
-        accounts.hasChangedRules
+        accounts.hasChangedRules || accounts.hasWork(at: accounts.clock.time)
             || !accounts.homes.moving.isEmpty
                 && RangeID.all.contains { !accounts.homes.due(in: $0, followed: ranges[$0].followed).isEmpty }
     }

@@ -217,7 +217,7 @@ public struct ReplicatedState: ~Copyable {
         members = ClusterMembers([member])
         // Their callers hear nothing from the new cluster.
         slots = SlotTable()
-        accounts.forgetProposers()
+        accounts.beginCluster()
     }
 
     /// The rules that are in force, or that a rollback can bring back. Only stored plans need to know.

@@ -111,7 +111,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         case .keyAnswer(let number, let answer):
             guard let request = keyRequests.answered(number) else { return }
             switch answer {
-            case .done, .replayed: holder.forget(after: request, store: store, now: now)
+            case .done, .replayed, .refunded: holder.forget(after: request, store: store, now: now)
             default: break
             }
             outputs.keyAnswers.append((number, answer))

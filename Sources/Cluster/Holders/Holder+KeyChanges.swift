@@ -20,7 +20,7 @@ extension Holder {
                 }
             }
             let isBlock: Bool = if case .block(.some) = item.action { true } else { false }
-            guard item.action == .reset || isBlock else { continue }
+            guard item.action.resetsRate || isBlock else { continue }
             if mayBeReplaced, let ruled = directory.bucket(rule: name.span.bytes, key: item.key.span.bytes) {
                 for id in keys.bucketsOfCallers(item.key, ofRule: ruled.ruleHash, in: ruled.range) {
                     forget(id, isReset: !isBlock, store: store, now: now)
@@ -31,6 +31,7 @@ extension Holder {
             for rate in directory.rates(ofRule: place, key: item.key) {
                 forget(rate.id, isReset: !isBlock, store: store, now: now)
             }
+            if item.action == .erase { keys.remove(item.key, ofRule: directory.ruleHashes[place]) }
         }
     }
 

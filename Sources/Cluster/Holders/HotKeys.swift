@@ -153,6 +153,13 @@ struct HotKeys {
         }
     }
 
+    /// Forgets a key of a rule under all its limits, so that operators no longer see its name.
+    mutating func remove(_ key: [UInt8], ofRule rule: UInt64) {
+        for cell in ids.indices where ids[cell] != .none && entries[cell]!.bucket.ruleHash == rule {
+            if entries[cell]!.key.withBytes({ $0.elementsEqual(key) }) { (ids[cell], entries[cell]) = (.none, nil) }
+        }
+    }
+
     /// Lets `body` read or change each entry.
     mutating func updateEach(_ body: (inout Entry) -> Void) {
         for cell in ids.indices where ids[cell] != .none { body(&entries[cell]!) }

@@ -32,11 +32,11 @@ public struct AccountFigures: Equatable, Sendable {
     /// While ids go early because memory is short, the age of the oldest ones, in nanoseconds.
     public var idsKeptFor: Int64?
     /// While past windows go early because memory is short: the latest end of one that went, in nanoseconds since 1970.
-    public var windowsMissingUntil: Int64? = nil
+    public var windowsMissingUntil: Int64?
     /// How many past windows have gone early in the cluster's life.
-    public var droppedWindows: UInt64 = 0
+    public var droppedWindows: UInt64
     /// How many notices there have been in the cluster's life.
-    public var notices: UInt64 = 0
+    public var notices: UInt64
     /// Calls that this node has refused for lack of memory for their ids.
     public var refusedIds: UInt64
     /// Requests for new keys that this node has refused for lack of memory.
@@ -55,14 +55,16 @@ extension NodeRuntime {
     public var keyChanges: [PastKeyChange] { state.accounts.pastChanges }
 
     /// The place behind the last notice that this node has; nil while it knows no cluster.
-    public var endOfNotices: Notice.Cursor? { state.genesis.map { Notice.Cursor(cluster: $0.cluster, count: 0) } }
+    public var endOfNotices: Notice.Cursor? {
+        state.genesis.map { Notice.Cursor(cluster: $0.cluster, count: state.accounts.noticeCount) }
+    }
 
     /// Up to `top` notices after a cursor, or from the oldest one that is kept. Only those of the rules that `isWanted`
     /// count. Nil while this node knows no cluster.
     ///
     /// It reads this node's replica, and costs nearly nothing if there is no news. So a reader can ask again and again.
     public func notices(after cursor: Notice.Cursor?, top: Int, ofRules isWanted: (String) -> Bool) -> NoticePage? {
-        endOfNotices.map(NoticePage.init(next:))
+        state.genesis.map { state.accounts.notices(after: cursor, top: top, in: $0.cluster, isWanted: isWanted) }
     }
 
     public var accountFigures: AccountFigures {
@@ -71,7 +73,9 @@ extension NodeRuntime {
         return AccountFigures(
             counters: counters, blocks: blocks, plans: plans, names: state.accounts.nameCount,
             ids: state.accounts.idCount, budget: accountBudget, places: -state.accounts.free(of: 0),
-            idsKeptFor: state.accounts.shortenedLifeOfIDs, refusedIds: accountBatcher.refusedIDs,
+            idsKeptFor: state.accounts.shortenedLifeOfIDs, windowsMissingUntil: state.accounts.windowsMissingUntil,
+            droppedWindows: state.accounts.droppedWindows, notices: state.accounts.noticeCount,
+            refusedIds: accountBatcher.refusedIDs,
             refusedKeys: accountBatcher.refusedKeys,
             clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0,
             clockOffset: clockOffset)
@@ -178,11 +182,7 @@ extension NodeRuntime {
         if isTick || accountBatcher.hasRequeued {
             for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
         }
-        if isTick, ticks % 100 == 0, raft.role == .leader,
-            let operation = state.accounts.makingRoomForIDs(budget: accountBudget)
-        {
-            submit(operation, for: .nobody, now: now)
-        }
+        if isTick, ticks % 100 == 0, raft.role == .leader { makeRoom(now: now) }
         // Plain commands come after the allowances that return for them, and before the holder borrows again.
         preparePlainLists(now: now)
         let hasReturned: Bool = !plainLists.ready.isEmpty && submitOwnOperations(now: now)
@@ -201,6 +201,15 @@ extension NodeRuntime {
             _ = propose(.accounts(batches[i]))
         }
         return hasReturned || hasAsked || !batches.isEmpty
+    }
+
+    /// Lets the oldest windows and ids go if memory is short.
+    private mutating func makeRoom(now: ClockTime) {
+        let operations: [AccountOperation?] = [
+            state.accounts.makingRoomForWindows(budget: accountBudget),
+            state.accounts.makingRoomForIDs(budget: accountBudget),
+        ]
+        for case let operation? in operations { submit(operation, for: .nobody, now: now) }
     }
 
     private mutating func dueBatches(now: ClockTime, isTick: Bool) -> [AccountBatch] {
@@ -227,7 +236,8 @@ extension NodeRuntime {
         holder.expectDecisions(callers.count)
         for i in outcomes.indices {
             switch batch.operations[i] {
-            case .change(let request, _): if case .changed(.done) = outcomes[i] { changed(by: request, now: now) }
+            case .change(let request, _):
+                if case .changed(let answer) = outcomes[i], answer.hasChanged { changed(by: request, now: now) }
             case .end, .giveUp:
                 guard case .ended(let ended?) = outcomes[i] else { break }
                 holder.expectRest(of: ended, store: store, now: now)

@@ -79,7 +79,8 @@ extension NodeRuntime {
         accountBatcher.repeatBatch(batch.number)
     }
 
-    /// Lets a leader move the clock each second while reservations age by it, or while the wall clocks cannot tell the
+    /// Lets a leader move the clock each second while reservations or loans age by it, when a plan has ended,
+    /// or while the wall clocks cannot tell the
     /// next leader how much time has passed. For ids and for buckets, every ten seconds will do.
     mutating func keepClockRunning(now: ClockTime) {
         if state.awaitsBatch { accountBatcher.needsBatch = true }
@@ -89,6 +90,7 @@ extension NodeRuntime {
         else { return }
         clock.advance(by: reading)
         if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0
+            || state.accounts.awaitsLoans || state.accounts.hasWork(at: clock.time)
             || (state.accounts.idCount > 0 || state.accounts.mayHaveBuckets) && now - lastBatch.at >= 10_000_000_000
         {
             accountBatcher.needsBatch = true

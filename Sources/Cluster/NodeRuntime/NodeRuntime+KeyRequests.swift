@@ -6,7 +6,8 @@ public import MillraceLimiterCore
 import MillraceOwners
 
 // Operators' requests about keys. A request has up to three steps: the key's owner resets its rate, the log changes
-// its account, and a look finds its state for the answer. A list only waits for the log.
+// its account, and a look finds its state for the answer. A list only waits for the log. A refund may first
+// wait for the key's loans.
 
 /// The requests about keys that have no answer yet.
 struct KeyRequests {
@@ -20,6 +21,8 @@ struct KeyRequests {
         /// Whether the log has its changes.
         var isCommitted: Bool = false
         var isReplayed: Bool = false
+        /// Set while a refund waits for loans.
+        var resumesAt: ClockTime?
     }
 
     var open: [UInt64: Open] = [:]
@@ -27,6 +30,8 @@ struct KeyRequests {
     /// The size of the open requests' keys.
     var bytes: Int = 0
 
+    /// By then, the loans that were open when a refund came have ended, and the log knows what was spent of them.
+    static let waitForLoans: Int64 = AccountAnswer.maximumLife + AccountAnswer.returningTime + 100_000_000
     static let maximumCount: Int = 16_384
     static let maximumBytes: Int = 16 << 20
 }
@@ -57,8 +62,10 @@ extension NodeRuntime {
         keyRequests.bytes += request.textBytes
         guard state.format >= .keys else { return continueKeyRequest(own, after: .done(nil), now: now) }
         if request.query != nil { return submit(.readClock, for: .keyRequest(own), now: now) }
+        // The replica must know all loans from which the refunded call may have been served.
+        if case .refund = request.items[0].action { return submit(.readClock, for: .keyRequest(own), now: now) }
         // A repeat must not reset the rate again.
-        if request.items[0].action == .reset, var id = CallID(of: request), let rate = anyRate(for: request),
+        if request.items[0].action.resetsRate, var id = CallID(of: request), let rate = anyRate(for: request),
             let account = directory?.account(of: rate, key: request.items[0].key)
         {
             var recall = AccountRequest(account: account.id, limits: account.accountLimits, cost: 0, count: 1)
@@ -71,7 +78,7 @@ extension NodeRuntime {
 
     private mutating func change(_ own: UInt64, now: ClockTime) {
         let (request, origin) = (keyRequests.open[own]!.request, keyRequests.open[own]!.origin)
-        guard request.items[0].action == .reset, let rate = anyRate(for: request) else {
+        guard request.items[0].action.resetsRate, let rate = anyRate(for: request) else {
             // A request that only shows a key goes through the log too, so that it sees all earlier changes.
             return submit(.change(request, by: origin), for: .keyRequest(own), now: now)
         }
@@ -87,6 +94,7 @@ extension NodeRuntime {
             return .unavailable(
                 "not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
         }
+        guard state.format >= .rates || request.isOfFormat12 else { return .lacksFormat13 }
         guard state.format >= .calls || request.isOfFormat11 else { return .notUpgraded }
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
@@ -130,6 +138,7 @@ extension NodeRuntime {
         if open.isCommitted {
             var state: KeyState? = isKnown ? keyState(by: decided.decision, for: open.request) : nil
             state?.terms = self.state.accounts.terms(of: open.request.items[0].key, rule: open.request.rule)
+            state?.planEnd = self.state.accounts.planEnd(of: open.request.items[0].key, rule: open.request.rule)
             let isLost: Bool = state == nil && open.request.isReadOnly
             answer(decided.number, isLost ? .unavailable("the key's owner cannot be reached: try again") : .done(state))
         } else if isKnown {
@@ -139,11 +148,13 @@ extension NodeRuntime {
         }
     }
 
-    /// Takes the log's answer to what comes before a list or a reset.
+    /// Takes the log's answer to what comes before a list, a refund or a reset.
     mutating func continueKeyRequest(_ number: UInt64, afterReading found: AccountAnswer, now: ClockTime) {
         guard let request = keyRequests.open[number]?.request else { return }
         switch (found.refusal, request.query) {
         case (.quota, let query?): answer(number, state.accounts.page(query, ofRule: request.rule))
+        case (.quota, nil) where state.accounts.loansHoldBack(request):
+            keyRequests.open[number]!.resumesAt = now + KeyRequests.waitForLoans
         case (.quota, nil): change(number, now: now)
         case (.replayed, _): continueKeyRequest(number, after: .replayed(nil), now: now)
         case (.conflict, _): answer(number, .conflict)
@@ -156,7 +167,9 @@ extension NodeRuntime {
     mutating func continueKeyRequest(_ number: UInt64, after result: KeyAnswer, now: ClockTime) {
         guard let request = keyRequests.open[number]?.request else { return }
         keyRequests.open[number]!.isReplayed = result == .replayed(nil)
-        guard result == .done(nil) || result == .replayed(nil), let key = request.onlyKey else {
+        guard result == .done(nil) || result == .replayed(nil), let key = request.onlyKey,
+            request.items[0].action != .erase
+        else {
             return answer(number, result)
         }
         // Clients change keys after each login, and do not read the state afterwards.
@@ -214,6 +227,12 @@ extension NodeRuntime {
 
     mutating func expireKeyRequests(now: ClockTime) {
         guard !keyRequests.open.isEmpty else { return }
+        for number in keyRequests.open.compactMap({ $0.value.resumesAt.map { $0 <= now } == true ? $0.key : nil })
+            .sorted()
+        {
+            keyRequests.open[number]!.resumesAt = nil
+            change(number, now: now)
+        }
         for number in keyRequests.open.compactMap({ $0.value.deadline <= now ? $0.key : nil }).sorted() {
             let open: KeyRequests.Open = keyRequests.open[number]!
             answer(number, open.isCommitted && !open.request.isReadOnly ? .done(nil) : .unknown)

@@ -17,6 +17,11 @@ package struct AccountImage: Sendable {
     fileprivate var knowsCalls: Bool
     fileprivate var plain: PlainTable
     fileprivate var books: KeyBooks
+    fileprivate var kept: KeptWindowTable
+    fileprivate var retention: Retention
+    fileprivate var planEnds: PlanEnds
+    fileprivate var notices: NoticeLog
+    fileprivate var erasures: Erasures
     fileprivate var ids: RememberedCalls
     fileprivate var turns: SharedTurns
     fileprivate var closing: WindowClosing
@@ -29,6 +34,7 @@ package struct AccountImage: Sendable {
     package var expectedBytes: Int {
         68 * keys.counterCount + 148 * keys.customers.count + keys.customers.allocatedBytes + 52 * keys.otherRates.count
             + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40 * ids.count
+            + kept.expectedBytes + 48 * planEnds.count + notices.expectedBytes
     }
 
     package func encode(into writer: inout ByteWriter) {
@@ -97,6 +103,11 @@ package struct AccountImage: Sendable {
         pastReservations.encode(into: &writer)
         rates.homes.encode(into: &writer)
         rates.table.encode(into: &writer, ratesOf: keys, at: clock.refill.time)
+        kept.encode(into: &writer, at: clock)
+        retention.encode(into: &writer)
+        planEnds.encode(into: &writer)
+        notices.encode(into: &writer, at: clock)
+        erasures.encode(into: &writer, at: clock)
     }
 }
 
@@ -123,8 +134,9 @@ extension AccountTable {
         AccountImage(
             clock: clock, keys: keys, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
             reservations: reservations, pastReservations: pastReservations, clockSteps: clockSteps, era: era,
-            knowsCalls: knowsCalls, plain: plain,
-            books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls,
+            knowsCalls: knowsCalls, plain: plain, books: books, kept: kept, retention: retention, planEnds: planEnds,
+            notices: notices, erasures: erasures, ids: ids, turns: turns, closing: closing, loans: loans,
+            waitingCalls: waitingCalls,
             rates: knowsRates ? (rates, homes) : nil)
     }
 
@@ -161,7 +173,7 @@ extension AccountTable {
             let (id, plan) = (try reader.readBucketID(), PlanID(rawValue: try reader.read()))
             store(StoredPlan(plan: plan, rule: knowsCalls ? try reader.read() : 0), as: id)
         }
-        let changes: [PastKeyChange] = try reader.readEach(limit: 2 * PastKeyChange.maximumCount, bytesEach: 30) {
+        let changes: [PastKeyChange] = try reader.readEach(limit: 3 * PastKeyChange.maximumCount, bytesEach: 30) {
             (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
             var change = PastKeyChange(
                 version: try reader.read(), rule: try reader.readString(limit: Rule.maximumNameLength),
@@ -189,6 +201,11 @@ extension AccountTable {
         try pastReservations.read(from: &reader)
         try homes.read(from: &reader)
         try rates.read(from: &reader, ratesInto: &keys)
+        try kept.read(from: &reader)
+        try retention.read(from: &reader)
+        try planEnds.read(from: &reader)
+        try notices.read(from: &reader)
+        try erasures.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {

@@ -75,6 +75,9 @@ extension ByteWriter {
             write(account)
             write(rule)
             if let key { write(counted: key) }
+        case .forgetWindows(let time):
+            write(UInt8(17))
+            write(time)
         case .forgetIDs(let second):
             write(UInt8(11))
             write(second)
@@ -249,6 +252,7 @@ extension ByteReader {
         case 9: return .readClock
         case 10: return .lockOut(try readBucketID(), rule: try read(), key: Array(try readCounted()))
         case 11: return .forgetIDs(before: try read())
+        case 17: return .forgetWindows(until: try readTime())
         case 12: return .plain(try readPlainCommands())
         case 14: return .giveUp(try readGivenUpTurn())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")

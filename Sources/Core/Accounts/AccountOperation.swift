@@ -107,6 +107,8 @@ public enum AccountOperation: Hashable, Sendable {
     indirect case giveUp(GivenUpTurn)
     /// Lets the ids of requests before this second of steady time go, because memory is short.
     case forgetIDs(before: UInt32)
+    /// Lets the kept windows that have ended up to this time go, because memory is short.
+    case forgetWindows(until: Int64)
     /// A key with open reservations has got another rate.
     case drains(BucketID, interval: Int64, unit: Int64)
     /// Sets the cluster's clock to the wall clocks.
@@ -121,18 +123,25 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request): request.call
         case .reserve(_, let call): call
-        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: 0
+        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .giveUp:
+            0
         }
     }
 
     /// Whether it must count together with the operation before it.
     package func continuesCall(of previous: AccountOperation) -> Bool { call != 0 && call == previous.call }
 
+    /// Whether it is a request that the log decides whole, with its rate.
+    var isWholeRequest: Bool { if case .request(let request) = self { request.terms != nil } else { false } }
+
     /// Whether it only brings tokens back.
     var returnsTokens: Bool {
         switch self {
         case .putBack, .giveUp: true
-        case .request, .lockOut, .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: false
+        case .request, .lockOut, .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs,
+            .forgetWindows:
+            false
         }
     }
 
@@ -142,7 +151,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.terms != nil || request.limits.isRate
         case .putBack(let returned): returned.limits.isRate
         case .giveUp(let turn): turn.tokens?.quotas?.limits.isRate == true
-        case .end(_, .each, _): true
+        case .end(_, .each, _), .forgetWindows: true
         default: false
         }
     }
@@ -156,7 +165,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
-        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: false
+        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .giveUp: false
         }
     }
 
@@ -193,7 +202,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): returned.account
         case .lockOut(let account, _, _): account
         case .giveUp(let turn): turn.account
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs: nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows: nil
         }
     }
 
@@ -204,7 +213,8 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .giveUp: return nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .giveUp:
+            return nil
         }
         return switch limits {
         case .rule(let rule, _), .rateOfPlan(let rule, _): rule

@@ -138,6 +138,7 @@ extension AccountTable {
     private struct SavedKey {
         let account: BucketID
         let counters: [(id: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)]
+        let kept: KeptWindowTable.Cell?
         let name: AccountName?
         let terms: StoredTerms?
         let block: Block?
@@ -151,7 +152,8 @@ extension AccountTable {
             account: account,
             counters: allCounters(of: account, by: permit.limits).map {
                 ($0.id, keys.counter($0.id, of: account), books.bills[$0.id], books.slides[$0.id])
-            }, name: keys.storedName(of: account), terms: books.terms[account], block: blocks[account],
+            }, kept: kept[account], name: keys.storedName(of: account), terms: books.terms[account],
+            block: blocks[account],
             bucket: bucket(of: account), loans: loans[account])
     }
 
@@ -162,6 +164,7 @@ extension AccountTable {
                 books.bills.set(id, to: bill)
                 books.store(slide, as: id)
             }
+            kept[key.account] = key.kept
             keys.setName(of: key.account, to: key.name)
             books.store(key.terms, as: key.account)
             store(key.block, as: key.account)

@@ -16,11 +16,12 @@ extension AccountTable {
             let name: AccountName? = keys.name(of: id, at: clock)
             switch item.action {
             case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset,
-                .until, .newWindow, .refund, .erase:
+                .until(nil, _), .credit(..<0), .refund, .erase:
                 continue
+            case .until: places += planEnds[id] == nil ? 1 : 0
             case .plan: places += plans[id] == nil ? 1 : 0
             case .block: places += blocks[id] == nil ? 1 : 0
-            case .grant, .used: places += clock.isPast(name?.usedUntil ?? 0) ? 2 : 0
+            case .grant, .used, .newWindow: places += clock.isPast(name?.usedUntil ?? 0) ? 2 : 0
             case .credit, .setCredits, .startDay, .timeZone, .quotas: places += books.terms[id] == nil ? 1 : 0
             }
             if name == nil, named.insert(id).inserted { places += 1 + 2 * item.key.count / AccountTable.bytesPerPlace }
@@ -36,59 +37,86 @@ extension AccountTable {
         let firstKey: [UInt8] = request.items[0].key
         let (call, first) = (CallID(of: request), account(of: firstKey.span.bytes, rule: rule))
         if let call, let known = recall(call, in: first, at: clock) {
-            return known.refusal == .replayed ? .replayed(nil) : .conflict
+            return known.refusal == .replayed
+                ? request.answer(returning: Int64(clamping: known.firstResult), isReplayed: true) : .conflict
         }
+        guard knowsRates || request.isOfFormat12 else { return .lacksFormat13 }
+        let customers: [Customer] = request.items.map {
+            Customer(account: account(of: $0.key.span.bytes, rule: rule), rule: rule, key: KeyBytes($0.key))
+        }
+        for customer in customers { endPlanIfDue(of: customer.account) }
         if let refusal = refusal(of: request, rule: rule, policy) { return .refused(refusal) }
-        var (changes, isGrant): ([(item: KeyRequest.Item, forgotten: [Quota])], Bool) = ([], false)
-        for item in request.items {
-            var forgotten: [Quota] = []
-            let account: BucketID = account(of: item.key.span.bytes, rule: rule)
-            let customer = Customer(account: account, rule: rule, key: KeyBytes(item.key))
-            var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
-            switch item.action {
-            case .show, .until, .newWindow, .refund, .erase: continue
-            case .reset:
-                // A rule without rates resets none, so that of an earlier version still needs its rest.
-                if policy.hasRates {
-                    reservations.update(of: account) { $0.forgetRate(of: account) }
-                    resetRate(of: account, rule: rule)
-                }
-                forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
-            case .plan(let name):
-                store(name.map { StoredPlan(plan: PlanID(name: $0), rule: knowsCalls ? rule : 0) }, as: account)
-                followPlan(name.map(PlanID.init(name:)) ?? policy.plan(ofAddress: item.key), of: account)
-            case .block(let time):
-                store(
-                    time.map { Block(until: clock.time + $0, limit: LimitNumber(.rule(rule, plan: .none))) },
-                    as: account)
-            case .grant(let tokens):
-                isGrant = true
-                for terms in allCounters(of: account, by: limits) where terms.hasWindows {
-                    grant(tokens, to: customer, in: terms)
-                }
-            case .credit, .setCredits, .startDay, .timeZone, .quotas:
-                if case .credit = item.action { isGrant = true }
-                changeTerms(of: customer, by: item.action, policy)
-            case .used(let tokens, let period):
-                let named: UInt64? = period.flatMap(policy.period)?.counter
-                for terms in allCounters(of: account, by: limits)
-                where named == nil ? terms.hasWindows : terms.period?.counter == named {
-                    if let replaced = setUsage(of: customer, in: terms, to: tokens) { forgotten.append(replaced) }
-                }
-            }
-            updateBooks(of: customer)
-            changes.append((item, knowsCalls ? forgotten : []))
+        // A window that is about to end keeps the bill that it has now.
+        var ending: Set<BucketID> = []
+        for (item, customer) in zip(request.items, customers) where item.action == .newWindow {
+            if ending.insert(customer.account).inserted { updateBooks(of: customer) }
         }
-        if let call { remember(call, in: first, rule: rule, result: 0, isGrant: isGrant) }
+        var changes: [KeyHistory.Change] = []
+        for (item, customer) in zip(request.items, customers) where item.action != .show {
+            changes.append(apply(item, to: customer, in: request, policy))
+            if item.action == .newWindow { ending.remove(customer.account) }
+            if item.action != .erase, !ending.contains(customer.account) { updateBooks(of: customer) }
+        }
+        for (item, customer) in zip(request.items, customers) where item.action != .show {
+            giveNotices(to: customer.account)
+        }
+        let returned: Int64 = if case .refund(let tokens)? = changes.first?.item.action { tokens } else { 0 }
+        if let call {
+            remember(
+                call, in: first, rule: rule, result: UInt64(returned),
+                isGrant: request.items.contains(where: \.action.isLikeGrant))
+        }
         history.add(changes, ofRule: request.rule, by: origin, version: index)
-        return .done(nil)
+        return request.answer(returning: returned, isReplayed: false)
+    }
+
+    /// Makes one change, and returns what the history says of it.
+    private mutating func apply(
+        _ item: KeyRequest.Item, to customer: Customer, in request: KeyRequest, _ policy: AccountPolicy
+    ) -> KeyHistory.Change {
+        let (account, rule): (BucketID, UInt64) = (customer.account, customer.rule)
+        var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
+        var (done, forgotten): (KeyRequest.Item, [Quota]) = (item, [])
+        switch item.action {
+        case .show: break
+        case .reset:
+            // A rule without rates resets none, so that of an earlier version still needs its rest.
+            if policy.hasRates {
+                reservations.update(of: account) { $0.forgetRate(of: account) }
+                resetRate(of: account, rule: rule)
+            }
+            forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
+        case .plan(let name): setPlan(name, of: customer)
+        case .until(let time, let then): planEnd(time, then: then, of: customer, by: limits)
+        case .block(let time):
+            store(time.map { Block(until: clock.time + $0, limit: LimitNumber(.rule(rule, plan: .none))) }, as: account)
+        case .grant(let tokens):
+            for terms in allCounters(of: account, by: limits) where terms.hasWindows {
+                grant(tokens, to: customer, in: terms)
+            }
+        case .credit, .setCredits, .startDay, .timeZone, .quotas: changeTerms(of: customer, by: item.action, policy)
+        case .used(let tokens, let period):
+            let named: UInt64? = period.flatMap(policy.period)?.counter
+            for terms in allCounters(of: account, by: limits)
+            where named == nil ? terms.hasWindows : terms.period?.counter == named {
+                if let replaced = setUsage(of: customer, in: terms, to: tokens) { forgotten.append(replaced) }
+            }
+        case .newWindow: beginWindows(of: customer, by: limits)
+        case .refund(let tokens): done.action = .refund(refund(tokens, to: customer, by: limits))
+        case .erase:
+            erase(item.key, as: account, rule: rule, policy)
+            done.key = []
+        }
+        return (done, knowsCalls ? forgotten : [])
     }
 
     private func refusal(of request: KeyRequest, rule: UInt64, _ policy: AccountPolicy) -> String? {
         var granted: Amount = .zero
         for item in request.items {
-            if case .plan(let name) = item.action, let reason = policy.refusal(ofPlan: name, rule: request.rule) {
-                return reason
+            switch item.action {
+            case .plan(let name), .until(_, let name):
+                if let reason = policy.refusal(ofPlan: name, rule: request.rule) { return reason }
+            default: break
             }
             guard case .grant(let tokens) = item.action else { continue }
             granted += tokens
@@ -150,9 +178,27 @@ extension AccountTable {
             if counter.previousUsed > 0, terms.isFixed || knowsCalls {
                 store(window, of: customer)
             } else {
+                keep(windows(displacedBy: window), of: customer)
                 keys.setCounter(terms.id, of: account, to: nil)
             }
         }
         return forgotten
+    }
+}
+
+extension KeyRequest {
+    fileprivate func answer(returning tokens: Int64, isReplayed: Bool) -> KeyAnswer {
+        if case .refund = items[0].action { return .refunded(tokens, isReplayed: isReplayed) }
+        return isReplayed ? .replayed(nil) : .done(nil)
+    }
+}
+
+extension KeyRequest.Action {
+    /// Whether it is worth money each time. Its id is then remembered for a week, since such repeats may come late.
+    fileprivate var isLikeGrant: Bool {
+        switch self {
+        case .grant, .credit, .refund, .newWindow: true
+        case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .erase: false
+        }
     }
 }

@@ -39,9 +39,13 @@ extension AccountTable {
             moved.until = block.until.moved(by: step)
             store(block.until > old.time ? moved : nil, as: id)
         }
-        waitingCalls = OpenLoans()
+        (waitingCalls, erasures) = (OpenLoans(), Erasures())
         plain.move(by: step, from: old)
         books.move(by: step, from: old)
+        kept.move(by: step, from: old)
+        retention.move(by: step, from: old)
+        planEnds.move(by: step)
+        notices.move(by: step, from: old)
         reservations.updateAll { reserved in
             for i in reserved.parts.indices { reserved.parts[i].time = reserved.parts[i].time.moved(by: step) }
         }

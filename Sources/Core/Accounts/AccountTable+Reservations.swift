@@ -25,10 +25,10 @@ extension AccountTable {
     }
 
     /// Ends the reservations whose time has run out. All their tokens stay counted.
-    mutating func expireReservations() {
-        for reserved in reservations.takeExpired(at: clock.steady) where knowsRates {
-            pastReservations.add(reserved.id, .expired)
-        }
+    mutating func expireReservations() -> [Reserved] {
+        let expired: [Reserved] = reservations.takeExpired(at: clock.steady)
+        for reserved in expired where knowsRates { pastReservations.add(reserved.id, .expired) }
+        return expired
     }
 
     /// Ends a reservation, and puts the rest of each permit back into the rate and the windows that have counted it.

@@ -36,7 +36,11 @@ extension AccountTable {
 
         count(request, in: quotas, answer: &ruling.answer)
         judgeRate(of: request, cost: rateCost ?? (request.cost, 0), ruling: &ruling)
-        if policy.lends, quotas.mayLend { ruling.answer.lent = loan(for: request, room: quotas.room, ruling: ruling) }
+        // Loans of an unknown size could hide for ever that a key has reached a share.
+        let hidesShare: Bool = ruling.answer.borrowed == .max && notices.awaited.contains(request.account)
+        if policy.lends, quotas.mayLend, !hidesShare {
+            ruling.answer.lent = loan(for: request, room: quotas.room, ruling: ruling)
+        }
 
         let opens: Bool = AccountTable.opens(request, with: ruling.answer, options: quotas.options)
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
@@ -81,7 +85,7 @@ extension AccountTable {
         case .ownRate(let rule, _): return (nil, policies[rule]?.lendsQuotas != false)
         case .rule(let rule, let plan), .rateOfPlan(let rule, let plan):
             guard let policy = policies[rule] else { return nil }
-            let (tier, isStored) = tier(of: request.account, in: policy, requested: plan)
+            let (tier, isStored) = tier(of: request.account, in: policy, requested: plan, at: clock.time)
             (ruling.answer.plan, ruling.answer.isPlanStored) = (tier.id, isStored)
             policy.forEachCounter(
                 of: request.account, in: tier, limit: LimitNumber(request.limits), own: books.terms(of: request.account)
@@ -100,8 +104,11 @@ extension AccountTable {
     /// Tells the holder how long the answer holds, and how many of the counted tokens may still come back.
     private func describe(_ quotas: QuotaSurvey, of account: BucketID, at clock: ClusterClock, in ruling: inout Ruling)
     {
-        // An answer does not hold beyond any window or block.
-        let end: Int64 = min(quotas.end, ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max)
+        // An answer does not hold beyond any window, plan or block.
+        let planEnd: Int64 = planEnds.time(of: account)
+        let end: Int64 = min(
+            quotas.end, planEnd > clock.time ? planEnd : .max,
+            ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max)
         ruling.answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
         ruling.returnsUntil = quotas.returnsUntil
         ruling.answer.borrowed = waitingCalls.tokens(of: account, at: clock.time) ?? 0
@@ -156,11 +163,12 @@ extension AccountTable {
             || answer.blockedUntil > 0 && keys.name(of: account, at: clock) == nil
     }
 
-    /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.
+    /// The plan that decides for a key. A stored plan that the rule no longer has is ignored. The time is that of the
+    /// last batch by default.
     package func tier(
-        of account: BucketID, in policy: AccountPolicy, requested: PlanID
+        of account: BucketID, in policy: AccountPolicy, requested: PlanID, at time: Int64? = nil
     ) -> (tier: AccountPolicy.Tier, isStored: Bool) {
-        let stored: Int? = storedPlan(of: account).flatMap(policy.index)
+        let stored: Int? = storedPlan(of: account, at: time ?? clock.time).flatMap(policy.index)
         return (policy.tiers[stored ?? policy.index(of: requested) ?? 0], stored != nil)
     }
 

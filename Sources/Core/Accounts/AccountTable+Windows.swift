@@ -88,6 +88,7 @@ extension AccountTable {
         loans.end(lentAt: returned.time, of: returned.account)
         waitingCalls.end(lentAt: returned.time, of: returned.account)
         let named: [BucketID] = returned.counters.map { CounterTerms.id(ofCounter: $0, in: returned.account) }
+        if erasures.has(returned.account, after: returned.time, at: clock) { return [] }
         // The clock was set back since, so nobody knows their window.
         if knowsCalls, returned.time > clock.time { return named }
         let present: ShortList<CounterTerms> = allCounters(of: returned.account, by: returned.limits)
@@ -130,13 +131,15 @@ extension AccountTable {
         case of(AccountReturn)
     }
 
-    /// Takes tokens off the window in which they were counted, if that is the latest one or the one before. Without
-    /// `terms`, the rule has lost the period.
+    /// Takes tokens off the window in which they were counted, if that is still there. Without `terms`,
+    /// the rule has lost the period.
     mutating func putBack(
         _ tokens: Int64, countedAt time: Int64, to id: BucketID, of account: BucketID, _ terms: CounterTerms?,
         credits: Credits
     ) -> Fate {
-        guard var counter = counter(id, of: account, at: clock) else { return .gone }
+        guard var counter = counter(id, of: account, at: clock) else {
+            return putBack(tokens, countedAt: time, toKept: terms, credits: credits)
+        }
         if let terms, counter.era != era { counter = datedAgain(counter, by: terms) }
         if var slide = books.slides[id] {
             if time >= counter.start { slide.usage.giveBack(tokens, takenAt: time, for: slide.length, now: clock.time) }
@@ -145,7 +148,9 @@ extension AccountTable {
         }
         var bill: Bill? = storedBill(of: counter, id)
         let isLatest: Bool = time >= counter.start
-        guard isLatest || isPrevious(time, to: counter, bill, terms) else { return .gone }
+        guard isLatest || isPrevious(time, to: counter, bill, terms) else {
+            return putBack(tokens, countedAt: time, toKept: terms, credits: credits)
+        }
         let window: WritableKeyPath<Bill, Bill.Window> = isLatest ? \.current : \.previous
         var freed: Int64 = bill?[keyPath: window].fromCredits ?? 0
         switch (credits, bill?[keyPath: window]) {

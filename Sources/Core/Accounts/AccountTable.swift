@@ -20,6 +20,11 @@ package struct AccountTable: ~Copyable {
     package var homes = RuleHomes()
     var plain = PlainTable()
     var books = KeyBooks()
+    var kept = KeptWindowTable()
+    var retention = Retention()
+    var planEnds = PlanEnds()
+    var notices = NoticeLog()
+    var erasures = Erasures()
     var ids = RememberedCalls()
     var turns = SharedTurns()
     var closing = WindowClosing()
@@ -34,13 +39,22 @@ package struct AccountTable: ~Copyable {
         // Earlier snapshots have no loans, so replicas may know different ones.
         didSet { if knowsCalls != oldValue { loans = OpenLoans() } }
     }
-    /// False before log format 13, when all rates were at the owners.
-    package var knowsRates: Bool = true
+    /// False before log format 13, when all rates were at the owners, and only each key's last window was kept.
+    package var knowsRates: Bool = true {
+        didSet {
+            guard knowsRates != oldValue else { return }
+            retention = Retention()
+            forgetPrecedents()
+            followRetention(afterFormat12: true)
+        }
+    }
     var history = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
     /// The rules in force, by their hashes.
     private(set) var policies = WorkTable<UInt64, AccountPolicy>()
+    /// Whether any of them says `notifyAt`.
+    private(set) var hasNotices: Bool = false
     /// The keys that have a rate of their own, by their accounts.
     private(set) var overrides = WorkTable<BucketID, Limit>()
     private(set) var hash = KeyedHash(secret: (0, 0))
@@ -75,6 +89,8 @@ package struct AccountTable: ~Copyable {
                 if overrides[id] == nil { overrides.insert(override.limit, as: id) }
             }
         }
+        hasNotices = rules.contains { !$0.rule.bookkeeping.notifyAt.isEmpty }
+        followRetention()
     }
 
     /// Frees the stored plans and terms of rules that no rollback can bring back.
@@ -83,6 +99,7 @@ package struct AccountTable: ~Copyable {
         let (rules, known) = (Set(names.map { hash(ofRule: $0) }), plans)
         known.forEach { id, stored in if rules.contains(stored.rule) { store(nil as StoredPlan?, as: id) } }
         books.forget(rules: rules)
+        planEnds.forget(rules: rules)
         keys.changeNames { name in
             var freed: AccountName = name
             if rules.contains(name.rule), name.heldUntil == .max { freed.heldUntil = 0 }
@@ -91,10 +108,13 @@ package struct AccountTable: ~Copyable {
     }
 
     /// Whether ``forgetPlans(ofRules:)`` could free anything.
-    package var hasPlansOrTerms: Bool { plans.count + books.terms.count > 0 }
+    package var hasPlansOrTerms: Bool { plans.count + books.terms.count + planEnds.count > 0 }
 
-    /// The plan that is stored for a key. Its rule may no longer have it.
-    package func storedPlan(of account: BucketID) -> PlanID? { plans[account]?.plan }
+    /// Whether a review of the keys, or the end of a plan, waits for a batch at this time.
+    package func hasWork(at time: Int64) -> Bool { retention.review != nil || planEnds.earliest ?? .max <= time }
+
+    /// Whether a notice may come when a loan expires.
+    package var awaitsLoans: Bool { !notices.awaited.isEmpty }
 
     package func hash(ofRule name: String) -> UInt64 {
         let bytes: [UInt8] = Array(name.utf8)
@@ -116,14 +136,17 @@ package struct AccountTable: ~Copyable {
         let before: ClusterClock = clock
         if knowsCalls { clock.advance(by: batch.clock, withRates: knowsRates) } else { clock.follow(batch.clock) }
         if knowsCalls { closing.follow(from: before, to: clock) }
-        expireReservations()
+        endPlans(since: before)
+        let expired: [Reserved] = expireReservations()
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12))
         sweep(steps)
         rates.sweep(&keys, from: before.refill.time, to: clock.refill.time)
         if hasChangedRules { followChangedRules() }
+        continueReview()
         loans.sweep(from: before.steady, to: clock.steady)
         waitingCalls.sweep(from: before.time, to: clock.time)
+        giveNotices(since: before, expired: expired)
         // A snapshot of format 11 would lack what a batch of format 12 does.
         guard batch.deadline.map({ knowsCalls && clock.steady <= $0 }) ?? true, accept(batch, at: index) else {
             return nil
@@ -147,18 +170,39 @@ package struct AccountTable: ~Copyable {
                 continue
             }
             let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
+            let first: Int = outcomes.count
+            let end: Int = call == 0 ? first + 1 : batch.operations[first...].prefix { $0.call == call }.endIndex
+            let used: [(account: BucketID, place: Int)] =
+                hasNotices || planEnds.count > 0 ? accounts(in: batch.operations[first..<end]) : []
+            for key in used { endPlanIfDue(of: key.account) }
             if call == 0 {
-                outcomes.append(apply(operations[outcomes.count], at: index, drift: drift, &ruling))
-                continue
-            }
-            let whole: ArraySlice<AccountOperation> = batch.operations[outcomes.count...].prefix { $0.call == call }
-            if whole.contains(where: { if case .request(let request) = $0 { request.terms != nil } else { false } }) {
-                outcomes += decide(call: whole, at: index, drift: drift)
+                outcomes.append(apply(operations[first], at: index, drift: drift, &ruling))
+            } else if batch.operations[first..<end].contains(where: \.isWholeRequest) {
+                outcomes += decide(call: batch.operations[first..<end], at: index, drift: drift)
             } else {
-                outcomes += apply(together: whole, drift: drift)
+                outcomes += apply(together: batch.operations[first..<end], drift: drift)
+            }
+            for key in used where mayHaveSpent(by: batch.operations[key.place], outcomes[key.place]) {
+                giveNotices(to: key.account)
             }
         }
         return outcomes
+    }
+
+    /// The accounts in which these operations count, each with the place of its operation.
+    private func accounts(in operations: ArraySlice<AccountOperation>) -> [(account: BucketID, place: Int)] {
+        operations.indices.flatMap { place -> [(account: BucketID, place: Int)] in
+            guard case .end(let id, _, _) = operations[place] else {
+                return operations[place].account.map { [($0, place)] } ?? []
+            }
+            return reservations[id]?.parts.map { ($0.account, place) } ?? []
+        }
+    }
+
+    /// False for a look and a refusal. A node may answer those by itself, so nothing may follow from them.
+    private func mayHaveSpent(by operation: AccountOperation, _ outcome: AccountOutcome) -> Bool {
+        guard case .request = operation, case .answer(let answer) = outcome else { return true }
+        return answer.counted > 0 || answer.lent > 0
     }
 
     /// Makes the changes of a ruling. Its tokens may belong to a `reservation`.
@@ -171,6 +215,7 @@ package struct AccountTable: ~Copyable {
         ruling.windows.span.forEachInPlace { _, window in
             guard window.isChanged else { return }
             if request.purpose == .reset {
+                keep(windows(displacedBy: window), of: customer)
                 keys.setCounter(window.terms.id, of: request.account, to: nil)
             } else {
                 store(window, of: customer)
@@ -243,6 +288,7 @@ package struct AccountTable: ~Copyable {
             }
         case .giveUp(let turn): return .ended(giveUp(turn))
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
+        case .forgetWindows(let time): if knowsRates { retention.beginReview(cutting: time) }
         case .reserve: return apply(together: [operation], drift: drift)[0]
         case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
         case .end(let id, let actual, nil): return end(reservation: id, actual: actual)
@@ -317,8 +363,11 @@ package struct AccountTable: ~Copyable {
         proposers.first { $0.process == process }?.number ?? 0
     }
 
-    /// Forgets the nodes' batches, because the accounts go to a new cluster.
-    package mutating func forgetProposers() { proposers = [] }
+    /// Forgets the nodes' batches and the readers' cursors, because the accounts go to a new cluster.
+    package mutating func beginCluster() {
+        proposers = []
+        notices.beginCluster()
+    }
 
     mutating func store(_ plan: StoredPlan?, as account: BucketID) {
         keysByPlan.move(from: plans.set(account, to: plan), to: plan)
@@ -334,6 +383,9 @@ package struct AccountTable: ~Copyable {
         blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { blocksByLimit.add(-1, to: $0.limit) })
         plain.sweep(steps, at: clock)
         books.sweep(steps, at: clock)
+        kept.sweep(steps, at: clock)
+        notices.sweep(steps, at: clock)
+        erasures.sweep(steps, at: clock)
         ids.sweep(steps, at: clock)
         turns.sweep(steps, at: clock, ids: ids)
     }
@@ -355,7 +407,7 @@ package struct AccountTable: ~Copyable {
     /// The places that are left of `budget`.
     package func free(of budget: Int) -> Int {
         budget - keys.places - plain.count - blocks.count - plans.count - books.places - turns.count
-            - ids.count / AccountTable.idsPerPlace
+            - ids.count / AccountTable.idsPerPlace - kept.places - planEnds.count - notices.places - erasures.count
     }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a

@@ -109,6 +109,9 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         byKey[key]?.contains { matches(open[$0]!.value) } ?? false
     }
 
+    /// The order is not defined.
+    func forEach(of key: BucketID, _ body: (Value) -> Void) { for id in byKey[key] ?? [] { body(open[id]!.value) } }
+
     package subscript(id: UInt64) -> Value? { open[id]?.value }
 
     mutating func update(of key: BucketID, _ body: (inout Value) -> Void) {

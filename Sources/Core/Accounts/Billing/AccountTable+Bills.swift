@@ -17,7 +17,8 @@ extension AccountTable {
     mutating func store(_ window: Window, of customer: Customer?) {
         let terms: CounterTerms = window.terms
         let isKept: Bool = window.counter.end == window.stored?.end && window.stored?.isReset == false
-        var counter: Counter = isKept ? window.counter : terms.stored(window.counter, keepsEnds: knowsCalls)
+        var counter: Counter = isKept ? window.counter : dated(window.counter, by: terms, rule: customer?.rule)
+        if !isKept { keep(windows(displacedBy: window), of: customer) }
         if knowsCalls, let customer {
             let stamp: UInt64 = window.stamp(requested: customer.plan)
             let isOutdated: Bool = counter.stamp != stamp || !isKept
@@ -29,6 +30,7 @@ extension AccountTable {
                 let bill: Bill = bill(of: window, keptUntil: counter.keptUntil)
                 let isOrdinary: Bool =
                     terms.isFixed && terms.credits == nil && counter.granted == 0 && bill.previous.granted == 0
+                    && bill.current.hasRoundDates && (counter.previousUsed == 0 || bill.previous.hasRoundDates)
                 books.bills.set(terms.id, to: isOrdinary && share(bill, of: counter) ? nil : bill)
                 if terms.plan != .none, books.planNames[terms.plan] == nil,
                     books.planNames.count < KeyBooks.maximumPlanNames
@@ -46,10 +48,12 @@ extension AccountTable {
         var own: Bill = bill
         if counter.previousUsed == 0 { own.previous = own.current }
         if let shared = books.bill(id, at: clock) {
-            guard shared.current == own.current, shared.keptUntil == own.keptUntil else { return false }
+            // It has a later time if its rule has kept more windows before.
+            guard shared.current == own.current, shared.keptUntil >= own.keptUntil else { return false }
             if counter.previousUsed == 0 || shared.previous == own.previous { return true }
             // The first key that has a previous window fills it in.
             guard shared.previous == shared.current else { return false }
+            own.keptUntil = shared.keptUntil
         }
         books.bills.set(id, to: own)
         return true
@@ -60,26 +64,32 @@ extension AccountTable {
         return bill?.joined(ifEnding: counter.end)
     }
 
-    /// A window's bill. A counter from before log format 12 has none, and gets its dates from its period.
+    /// The bill of a stored counter as it was last written. A counter from before log format 12 has none, and gets its
+    /// dates from its period.
+    func recordedBill(of counter: Counter, _ terms: CounterTerms) -> Bill {
+        if let known = storedBill(of: counter, terms.id), known.current.end == counter.end { return known }
+        let current: Bill.Window = terms.billed(counter, end: counter.end)
+        return Bill(
+            current: current, previous: terms.billed(Counter(start: 0, end: 0, limit: terms.limit), end: current.start),
+            keptUntil: counter.keptUntil, isFixed: terms.isFixed)
+    }
+
+    /// A window's bill under the key's present limits.
     func bill(of window: Window, keptUntil: UInt32 = 0) -> Bill {
         let terms: CounterTerms = window.terms
-        func billed(_ counter: Counter, end: Int64) -> Bill.Window {
-            Bill.Window(
-                start: terms.start(ofWindowEnding: end), end: end, limit: terms.limit(of: counter) ?? -1,
-                plan: terms.plan, granted: counter.granted)
-        }
-        var current: Bill.Window = billed(window.counter, end: window.counter.end)
+        var current: Bill.Window = terms.billed(window.counter, end: window.counter.end)
         current.fromCredits = window.fromCredits
         var bill = Bill(current: current, previous: current, keptUntil: keptUntil, isFixed: terms.isFixed)
         guard let stored = window.stored else { return bill }
         let known: Bill? = storedBill(of: stored, terms.id).flatMap { $0.current.end == stored.end ? $0 : nil }
         if clock.time < stored.end {
             if let known, !stored.isReset { bill.current.start = known.current.start }
-            bill.previous = known?.previous ?? billed(Counter(start: 0, end: 0, limit: terms.limit), end: current.start)
+            bill.previous =
+                known?.previous ?? terms.billed(Counter(start: 0, end: 0, limit: terms.limit), end: current.start)
             // A reset may have brought another calendar, but no two bills overlap.
             if stored.isReset, stored.previousUsed > 0 { bill.current.start = max(current.start, bill.previous.end) }
         } else {
-            bill.previous = known?.current ?? billed(stored, end: stored.end)
+            bill.previous = known?.current ?? terms.billed(stored, end: stored.end)
             if terms.isFixed, clock.time < terms.end(ofWindowAfter: stored.end) { bill.current.start = stored.end }
         }
         return bill
@@ -92,7 +102,8 @@ extension AccountTable {
         guard knowsCalls, var name = keys.name(of: id, at: clock) ?? newName(for: customer) else { return false }
         let plan: StoredPlan? = plans[id]
         if let plan, plan.rule == 0 { store(StoredPlan(plan: plan.plan, rule: rule), as: id) }
-        name.heldUntil = plan != nil || books.terms[id] != nil ? .max : UInt32((blockedUntil(id, at: clock) ?? 0) >> 31)
+        let isHeld: Bool = plan != nil || books.terms[id] != nil || planEnds[id] != nil
+        name.heldUntil = isHeld ? .max : UInt32((blockedUntil(id, at: clock) ?? 0) >> 31)
         (name.usedUntil, name.plan) = (max(name.usedUntil, usedUntil), customer.plan ?? name.plan)
         keys.setName(of: id, to: clock.isPast(name.keptUntil) ? nil : name)
         return true
@@ -121,6 +132,15 @@ extension AccountTable {
                 keys.setCounter(terms.id, of: terms.account, to: ended)
             }
         }
+    }
+}
+
+extension CounterTerms {
+    /// A whole window with this end, under these terms.
+    func billed(_ counter: Counter, end: Int64) -> Bill.Window {
+        Bill.Window(
+            start: start(ofWindowEnding: end), end: end, limit: limit(of: counter) ?? -1, plan: plan,
+            granted: counter.granted)
     }
 }
 

@@ -17,6 +17,12 @@ extension AccountTable {
         for item in request.items {
             let id: BucketID = account(of: item.key.span.bytes, rule: rule)
             var (plan, terms) = drafts[id] ?? (storedPlan(of: id), books.terms(of: id) ?? KeyTerms())
+            var shownKey: String { String(decoding: item.key.prefix(80), as: UTF8.self) }
+            var windowCount: Int {
+                let tier: Int? =
+                    plan.flatMap(policy.index) ?? policy.index(of: self.plan(of: item, in: request, policy))
+                return policy.quotas(of: policy.tiers[tier ?? 0], terms).count { !$0.period.isSliding }
+            }
             switch item.action {
             case .plan(let name): plan = name.map(PlanID.init(name:))
             case .credit where policy.periods.allSatisfy(\.isSliding),
@@ -36,14 +42,15 @@ extension AccountTable {
                 return lacking("with windows per \(period.name)")
             case .used where policy.periods.allSatisfy(\.isSliding):
                 return lacking("with windows whose usage could be set")
-            case .used(_, nil):
-                let tier: Int =
-                    plan.flatMap(policy.index) ?? policy.index(of: self.plan(of: item, in: request, policy)) ?? 0
-                let count: Int = policy.quotas(of: policy.tiers[tier], terms).count { !$0.period.isSliding }
-                guard count != 1 else { break }
-                return
-                    "key '\(String(decoding: item.key.prefix(80), as: UTF8.self))' has \(count) quotas with windows: "
+            case .used(_, nil) where windowCount != 1:
+                return "key '\(shownKey)' has \(windowCount) quotas with windows: "
                     + "name the period of its usage, as in {\"month\":1234} or --used 1234/month"
+            case .newWindow where policy.periods.allSatisfy(\.isSliding): return lacking("with windows to begin")
+            case .refund where policy.periods.allSatisfy(\.isSliding): return lacking("with windows to refund to")
+            case .until(.at(let time)?, _) where time <= clock.time: return KeyRequest.endInThePast
+            case .until(.windowEnd?, _) where windowCount == 0:
+                return
+                    "key '\(shownKey)' has no quota with windows, so 'windowEnd' names no time: give a duration or a time"
             default: break
             }
             terms.apply(item.action, policy)
@@ -78,7 +85,7 @@ extension AccountTable {
 extension KeyTerms {
     fileprivate mutating func apply(_ action: KeyRequest.Action, _ policy: AccountPolicy) {
         switch action {
-        case .credit(let tokens): credits += tokens
+        case .credit(let tokens): credits = max(0, credits + tokens)
         case .setCredits(let tokens): credits = tokens
         case .startDay(let day): startDay = day
         case .timeZone(let zone): timeZone = zone?.withoutOffsets
@@ -94,7 +101,7 @@ extension KeyTerms {
 
 extension Period {
     /// For an error.
-    fileprivate var name: String {
+    var name: String {
         let units: [(name: String, ms: Int64)] = [
             ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
         ]

@@ -11,6 +11,9 @@ struct Bill: Sendable, BitwiseCopyable {
         var fromCredits: Int64 = 0
         /// The part of ``limit`` that was granted.
         var granted: Int64 = 0
+
+        /// False if a request has begun or ended it. No other key has such a window.
+        var hasRoundDates: Bool { start % 1_000_000 == 0 && end % 1_000_000 == 0 }
     }
 
     var current: Window

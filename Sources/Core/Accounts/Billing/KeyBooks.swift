@@ -32,6 +32,13 @@ struct KeyBooks: Sendable {
         bills[id].flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
     }
 
+    /// Keeps a bill until a later time.
+    mutating func extendBill(_ id: BucketID, to time: UInt32, at clock: ClusterClock) {
+        guard var bill = bill(id, at: clock), bill.keptUntil < time else { return }
+        bill.keptUntil = time
+        bills.set(id, to: bill)
+    }
+
     mutating func store(_ own: StoredTerms?, as account: BucketID) {
         allocatedBytes += 96 * ((own?.terms.quotas.count ?? 0) - (terms.set(account, to: own)?.terms.quotas.count ?? 0))
     }

@@ -15,13 +15,15 @@ extension AccountTable {
     /// The maximum number of precedents. Callers choose plans, so their number needs a limit.
     private static let maximumPrecedents: Int = 4_096
 
-    /// Nil unless the request is one call that only takes tokens, and its key has nothing but a cell and a plan.
-    private func usualCase(of request: borrowing AccountRequest) -> Precedent.Case? {
+    /// Nil unless the request is one call that only takes tokens, and its key has nothing but a cell and a plan. Shortly
+    /// before a plan ends, answers have a shorter life.
+    private func usualCase(of request: borrowing AccountRequest, at time: Int64) -> Precedent.Case? {
         let account: BucketID = request.account
         guard case .rule(let rule, let plan) = request.limits, request.terms?.borrower == 0, request.purpose == .take,
             request.count == 1, request.cost > 0, request.want == 0, request.wait == 0,
             !blocks.contains(account), !books.terms.contains(account), overrides.place(of: account) == nil,
-            !rates.hasPledges(of: account), !waitingCalls.contains(account)
+            !rates.hasPledges(of: account), !waitingCalls.contains(account),
+            planEnds.time(of: account) - time >= AccountAnswer.maximumLife + AccountTable.endingMargin
         else { return nil }
         let stored: StoredPlan? = plans[account]
         return stored?.rule ?? rule == rule ? Precedent.Case(rule: rule, requested: plan, stored: stored?.plan) : nil
@@ -29,7 +31,7 @@ extension AccountTable {
 
     /// What a precedent says about a request; nil if the request needs the full ruling.
     func followPrecedent(for request: borrowing AccountRequest, at clock: ClusterClock) -> Followed? {
-        guard let usual = usualCase(of: request), let precedent = precedents[usual],
+        guard let usual = usualCase(of: request, at: clock.time), let precedent = precedents[usual],
             case let known = keys.customers.cells[request.account],
             let before = known ?? newCell(for: request, rule: usual.rule, by: precedent, at: clock),
             before.shape == precedent.shape,
@@ -70,6 +72,7 @@ extension AccountTable {
             keys.customers.replace(followed.after, as: request.account)
         }
         if request.id != nil { remember(request) }
+        if followed.after.used >= followed.precedent.firstShare { giveNotices(to: request.account) }
     }
 
     func answer(to request: borrowing AccountRequest, as followed: Followed) -> AccountAnswer {
@@ -78,14 +81,16 @@ extension AccountTable {
 
     /// Keeps a ruling that was just stored as a precedent, if it can be one.
     mutating func learn(from ruling: Ruling, about request: AccountRequest) {
-        guard let usual = usualCase(of: request), let window = ruling.windows.first, !window.isSpared,
+        guard let usual = usualCase(of: request, at: clock.time), let window = ruling.windows.first, !window.isSpared,
             !mayInherit(usual.rule), let open = keys.customers[request.account]
         else { return }
         let old: Precedent? = precedents[usual]
         let opensKeys: Bool =
             old?.shape == open.cell.shape && old?.opensKeys == true
             || window.stored == nil && usual.stored == nil && !books.bills.contains(window.terms.id)
-        guard let new = Precedent(ruling, leaving: open, of: request.account, opensKeys: opensKeys) else { return }
+        let share: Int? = policies[usual.rule]?.bookkeeping.notifyAt.first
+        guard let new = Precedent(ruling, leaving: open, of: request.account, opensKeys: opensKeys, firstShare: share)
+        else { return }
         if precedents.count >= AccountTable.maximumPrecedents { forgetPrecedents() }
         keys.customers.hold(shape: new.shape)
         if let old = precedents.removeValue(forKey: usual) { keys.customers.letGo(shape: old.shape) }

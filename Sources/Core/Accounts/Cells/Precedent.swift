@@ -24,6 +24,8 @@ final class Precedent: Sendable {
     let keptUntil: UInt32
     /// Whether the call has shown that a new key gets this shape, and shares its bill.
     let opensKeys: Bool
+    /// The usage from which on a call may be due a notice.
+    let firstShare: Int64
     private let answer: AccountAnswer
     private let quota: Int64
     /// It holds before this time. Nearer to the window's end, answers have a shorter life.
@@ -31,7 +33,10 @@ final class Precedent: Sendable {
     private let rate: BucketTerms?
 
     /// Nil unless the ruling has admitted its call under one plain quota of the calendar, and left a usual cell.
-    init?(_ ruling: AccountTable.Ruling, leaving open: CustomerCells.Open, of account: BucketID, opensKeys: Bool) {
+    init?(
+        _ ruling: AccountTable.Ruling, leaving open: CustomerCells.Open, of account: BucketID, opensKeys: Bool,
+        firstShare: Int?
+    ) {
         guard ruling.answer.admitted == 1, ruling.answer.life == AccountAnswer.maximumLife,
             ruling.answer.borrowed == 0, ruling.answer.rate?.dueIn ?? 0 == 0, ruling.windows.count == 1,
             ruling.windows[0].terms.options.isEmpty, ruling.windows[0].terms.id == open.shape.counterID(in: account),
@@ -43,6 +48,8 @@ final class Precedent: Sendable {
         self.opensKeys = opensKeys
         (answer, rate) = (ruling.answer, ruling.answer.rate?.terms)
         quota = min(ruling.answer.windows[0].limit, Int64(UInt32.max))
+        self.firstShare =
+            firstShare.map { AccountTable.tokens(reaching: $0, of: ruling.answer.windows[0].limit) } ?? .max
         until = counter.end - AccountTable.endingMargin - AccountAnswer.maximumLife
     }
 

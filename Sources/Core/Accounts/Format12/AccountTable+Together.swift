@@ -8,6 +8,7 @@ extension AccountTable {
         var answers: [AccountAnswer] = []
         var replaced: [(id: BucketID, account: BucketID, counter: Counter?, bill: Bill?, slide: Slide?)] = []
         var renamed: [(account: BucketID, name: AccountName?)] = []
+        var earlier: [(account: BucketID, kept: KeptWindowTable.Cell?)] = []
         var paid: [(account: BucketID, credits: Int64)] = []
         for operation in operations {
             var answer = AccountAnswer(.withheld)
@@ -20,6 +21,7 @@ extension AccountTable {
                         let counter: Counter? = keys.counter(id, of: request.account)
                         replaced.append((id, request.account, counter, books.bills[id], books.slides[id]))
                     }
+                    earlier.append((request.account, kept[request.account]))
                     // A name that the request brings is for usage that the key had before.
                     if !ruling.bringsName { renamed.append((request.account, keys.storedName(of: request.account))) }
                     if request.cost > 0 { paid.append((request.account, ruling.paid)) }
@@ -39,6 +41,7 @@ extension AccountTable {
             books.bills.set(id, to: bill)
             books.store(slide, as: id)
         }
+        for (account, cell) in earlier.reversed() { kept[account] = cell }
         for (account, name) in renamed.reversed() { keys.setName(of: account, to: name) }
         for (account, credits) in paid { books.addCredits(credits, to: account) }
         if answers.contains(where: \.isRepeat) {

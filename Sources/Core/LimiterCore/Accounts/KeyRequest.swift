@@ -200,6 +200,14 @@ public enum KeyAnswer: Hashable, Sendable {
     /// No result came in time. The changes may still take effect.
     case unknown
 
+    /// Whether this very request has made its changes.
+    package var hasChanged: Bool {
+        switch self {
+        case .done, .refunded(_, isReplayed: false): true
+        default: false
+        }
+    }
+
     /// To a request that is not ``KeyRequest/isOfFormat11``, while nodes of that format remain.
     public static let notUpgraded: KeyAnswer = .unavailable(
         "some nodes run an earlier version, which has no ids, terms, credits or lists of keys: upgrade them")

@@ -9,6 +9,7 @@ package struct Deadlines: Sendable {
     package init() {}
 
     package var count: Int { heap.count }
+    package var earliest: ClockTime? { heap.first?.deadline }
 
     package mutating func removeAll() { heap.clear() }
 

@@ -1,0 +1,82 @@
+import MillraceBasics
+import MillraceLimiterCore
+
+/// The plans that end by themselves, by their keys' accounts.
+struct PlanEnds: Sendable {
+    struct Entry: Sendable {
+        var end: PlanEnd
+        var rule: UInt64
+        /// Whether it was given as a duration. Then it keeps the time that it has left when an operator sets the clock.
+        var isDuration: Bool
+    }
+
+    private var entries: ShardedTable<Entry> = ShardedTable()
+    /// The first words of the accounts, by time. It may have ends that were replaced since, and replicas differ in those.
+    private var deadlines = Deadlines()
+
+    var count: Int { entries.count }
+    /// No plan ends before this time; nil if none does.
+    var earliest: Int64? { count > 0 ? deadlines.earliest?.ns : nil }
+
+    subscript(account: BucketID) -> Entry? { entries[account] }
+
+    /// When a key's plan ends; `.max` if it does not.
+    @inline(__always)
+    func time(of account: BucketID) -> Int64 { count > 0 ? entries[account]?.end.until ?? .max : .max }
+
+    mutating func set(_ entry: Entry?, of account: BucketID) {
+        guard entry != nil || count > 0 else { return }
+        entries.set(account, to: entry)
+        if let entry { deadlines.insert(account.high, at: ClockTime(ns: entry.end.until)) }
+        guard deadlines.count > 2 * count + 64 else { return }
+        deadlines = Deadlines()
+        entries.forEach { deadlines.insert($0.high, at: ClockTime(ns: $1.end.until)) }
+    }
+
+    /// The account whose plan has ended first; nil if none has by `now`. The caller must remove its entry.
+    mutating func takeDue(at now: Int64) -> BucketID? {
+        while let time = earliest, let high = deadlines.takeDue(at: ClockTime(ns: now)) {
+            var due: BucketID?
+            _ = entries.scan(after: high == 0 ? nil : BucketID(high: high - 1, low: .max)) { account, entry in
+                if account.high == high, entry.end.until == time { due = account }
+                return due == nil && account.high == high
+            }
+            if let due { return due }
+        }
+        return nil
+    }
+
+    mutating func forget(rules: Set<UInt64>) {
+        let old: ShardedTable<Entry> = entries
+        old.forEach { account, entry in if rules.contains(entry.rule) { set(nil, of: account) } }
+    }
+
+    /// Follows a step of the clock.
+    mutating func move(by step: Int64) {
+        let old: ShardedTable<Entry> = entries
+        old.forEach { account, known in
+            var entry: Entry = known
+            entry.end.until = known.end.until.moved(by: step)
+            if known.isDuration { set(entry, of: account) }
+        }
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(entries, where: { _ in true }) { writer, entry in
+            writer.write(entry.end.until)
+            writer.write(entry.end.then ?? "")
+            writer.write(entry.rule)
+            writer.write(entry.isDuration)
+        }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(bytesEach: 37, for: &entries)) {
+            let account: BucketID = try reader.readBucketID()
+            let end = try PlanEnd(until: reader.readTime(), then: reader.readName())
+            try set(Entry(end: end, rule: reader.read(), isDuration: reader.readBool()), of: account)
+        }
+    }
+}

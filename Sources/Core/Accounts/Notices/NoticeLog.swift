@@ -1,0 +1,131 @@
+import MillraceBasics
+import MillraceLimiterCore
+
+/// The last notices, and what each open window has been told.
+struct NoticeLog: Sendable {
+    /// The highest share that a window has had a notice for.
+    private struct Told: Sendable {
+        var percent: Int
+        var end: Int64
+        /// Whether the window keeps its dates when an operator sets the clock.
+        var isFixed: Bool
+    }
+
+    /// Oldest first, and numbered from 1. The numbers of erased keys are missing.
+    private var entries: ArraySlice<(number: UInt64, notice: Notice)> = []
+    /// The number of the last notice.
+    private(set) var count: UInt64 = 0
+    /// The number of the last one that has gone for lack of room, and of the last one before a backup was restored.
+    private var lastDropped: UInt64 = 0
+    private var lastRestored: UInt64 = 0
+    private var keyBytes: Int = 0
+    /// By the counters.
+    private var told: ShardedTable<Told> = ShardedTable()
+    /// The keys that have reached a share if their open loans are spent.
+    var awaited: Set<BucketID> = []
+
+    /// Its part of the budget.
+    var places: Int { entries.count + (told.count + awaited.count) / 2 + 2 * keyBytes / AccountTable.bytesPerPlace }
+    /// About the size of its encoding, and rather more.
+    var expectedBytes: Int { 64 * entries.count + keyBytes + 32 * told.count }
+
+    /// The highest share that the open window with this end has had a notice for; 0 if it has had none.
+    func share(toldOf counter: BucketID, ending end: Int64) -> Int {
+        told[counter].flatMap { $0.end == end ? $0.percent : nil } ?? 0
+    }
+
+    mutating func add(_ notice: Notice, of counter: BucketID, isFixed: Bool) {
+        told.set(counter, to: Told(percent: notice.percent, end: notice.end, isFixed: isFixed))
+        count &+= 1
+        entries.append((count, notice))
+        keyBytes += notice.key.count
+        guard entries.count > Notice.maximumCount else { return }
+        let oldest: (number: UInt64, notice: Notice) = entries.removeFirst()
+        (lastDropped, keyBytes) = (oldest.number, keyBytes - oldest.notice.key.count)
+    }
+
+    /// Lets a counter's next window have its notices, even if it has the same end.
+    mutating func forgetShares(of counter: BucketID) { if told.contains(counter) { told.set(counter, to: nil) } }
+
+    mutating func forget(_ key: [UInt8], ofRule rule: String) {
+        let before: Int = entries.count
+        entries.removeAll { $0.notice.key == key && $0.notice.rule == rule }
+        keyBytes -= (before - entries.count) * key.count
+    }
+
+    /// Notes that the notices go to a new cluster. The old one may give others the same numbers.
+    mutating func beginCluster() { lastRestored = count }
+
+    /// See ``NoticePage``. A cursor may be ahead of this replica.
+    func page(after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, isWanted: (String) -> Bool) -> NoticePage {
+        let isForeign: Bool = cursor != nil && cursor?.cluster != cluster
+        let last: UInt64 = isForeign ? lastRestored : cursor?.count ?? lastDropped
+        var page = NoticePage(next: Notice.Cursor(cluster: cluster, count: max(last, count)))
+        page.missed = isForeign || last < lastDropped
+        // Numbers rise by at least one, so no earlier entry can be new.
+        let news = Int(clamping: count - min(count, last))
+        for (number, notice) in entries.suffix(news) where number > last && isWanted(notice.rule) {
+            guard page.notices.count < top else {
+                page.next = Notice.Cursor(cluster: cluster, count: number - 1)
+                break
+            }
+            page.notices.append(
+                NoticePage.Entry(notice: notice, cursor: Notice.Cursor(cluster: cluster, count: number)))
+        }
+        return page
+    }
+
+    mutating func sweep(_ steps: Int, at clock: ClusterClock) {
+        told.sweep(steps, where: { $0.end <= clock.time }) { _ in }
+    }
+
+    /// Follows a step of the clock, as the counters do.
+    mutating func move(by step: Int64, from clock: ClusterClock) {
+        let old: ShardedTable<Told> = told
+        old.forEach { counter, known in
+            let end: Int64 = known.isFixed ? known.end : known.end.moved(by: step)
+            let moved = Told(percent: known.percent, end: end, isFixed: known.isFixed)
+            told.set(counter, to: known.end > clock.time ? moved : nil)
+        }
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+        for number in [count, lastDropped, lastRestored] { writer.write(number) }
+        writer.write(each: Array(entries)) { writer, entry in
+            writer.write(entry.number)
+            writer.write(entry.notice.rule)
+            writer.write(counted: entry.notice.key)
+            writer.write(plain: entry.notice.period)
+            for number in [entry.notice.end, Int64(entry.notice.percent), entry.notice.at] {
+                writer.write(varying: number)
+            }
+        }
+        writer.write(told, where: { $0.end > clock.time }) { writer, told in
+            writer.write(varying: Int64(told.percent))
+            writer.write(told.end)
+            writer.write(told.isFixed)
+        }
+        writer.write(each: awaited.sorted()) { $0.write($1) }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        (count, lastDropped, lastRestored) = try (reader.read(), reader.read(), reader.read())
+        let highest = Int64(Bookkeeping.percentages.upperBound)
+        for _ in 0..<(try reader.readCount(limit: Notice.maximumCount, bytesEach: 20)) {
+            let number: UInt64 = try reader.read()
+            let notice = try Notice(
+                rule: reader.readString(limit: Rule.maximumNameLength),
+                key: Array(reader.readCounted(limit: Rule.maximumKeyBytes)), period: reader.readPlainPeriod(),
+                end: reader.readVarying(), percent: Int(reader.readVarying(upTo: highest)), at: reader.readVarying())
+            entries.append((number, notice))
+            keyBytes += notice.key.count
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 26, for: &told)) {
+            let (counter, percent): (BucketID, Int64) = try (reader.readBucketID(), reader.readVarying(upTo: highest))
+            try told.set(counter, to: Told(percent: Int(percent), end: reader.readTime(), isFixed: reader.readBool()))
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 16)) { awaited.insert(try reader.readBucketID()) }
+    }
+}
