@@ -8,8 +8,8 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
     case read
     /// `rules:PREFIX`: change the rules whose names begin with the prefix. An empty prefix means all rules.
     case rules(prefix: String)
-    /// `keys:PREFIX`: show, reset and block the keys of the rules whose names begin with the prefix, store their plans,
-    /// and grant them tokens. An empty prefix means all rules.
+    /// `keys:PREFIX`: show, change, refund and erase the keys of the rules whose names begin with the prefix, and read
+    /// their usage and notices. An empty prefix means all rules.
     case keys(prefix: String)
     /// `admin`: everything.
     case admin

@@ -156,6 +156,11 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                 "Idempotency keys are forgotten after only \(minutes) minutes, so a later repeat counts again. "
                     + "Give the nodes more memory for keys, or lower 'rememberIdsFor'.")
         }
+        if let time = status.windowsMissingUntil {
+            problems.append(
+                "Past usage is dropped early, so exports may lack windows that ended up to \(time). "
+                    + "Give the nodes more memory for keys, or lower 'keepWindows'.")
+        }
         return problems + (memoryProblem(of: status.members).map { [$0] } ?? [])
     }
 

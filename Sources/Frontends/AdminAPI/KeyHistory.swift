@@ -15,11 +15,14 @@ package struct KeyHistory: Codable, Equatable, Sendable {
         package var rule: String
         /// `\xff` stands for one byte.
         package var key: String
-        /// `reset`, `block`, `unblock`, `plan`, `removePlan`, `grant`, `credit`, `startDay`, `timeZone`, `quota` or
-        /// `used`. Later versions may add more.
+        /// `reset`, `block`, `unblock`, `plan`, `removePlan`, `until`, `removeUntil`, `newWindow`, `grant`, `credit`,
+        /// `setCredits`, `refund`, `startDay`, `timeZone`, `quota`, `used` or `delete`. Later versions may add more.
         package var action: String = ""
         package var blockFor: String?
+        /// The plan that was stored, or the plan that follows at ``until``.
         package var plan: String?
+        /// The planned end as the request named it: a duration, a time, or `windowEnd`.
+        package var until: String?
         package var tokens: Int64?
         /// The new terms. They are nil if the action has removed them.
         package var startDay: Int?

@@ -6,10 +6,13 @@ package struct KeyList: Codable, Equatable, Sendable {
     @Nullable package var next: String?
     /// True if the rule has accounts without a name, which no page has.
     package var incomplete: Bool?
+    /// Set if more usage was asked for than is kept: windows that ended up to this time may be missing.
+    package var missingUntil: String?
 
     /// Header fields that say the same, since a table cannot. The progress goes from 0 to 1.
     package static let nextField: String = "Millrace-Next"
     package static let incompleteField: String = "Millrace-Incomplete"
+    package static let missingField: String = "Millrace-Missing-Until"
     package static let progressField: String = "Millrace-Progress"
 
     package init(next: String?, isIncomplete: Bool) {

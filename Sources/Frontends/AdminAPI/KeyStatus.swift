@@ -6,6 +6,9 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     @Nullable package var plan: String?
     /// Whether that plan is stored for the key.
     package var planStored: Bool = false
+    /// When its plan ends, and the plan that follows. Both are nil unless an end is planned.
+    package var until: String?
+    package var then: String?
     @Nullable package var blockedUntil: String?
     /// The tokens that a request could take now; nil if there is no limit.
     @Nullable package var remaining: Int64?
@@ -23,8 +26,11 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     /// Whether it has no usage, stored plan, block or terms, like a key that was mistyped.
     package var isBlank: Bool {
         !planStored && blockedUntil == nil && limits.allSatisfy { $0.used == 0 && ($0.previousUsed ?? 0) == 0 }
-            && (credits ?? 0) == 0 && startDay == nil && timeZone == nil && quota == nil
+            && (credits ?? 0) == 0 && startDay == nil && timeZone == nil && quota == nil && until == nil
     }
+
+    /// The highest ``Limit/usedPercent`` of its quotas.
+    package var usedPercent: Int64? { limits.compactMap(\.usedPercent).max() }
 
     package init(limits: [Limit]) {
         (_plan, _blockedUntil) = (Nullable(wrappedValue: nil), Nullable(wrappedValue: nil))
@@ -41,6 +47,8 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         /// The burst, or the quota's tokens with what was granted, and with `fromCredits` and `credits`.
         package var limit: Int64
         package var used: Int64
+        /// `used` as a share of a quota and its grants, without credits, rounded down. Nil for a rate or a quota of 0.
+        package var usedPercent: Int64?
         package var remaining: Int64
         /// When the window ends or the bucket is full; nil if no window is open, or if it is full now.
         @Nullable package var resetsAt: String?

@@ -2,6 +2,8 @@
 package struct PlanList: Codable, Equatable, Sendable {
     /// The rule's own limits, then its plans.
     package var plans: [Entry]
+    /// `day` if the rule also counts each day.
+    package var usageBy: String?
 
     package init(plans: [Entry]) { self.plans = plans }
 

@@ -1,6 +1,6 @@
 import MillraceLimiterCore
 
-/// Writes quotas, plans and lock-outs.
+/// Writes quotas, plans, lock-outs and what is kept of the usage.
 extension RuleFile {
     static func accountFields(of rule: Rule) -> [(name: String, json: String)] {
         var fields: [(name: String, json: String)] = []
@@ -10,6 +10,9 @@ extension RuleFile {
         }
         if let header = rule.planHeader { fields.append(("planFrom", "{\"header\":\(quoted(header))}")) }
         if let time = rule.blockFor { fields.append(("blockFor", quoted(DurationText.render(time)))) }
+        if let count = rule.bookkeeping.keepWindows { fields.append(("keepWindows", String(count))) }
+        if let unit = rule.bookkeeping.usageBy { fields.append(("usageBy", quoted(unit.name))) }
+        if !rule.shares.isEmpty { fields.append(("notifyAt", "[\(rule.shares.map(quoted).joined(separator: ","))]")) }
         if let life = rule.unusualLifeOfIds { fields.append(("rememberIdsFor", quoted(life))) }
         if rule.countedBy != .either { fields.append(("countedBy", quoted(rule.countedBy.name))) }
         return fields
@@ -49,6 +52,9 @@ extension RuleFile {
         }
         if let header = rule.planHeader { text += "    planFrom: {header: \(quoted(header))}\n" }
         if let time = rule.blockFor { text += "    blockFor: \(DurationText.render(time))\n" }
+        if let count = rule.bookkeeping.keepWindows { text += "    keepWindows: \(count)\n" }
+        if let unit = rule.bookkeeping.usageBy { text += "    usageBy: \(unit.name)\n" }
+        if !rule.shares.isEmpty { text += "    notifyAt: [\(rule.shares.joined(separator: ", "))]\n" }
         if let life = rule.unusualLifeOfIds { text += "    rememberIdsFor: \(life)\n" }
         if rule.countedBy != .either { text += "    countedBy: \(rule.countedBy.name)\n" }
     }
@@ -86,6 +92,8 @@ extension RuleFile {
 }
 
 extension Rule {
+    fileprivate var shares: [String] { bookkeeping.notifyAt.map { "\($0)%" } }
+
     fileprivate var unusualLifeOfIds: String? {
         rememberIdsFor == IdempotencyKey.defaultLife ? nil : DurationText.render(rememberIdsFor)
     }

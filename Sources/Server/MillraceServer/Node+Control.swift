@@ -31,14 +31,26 @@ extension Node: NodeControl {
 
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
+    public func notices(from start: NoticeStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool)
+        async -> NoticePage?
+    {
+        try? await driver.withRuntime { runtime, _ in
+            switch start {
+            case .oldest: runtime.notices(after: nil, top: top, ofRules: isWanted)
+            case .now: runtime.endOfNotices.map(NoticePage.init(next:))
+            case .after(let cursor): runtime.notices(after: cursor, top: top, ofRules: isWanted)
+            }
+        }
+    }
+
     public func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? {
         try? await driver.withRuntime { runtime, _ in runtime.keyCount(onPlan: plan, ofRule: rule) }
     }
 
     public func clusterStatus() async -> ClusterStatus {
         guard
-            let (view, offset, idsKeptFor) = try? await driver.withRuntime({ runtime, _ in
-                (runtime.view, runtime.clockOffset, runtime.accountFigures.idsKeptFor)
+            let (view, offset, accounts) = try? await driver.withRuntime({ runtime, _ in
+                (runtime.view, runtime.clockOffset, runtime.accountFigures)
             }),
             let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })
         else { return stoppedStatus }
@@ -46,7 +58,8 @@ extension Node: NodeControl {
             node: Int(options.node), incarnation: incarnation, version: Node.version, health: notReadyReason ?? "ok")
         status.leader = view.raft.leader.map { Int($0.rawValue) }
         status.term = view.raft.term
-        status.idsKeptForMinutes = idsKeptFor.map { $0 / 60_000_000_000 }
+        status.idsKeptForMinutes = accounts.idsKeptFor.map { $0 / 60_000_000_000 }
+        status.windowsMissingUntil = accounts.windowsMissingUntil.map(TimeText.render)
         var abstaining: [Int] = []
         for member in memberList(view, connected: Set(connected)).members {
             let id = NodeID(UInt32(member.id))

@@ -26,7 +26,7 @@ struct Millrace: AsyncParsableCommand {
         version: Node.version,
         subcommands: [
             Dev.self, Serve.self, StatusCommand.self, TopCommand.self, RecordCommand.self, RulesCommand.self,
-            KeyCommand.self, UsageCommand.self, MemberCommand.self, ClockCommand.self,
+            KeyCommand.self, UsageCommand.self, NoticesCommand.self, MemberCommand.self, ClockCommand.self,
             BackupCommand.self,
             RestoreCommand.self, LogCommand.self,
             Check.self,

@@ -17,6 +17,7 @@ struct UnknownCommand: CustomStringConvertible {
         "remove": ["delete"], "delete": ["remove"], "create": ["apply", "new", "add"], "add": ["apply", "new"],
         "set": ["apply"], "update": ["apply"], "generate": ["new"], "start": ["serve"], "run": ["serve"],
         "validate": ["check"], "lint": ["check"], "health": ["status"], "undo": ["rollback"], "nodes": ["member"],
+        "erase": ["delete"], "forget": ["delete"],
     ]
 
     /// Nil if the arguments name a command, or leave the question to the parser.

@@ -3,7 +3,6 @@ import MillraceAccessTokens
 import MillraceAdminAPI
 import MillraceBasics
 import MillraceLimiterCore
-import MillraceRuleFiles
 import Synchronization
 import TestSupport
 import Testing
@@ -35,9 +34,9 @@ import Testing
                     == #"{"blockedUntil":null,"credits":0,"limits":["#
                     + #"{"kind":"rate","limit":200,"remaining":200,"resetAfterMs":0,"resetsAt":null,"used":0},"#
                     + #"{"kind":"quota","limit":100,"per":"month","previousUsed":7,"remaining":97,"#
-                    + #""resetAfterMs":3600000,"resetsAt":"2027-01-01T00:00:00Z","used":3},"#
+                    + #""resetAfterMs":3600000,"resetsAt":"2027-01-01T00:00:00Z","used":3,"usedPercent":3},"#
                     + #"{"kind":"quota","limit":500,"per":"15m","previousUsed":0,"remaining":500,"resetAfterMs":0,"#
-                    + #""resetsAt":null,"used":0}],"plan":"pro","planStored":true,"remaining":97}"#)
+                    + #""resetsAt":null,"used":0,"usedPercent":0}],"plan":"pro","planStored":true,"remaining":97}"#)
         }
         let blocked = KeyStatus(KeyState(blockedUntil: Self.newYear + 1, limits: []))
         #expect(blocked.blockedUntil == "2027-01-01T00:00:01Z" && blocked.remaining == 0)
@@ -56,6 +55,17 @@ import Testing
                 ("PUT", "", #"{"blockFor":null,"plan":null}"#, [.plan(nil), .block(nil)]),
                 ("POST", "/grant", #"{"lasting":true,"tokens":5}"#, [.credit(5)]),
                 ("PUT", "", #"{"credits":0}"#, [.setCredits(0)]),
+                ("POST", "/grant", #"{"tokens":-30,"lasting":true}"#, [.credit(-30)]), ("DELETE", "", "", [.erase]),
+                (
+                    "PUT", "", #"{"then":"free","until":"1h","plan":"trial"}"#,
+                    [.plan("trial"), .until(.after(Self.hour), then: "free")]
+                ),
+                ("PUT", "", #"{"until":"2027-01-01","then":null}"#, [.until(.at(Self.newYear), then: nil)]),
+                ("PUT", "", #"{"until":null,"newWindow":false}"#, [.until(nil, then: nil)]),
+                (
+                    "PUT", "", #"{"used":1,"until":"windowEnd","newWindow":true,"startDay":20}"#,
+                    [.startDay(20), .newWindow, .until(.windowEnd, then: nil), .used(1, per: nil)]
+                ),
                 (
                     "PUT", "", #"{"used":{"day":3},"quota":"0/day","timeZone":"UTC","startDay":17}"#,
                     [
@@ -104,7 +114,20 @@ import Testing
                 ("PUT", "/k", #"{"blockFor":"99999999999999999999999999999999999999999d"}"#, 422, "to 36 years"),
                 ("PUT", "/k", #"{"plan":"Pro Plus"}"#, 422, "no plan 'Pro Plus'"),
                 ("POST", "/k/grant", #"{"tokens":0}"#, 422, "a grant must have"),
-                ("POST", "/k/grant", #"{"tokens":-1}"#, 400, "negative"), ("GET", "/", "", 400, "0 bytes"),
+                ("POST", "/k/grant", #"{"tokens":-1}"#, 422, "only credits can be taken back"),
+                ("POST", "/k/grant", #"{"tokens":-2000000000000000000,"lasting":true}"#, 422, "must have 1 to"),
+                ("PUT", "/k", #"{"plan":"a","then":null}"#, 422, "'then' needs 'until'"),
+                ("PUT", "/k", #"{"until":null,"then":"a"}"#, 422, "'then' needs 'until'"),
+                ("PUT", "/k", #"{"until":"2027-02-30"}"#, 422, "expected a duration such as 14d"),
+                ("PUT", "/k", #"{"until":"1969-01-01"}"#, 422, "past"),
+                ("PUT", "/k", #"{"until":"9999-12-31"}"#, 422, "before the year 2116"),
+                ("PUT", "/k", #"{"until":"0s"}"#, 422, "from 1 ms"), ("PUT", "/k", #"{"until":14}"#, 400, "'until'"),
+                ("PUT", "/k", #"{"newWindow":false}"#, 422, "changes nothing"),
+                ("GET", "?above=1001%25", "", 422, "from 0% to 1000%"), ("GET", "?above=0.8", "", 422, "such as 80%"),
+                ("GET", "?sort=name", "", 400, "used or percent"), ("GET", "?since=2027-01-01", "", 400, "unknown"),
+                ("GET", "/k/usage?since=January", "", 400, "such as 2027-01-01"), ("GET", "//usage", "", 400, "0 bytes"),
+                ("GET", "/k/usage?top=1", "", 400, "only 'since', 'per' and 'format'"),
+                ("GET", "/", "", 400, "0 bytes"),
                 ("GET", "/" + String(repeating: "k", count: 4_097), "", 400, "4097 bytes"),
                 ("GET", "/%f", "", 400, "percent-encoded"), ("GET", "/k?top=1", "", 400, "unknown parameter"),
                 ("GET", "/k/reset", "", 405, "POST"), ("PUT", "", #"{"keys":{}}"#, 422, "1 to 20000"),
@@ -154,34 +177,6 @@ import Testing
         }
     }
 
-    @Test func anExportCanHaveOnePeriod() async throws {
-        let rules: [Rule] = try RuleFile.parse(
-            "rules: [{name: shop, quota: [10/day, 5/2h], plans: {pro: {quota: 1000/month}}}]", file: "r")
-        let (day, month): (WindowUsage, WindowUsage) = (
-            WindowUsage(period: .calendar(.day), start: 0, end: 1, used: 7),
-            WindowUsage(period: .calendar(.month), start: 0, end: 1, used: 1_500)
-        )
-        try await Bench.run { (bench) async throws in
-            _ = try await bench.control.apply(rules, by: "test")
-            var page = KeyPage()
-            page.keys = [[day, month], [day]].map { .init(key: [0x61], state: KeyState(limits: []), usage: $0) }
-            bench.control.state.withLock { $0.keyAnswer = .listed(page) }
-            for (query, used): (String, [Int64]) in [
-                ("", [7, 1_500, 7]), ("?per=month", [1_500]), ("?per=Daily", [7, 7]), ("?per=120m", []),
-            ] {
-                let body: String = try await bench.call("GET", "/v1/rules/shop/usage" + query).body
-                #expect(try JSONDecoder().decode(KeyList.self, from: Data(body.utf8)).usage?.map(\.used) == used)
-            }
-            for (path, status, text): (String, Int, String) in [
-                ("shop/usage?per=week", 422, "its periods: 2h, day, month"), ("shop/usage?per=", 400, "such as month"),
-                ("api/usage?per=day", 422, "give the rule a quota"), ("shop/keys?per=day", 400, "unknown parameter"),
-            ] {
-                let answer: Answer = try await bench.call("GET", "/v1/rules/" + path)
-                #expect(answer.status == status && answer.body.contains(text), "\(answer)")
-            }
-        }
-    }
-
     @Test func theLargestRequestFitsIntoABody() throws {
         let around: Int = #""":{"plan":""},"#.utf8.count + Rule.maximumNameLength
         #expect(6 * KeyRequest.maximumKeyBytes + KeyRequest.maximumItems * around + 16 <= KeyBody.maximumBytes)
@@ -209,7 +204,7 @@ import Testing
                 ("read", 200), ("decide", 200), ("keys:ap", 200), ("keys:slow", 403), ("rules:", 403),
             ] {
                 #expect(try await get("/v1/rules/api/keys/k", token).status == status, "\(token)")
-                for list in ["keys", "usage", "plans"] {
+                for list in ["keys", "usage", "plans", "keys/k/usage"] {
                     let isRefused: Bool = try await get("/v1/rules/api/" + list, token).status == 403
                     #expect(isRefused == (status == 403 || token == "decide"), "\(list), \(token)")
                 }

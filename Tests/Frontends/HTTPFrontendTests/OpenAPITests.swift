@@ -76,6 +76,10 @@ import Testing
             ("Rule/properties/plans/maxProperties", Plan.maximumCount), ("Quotas/maxItems", Quota.maximumPeriods),
             ("KeyChanges/properties/keys/maxProperties", KeyRequest.maximumItems),
             ("Grant/properties/tokens/maximum", Int(Quota.maximumTokens)),
+            ("Refund/properties/cost/maximum", Int(Quota.maximumTokens)),
+            ("Rule/properties/keepWindows/maximum", Bookkeeping.maximumWindows),
+            ("Rule/properties/notifyAt/maxItems", Bookkeeping.maximumShares),
+            ("Notice/properties/percent/maximum", Bookkeeping.percentages.upperBound),
             ("RuleFile/properties/rules/maxItems", RuleDirectory.maximumRules),
         ]
         for (path, value) in expected {

@@ -25,6 +25,7 @@ import Testing
         ("PUT", "/v1/rules/api-a/keys/k", "", "keys:api-a"), ("PUT", "/v1/rules/api-a/keys", "", "keys:api-a"),
         ("POST", "/v1/rules/api-a/keys/k/reset", "", "keys:api-a"),
         ("POST", "/v1/rules/api-a/keys/k/grant", "", "keys:api-a"),
+        ("DELETE", "/v1/rules/api-a/keys/k", "", "keys:api-a"), ("POST", "/v1/refund", "", "keys:"),
         ("POST", "/v1/rules/%22%0D%0A/keys/k/reset", "", "keys:"),
     ]
 

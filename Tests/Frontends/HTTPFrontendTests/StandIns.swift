@@ -30,6 +30,12 @@ final class ScriptedControl: NodeControl {
         var keyRequests: [(request: KeyRequest, author: String)] = []
         var keyAnswer: KeyAnswer = .done(KeyState(limits: []))
         var keyChanges: [PastKeyChange] = []
+        /// If there are any, they answer lists in place of ``keyAnswer``.
+        var keys: [KeyPage.Entry] = []
+        var notices: [Notice] = []
+        /// How many of them count as dropped.
+        var droppedNotices: Int = 0
+        var looksForNotices: Int = 0
     }
 
     let state = Mutex(State())
@@ -177,9 +183,39 @@ final class ScriptedControl: NodeControl {
     func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {
         let answer: KeyAnswer = state.withLock { state in
             state.keyRequests.append((request, author))
-            return state.rules.contains { $0.rule.name == request.rule } ? state.keyAnswer : .noSuchRule
+            guard state.rules.contains(where: { $0.rule.name == request.rule }) else { return .noSuchRule }
+            guard let query = request.query, !state.keys.isEmpty else { return state.keyAnswer }
+            var page = KeyPage()
+            let part: ArraySlice<KeyPage.Entry> = state.keys[Int(query.after?.last.low ?? 0)...].prefix(query.top)
+            page.keys = Array(part)
+            if part.endIndex < state.keys.count {
+                page.next = KeyQuery.Cursor(after: BucketID(high: 0, low: UInt64(part.endIndex)))
+            }
+            return .listed(page)
         }
         reply(answer)
+    }
+
+    func notices(from start: NoticeStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool) async
+        -> NoticePage?
+    {
+        func cursor(_ count: Int) -> Notice.Cursor { Notice.Cursor(cluster: 1, count: UInt64(count)) }
+        return state.withLock { state in
+            state.looksForNotices += 1
+            let first: Int =
+                switch start {
+                case .oldest: state.droppedNotices
+                case .now: state.notices.count
+                case .after(let cursor): Int(cursor.count)
+                }
+            let places: [Int] = state.notices.indices.filter {
+                $0 >= max(first, state.droppedNotices) && isWanted(state.notices[$0].rule)
+            }
+            var page = NoticePage(next: cursor(places.count > top ? places[top] : state.notices.count))
+            page.notices = places.prefix(top).map { NoticePage.Entry(notice: state.notices[$0], cursor: cursor($0 + 1)) }
+            page.missed = first < state.droppedNotices
+            return page
+        }
     }
 
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }

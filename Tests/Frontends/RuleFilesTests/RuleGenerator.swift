@@ -46,9 +46,13 @@ extension SplitMix64 {
             return try! Plan(
                 name: name, limit: bool() ? limit() : nil, quotas: bool() ? quotas() : nil, addresses: addresses)
         }
-        return try! Rule(name: name, limit: bool() ? limit() : .unlimited).with(
+        let rule: Rule = try! Rule(name: name, limit: bool() ? limit() : .unlimited).with(
             quotas: quotas(), plans: plans, blockFor: bool() ? within(Rule.blockTimes) : nil,
             planHeader: plans.isEmpty || bool() ? nil : pick(["X-Plan", "null", "#"]))
+        guard !rule.quotas.isEmpty else { return rule }
+        return try! rule.keeping(
+            Bookkeeping(
+                keepWindows: pick([nil, 1, 400]), usageBy: pick([nil, .day]), notifyAt: pick([[], [80], [1, 1_000]])))
     }
 
     mutating func quotas() -> [Quota] {

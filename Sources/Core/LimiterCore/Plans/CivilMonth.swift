@@ -1,5 +1,5 @@
 /// Arithmetic of the Gregorian calendar. Months count from January of the year 0, and days from 1 January 1970.
-enum CivilMonth {
+package enum CivilMonth {
     /// The month that contains a day.
     static func containing(day: Int64) -> Int64 {
         // 400 years have 4,800 months and 146,097 days, so the estimate is off by one month at most.
@@ -9,7 +9,7 @@ enum CivilMonth {
     }
 
     /// The day with this number in a month, or the month's last day if it has fewer.
-    static func day(_ number: Int64, of month: Int64) -> Int64 {
+    package static func day(_ number: Int64, of month: Int64) -> Int64 {
         min(firstDay(of: month) + number, number > 28 ? firstDay(of: month + 1) : .max) - 1
     }
 

@@ -57,6 +57,11 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// The last changes of keys that this node knows, newest first. They may be outdated, like ``rules()``.
     func keyChanges() async -> [PastKeyChange]
 
+    /// Up to `top` notices of the rules that `isWanted`; nil if the node is stopping. They may be outdated, like
+    /// ``rules()``.
+    func notices(from start: NoticeStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool) async
+        -> NoticePage?
+
     /// How many keys have this plan stored; nil if the node is stopping. It may be outdated, like ``rules()``.
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int?
 
@@ -95,6 +100,15 @@ public protocol NodeControl: SlotHandler, KeyHandler {
 
     /// The metrics of the node in Prometheus' text format.
     func metricsText() async -> String
+}
+
+/// Where a reader of notices begins.
+public enum NoticeStart: Equatable, Sendable {
+    /// At the oldest notice that is kept.
+    case oldest
+    /// Behind the newest notice.
+    case now
+    case after(Notice.Cursor)
 }
 
 /// Whether a node can decide requests.

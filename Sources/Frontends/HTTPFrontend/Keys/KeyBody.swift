@@ -16,21 +16,45 @@ enum KeyBody {
         return actions
     }
 
-    /// `{"tokens":500}`, with `"lasting":true` for credits.
+    /// `{"tokens":500}`, with `"lasting":true` for credits. Only credits can be negative.
     static func grant(_ body: Span<UInt8>) throws(ScanError) -> KeyRequest.Action {
         var json = JSONScanner()
         var (tokens, isLasting): (Int64?, Bool) = (nil, false)
         try object(&json, body, fields: ["tokens", "lasting"]) {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
             if name == "tokens" {
-                tokens = try json.integer(body, field: "tokens")
+                tokens = try json.integer(body, field: "tokens", mayBeNegative: true)
             } else {
                 isLasting = try json.boolean(body, field: "lasting")
             }
         }
         try end(&json, body)
         guard let tokens else { throw ScanError(offset: json.offset, message: "the field 'tokens' is missing") }
+        guard tokens >= 0 || isLasting else {
+            throw ScanError(
+                offset: json.offset, message: #"only credits can be taken back: add "lasting":true"#, isOfMeaning: true)
+        }
         return isLasting ? .credit(tokens) : .grant(tokens)
+    }
+
+    /// `{"rule":"api","key":"ann","cost":5}`, perhaps with a plan.
+    static func refund(_ body: Span<UInt8>) throws(ScanError) -> KeyRequest {
+        var json = JSONScanner()
+        var (rule, key, plan, cost): (String?, [UInt8]?, String?, Int64) = (nil, nil, nil, 1)
+        try object(&json, body, fields: ["rule", "key", "cost", "plan"]) {
+            (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
+            switch name {
+            case "rule": rule = try json.string(body, field: "rule").string(in: body)
+            case "key": key = try json.string(body, field: "key").bytes(in: body)
+            case "cost": cost = try json.integer(body, field: "cost")
+            default: plan = try Self.plan(&json, body, field: "plan")
+            }
+        }
+        try end(&json, body)
+        guard let rule, let key else {
+            throw ScanError(offset: json.offset, message: "the field '\(rule == nil ? "rule" : "key")' is missing")
+        }
+        return KeyRequest(rule: rule, key: key, action: .refund(cost), plan: plan)
     }
 
     /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. `keys` is their number.
@@ -65,18 +89,47 @@ enum KeyBody {
     }
 
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
-    private static let fields: [String] = ["plan", "startDay", "timeZone", "quota", "used", "credits", "blockFor"]
+    private static let fields: [String] = [
+        "plan", "startDay", "timeZone", "quota", "newWindow", "until", "then", "used", "credits", "blockFor",
+    ]
 
     /// `zones` are those that the body has named so far. Finding one reads a file.
     private static func actions(_ json: inout JSONScanner, _ body: Span<UInt8>, zones: inout [String: TimeZoneRules])
         throws(ScanError) -> [KeyRequest.Action]
     {
         var found: [String: [KeyRequest.Action]] = [:]
+        var (until, then): (PlanEnd.Time??, String??) = (nil, nil)
         try object(&json, body, fields: fields) {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
-            found[name] = name == "used" ? try usage(&json, body) : [try action(name, &json, body, zones: &zones)]
+            switch name {
+            case "used": found[name] = try usage(&json, body)
+            case "newWindow": found[name] = try json.boolean(body, field: "newWindow") ? [.newWindow] : []
+            case "until": until = .some(try planEnd(&json, body))
+            case "then": then = .some(try plan(&json, body, field: "then"))
+            default: found[name] = [try action(name, &json, body, zones: &zones)]
+            }
         }
-        return fields.flatMap { found[$0] ?? [] }
+        if let until {
+            found["until"] = [.until(until, then: then ?? nil)]
+        } else if then != nil {
+            throw ScanError(offset: json.offset, message: "'then' needs 'until': say when the plan ends", isOfMeaning: true)
+        }
+        let actions: [KeyRequest.Action] = fields.flatMap { found[$0] ?? [] }
+        guard actions.isEmpty else { return actions }
+        throw ScanError(offset: json.offset, message: #""newWindow":false alone changes nothing"#, isOfMeaning: true)
+    }
+
+    /// The name of a plan, or null.
+    private static func plan(_ json: inout JSONScanner, _ body: Span<UInt8>, field: StaticString) throws(ScanError)
+        -> String?
+    {
+        json.take(word: "null", body) ? nil : try json.string(body, field: field).string(in: body)
+    }
+
+    private static func planEnd(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) -> PlanEnd.Time? {
+        let start: Int = json.offset
+        if json.take(word: "null", body) { return nil }
+        return try read(json.string(body, field: "until").string(in: body), of: "until", at: start, TermsText.planEnd)
     }
 
     private static func action(

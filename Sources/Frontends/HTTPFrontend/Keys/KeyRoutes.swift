@@ -21,10 +21,7 @@ struct KeyRoutes: Sendable {
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         if method == .get { try caller.needToSeeKeys(ofRule: rule) } else { try caller.need(.keys(prefix: rule)) }
-        guard (1...Rule.maximumKeyBytes).contains(target.key.count) else {
-            throw Problem.malformed(
-                "the key is \(target.key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
-        }
+        try Self.check(key: target.key)
         var request = KeyRequest(rule: rule, items: [])
         request.idempotencyKey = id
         for (name, value) in target.query {
@@ -37,6 +34,7 @@ struct KeyRoutes: Sendable {
             case .keyGrant:
                 [try Self.scan(await body(AcquireBody.maximumBytes), like: #"{"tokens":500}"#, KeyBody.grant)]
             case _ where method == .get: [.show]
+            case _ where method == .delete: [.erase]
             default:
                 try Self.scan(
                     await body(AcquireBody.maximumBytes), like: #"{"plan":"pro"} or {"blockFor":"1h"}"#, KeyBody.actions
@@ -45,6 +43,8 @@ struct KeyRoutes: Sendable {
         request.items = actions.map { KeyRequest.Item(key: target.key, action: $0) }
         let answer: KeyAnswer = try await submit(request, by: caller)
         switch answer {
+        case _ where method == .delete:
+            return AdminRoutes.ok(encoding: ["deleted": true]).marked(replayed: answer.isReplayed)
         case .done(let state?), .replayed(let state?):
             var status = KeyStatus(state)
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
@@ -75,6 +75,24 @@ struct KeyRoutes: Sendable {
         return AdminRoutes.ok(encoding: ["changed": keys]).marked(replayed: answer.isReplayed)
     }
 
+    /// Answers `POST /v1/refund`.
+    func refund(
+        _ query: [(name: String, value: String)], id: IdempotencyKey?, by caller: Caller,
+        body: (Int) async throws -> ByteBuffer
+    ) async throws -> Response {
+        try caller.needSomeKeys()
+        guard query.isEmpty else { throw Problem.malformed("this path takes no query", remedy: "omit it") }
+        var request: KeyRequest = try Self.scan(
+            await body(AcquireBody.maximumBytes), like: #"{"rule":"api","key":"ann","cost":5}"#, KeyBody.refund)
+        try caller.need(.keys(prefix: request.rule))
+        try Self.check(key: request.items[0].key)
+        request.idempotencyKey = id
+        guard case .refunded(let returned, let isReplayed) = try await submit(request, by: caller) else {
+            throw Self.unknownResult(of: request)
+        }
+        return AdminRoutes.ok(encoding: ["returned": returned]).marked(replayed: isReplayed)
+    }
+
     /// Answers `GET /v1/keys/history`.
     func history(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
         try caller.needSomeKeyChanges()
@@ -82,7 +100,7 @@ struct KeyRoutes: Sendable {
             throw AdminRoutes.unknownParameter(other.name, possible: "'rule', 'key' and 'top'")
         }
         let (rule, top) = try AdminRoutes.ruleAndTop(query.filter { $0.name != "key" })
-        if let rule, !caller.seesKeyChanges(ofRule: rule) { try caller.need(.read) }
+        if let rule { try caller.needToListKeys(ofRule: rule) }
         let key: [UInt8]? = query.last { $0.name == "key" }.map {
             Array(KeyText.key(of: $0.value).prefix(PastKeyChange.maximumKeyBytes))
         }
@@ -109,23 +127,27 @@ struct KeyRoutes: Sendable {
         switch answer {
         case .done, .replayed, .listed, .refunded: return answer
         case .conflict: throw .reusedKey
-        case .noSuchRule: throw await unknownRule(request.rule)
+        case .noSuchRule: throw await control.unknownRule(request.rule)
         case .refused(let reason): throw Self.refusal(reason)
         case .unavailable(let reason): throw AdminRoutes.problem(ControlError(.unavailable, reason))
         case .unknown where request.isReadOnly:
             throw .unavailable("the state of the key could not be read in time", remedy: "try again")
-        case .unknown:
-            throw .unavailable(
-                "the change was not committed in time, and may still take effect",
-                remedy: request.idempotencyKey != nil
-                    ? "send it again with the same 'Idempotency-Key', at any node"
-                    : "look at GET \(Route.keyHistory.rawValue) before you repeat a grant; others can be repeated"
-            )
+        case .unknown: throw Self.unknownResult(of: request)
         }
     }
 
-    func unknownRule(_ name: String) async -> Problem {
-        .unknownRule(name, near: NearestName.near(name, among: await control.rules().map(\.rule.name), limit: 5))
+    private static func unknownResult(of request: KeyRequest) -> Problem {
+        .unavailable(
+            "the change was not committed in time, and may still take effect",
+            remedy: request.idempotencyKey != nil
+                ? "send it again with the same 'Idempotency-Key', at any node"
+                : "look at GET \(Route.keyHistory.rawValue) before you repeat a grant, a refund or a new window; "
+                    + "others can be repeated")
+    }
+
+    static func check(key: [UInt8]) throws(Problem) {
+        guard !(1...Rule.maximumKeyBytes).contains(key.count) else { return }
+        throw .malformed("the key is \(key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
     }
 
     static func refusal(_ reason: String, remedy: String = "correct it; nothing was changed") -> Problem {
@@ -146,4 +168,16 @@ struct KeyRoutes: Sendable {
 
 extension KeyAnswer {
     fileprivate var isReplayed: Bool { if case .replayed = self { true } else { false } }
+}
+
+extension NodeControl {
+    /// Throws if this node knows no such rule.
+    func rule(named name: String) async throws(Problem) -> Rule {
+        guard let found = await rules().first(where: { $0.rule.name == name }) else { throw await unknownRule(name) }
+        return found.rule
+    }
+
+    fileprivate func unknownRule(_ name: String) async -> Problem {
+        .unknownRule(name, near: NearestName.near(name, among: await rules().map(\.rule.name), limit: 5))
+    }
 }

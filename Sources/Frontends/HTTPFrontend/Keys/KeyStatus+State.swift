@@ -18,26 +18,28 @@ extension KeyStatus {
                 remaining: standing.remaining, resetAfterMs: DecisionAnswer.ceiling(standing.resetAfter, 1_000_000))
             if standing.kind == .quota {
                 limit.per = standing.unit?.name ?? DurationText.render(standing.window)
-                (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(KeyStatus.time), standing.previousUsed)
+                (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(TimeText.render), standing.previousUsed)
                 limit.fromCredits = standing.fromCredits > 0 ? standing.fromCredits : nil
                 limit.credits = standing.credits > 0 ? standing.credits : nil
+                limit.usedPercent = standing.usedPercent
                 limit.sliding = standing.isSliding ? true : nil
             } else if standing.resetAfter > 0 {
-                limit.resetsAt = KeyStatus.time((Amount(now) + standing.resetAfter).value)
+                limit.resetsAt = TimeText.render((Amount(now) + standing.resetAfter).value)
             }
             return limit
         }
         self.init(limits: limits)
         (plan, planStored, remaining) = (state.plan, state.isPlanStored, state.remaining)
-        blockedUntil = state.blockedUntil.map(KeyStatus.time)
+        (until, then) = (state.planEnd.map { TimeText.render($0.until) }, state.planEnd?.then)
+        blockedUntil = state.blockedUntil.map(TimeText.render)
         (credits, startDay, timeZone) = (state.terms.credits, state.terms.startDay, state.terms.timeZone?.name)
         quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
     }
+}
 
-    /// Nanoseconds since 1970 in the form of RFC 3339, rounded up to a second.
-    fileprivate static func time(_ ns: Int64) -> String {
-        Date(timeIntervalSince1970: Double(DecisionAnswer.ceiling(ns, 1_000_000_000))).ISO8601Format()
-    }
+extension LimitStanding {
+    /// ``used`` in percent of a quota and its grants, rounded down; nil for a rate, or for a quota of 0.
+    var usedPercent: Int64? { kind == .quota && limit > 0 ? Int64(clamping: Int128(used) * 100 / Int128(limit)) : nil }
 }
 
 extension KeyHistory.Change {
@@ -59,7 +61,11 @@ extension KeyHistory.Change {
         case .timeZone(let zone): (action, timeZone) = ("timeZone", zone?.name)
         case .quotas(let quotas): (action, quota) = ("quota", quotas.isEmpty ? nil : quotas.map(TermsText.render))
         case .used(let used, let period): (action, tokens, per) = ("used", used, period.map(QuotaText.render))
-        case .until, .newWindow, .refund, .erase: break
+        case .until(let end?, let next): (action, until, plan) = ("until", TermsText.render(end), next)
+        case .until(nil, _): action = "removeUntil"
+        case .newWindow: action = "newWindow"
+        case .refund(let refunded): (action, tokens) = ("refund", refunded)
+        case .erase: action = "delete"
         }
         if !change.forgotten.isEmpty {
             forgotten = Dictionary(
@@ -71,6 +77,7 @@ extension KeyHistory.Change {
 extension KeyList {
     init(_ page: KeyPage, ofUsage: Bool) {
         self.init(next: page.next?.description, isIncomplete: page.isIncomplete)
+        missingUntil = page.missingUntil.map(TimeText.render)
         guard ofUsage else {
             keys = page.keys.map { entry in
                 var status = KeyStatus(entry.state)
@@ -83,7 +90,7 @@ extension KeyList {
             entry.usage.map { window in
                 var row = UsageRow(
                     key: KeyText.text(of: entry.key), per: QuotaText.render(window.period),
-                    start: KeyStatus.time(window.start), end: KeyStatus.time(window.end), used: window.used)
+                    start: TimeText.render(window.start), end: TimeText.render(window.end), used: window.used)
                 (row.plan, row.fromCredits, row.limit, row.final) = (
                     window.plan, window.fromCredits, window.limit, window.isFinal
                 )

@@ -44,10 +44,22 @@ struct Caller: Sendable {
         token.map { $0.allows(.read) || $0.allows(.keys(prefix: rule)) } ?? true
     }
 
-    /// Throws unless that is so for some rules.
-    func needSomeKeyChanges() throws(Problem) {
-        if token?.scopes.contains(where: { if case .keys = $0 { true } else { false } }) == false { try need(.read) }
+    /// Throws unless that is so for this rule.
+    func needToListKeys(ofRule rule: String) throws(Problem) {
+        if !seesKeyChanges(ofRule: rule) { try need(.read) }
     }
+
+    /// Throws unless the caller may change the keys of some rules. Which ones is only known from the request's body.
+    func needSomeKeys() throws(Problem) {
+        if !hasScopeForKeys { try need(.keys(prefix: "")) }
+    }
+
+    /// Throws unless the caller may list the keys of some rules.
+    func needSomeKeyChanges() throws(Problem) {
+        if !hasScopeForKeys { try need(.read) }
+    }
+
+    private var hasScopeForKeys: Bool { token?.scopes.contains { if case .keys = $0 { true } else { false } } ?? true }
 
     private static func refusal(of token: AccessToken, needed: String) -> Problem {
         // A prefix may come from the request's path. If it is not a name, only a scope without one would do.

@@ -11,8 +11,8 @@ struct JSONScanner {
     /// The maximum nesting of a value that is skipped.
     static let maximumDepth = 32
 
-    /// Parses an integer that is not negative.
-    mutating func integer(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> Int64 {
+    /// Parses an integer. Unless it `mayBeNegative`, a negative one is an error.
+    mutating func integer(_ body: Span<UInt8>, field: StaticString, mayBeNegative: Bool = false) throws(ScanError) -> Int64 {
         let start = offset
         let isNegative = take(UInt8(ascii: "-"), body)
         var value: Int64 = 0
@@ -39,11 +39,11 @@ struct JSONScanner {
             }
             value = whole
         }
-        if isNegative, value > 0 || isTooLarge {
+        if isNegative, !mayBeNegative, value > 0 || isTooLarge {
             throw ScanError(offset: start, message: "field '\(field)': must not be negative")
         }
         if isTooLarge { throw ScanError(offset: start, message: "field '\(field)': the number is too large") }
-        return value
+        return isNegative ? -value : value
     }
 
     /// Parses a number with a fraction or an exponent. It must still be a whole one, like `7.0` and `1e3`. Nil if it

@@ -19,6 +19,9 @@ enum Route: String, CaseIterable {
     case key = "/v1/rules/{rule}/keys/{key}"
     case keyReset = "/v1/rules/{rule}/keys/{key}/reset"
     case keyGrant = "/v1/rules/{rule}/keys/{key}/grant"
+    case keyUsage = "/v1/rules/{rule}/keys/{key}/usage"
+    case refund = "/v1/refund"
+    case notices = "/v1/notices"
     case keyHistory = "/v1/keys/history"
     case domains = "/v1/domains"
     case domain = "/v1/domains/{name}"
@@ -49,18 +52,19 @@ enum Route: String, CaseIterable {
     var methods: [HTTPRequest.Method] {
         switch self {
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
-            .clockSync:
+            .refund, .clockSync:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]
         case .rules: [.get, .put, .post]
-        case .rule: [.get, .put, .delete]
+        case .rule, .key: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]
         case .domain: [.delete]
-        case .key, .ruleKeys: [.get, .put]
+        case .ruleKeys: [.get, .put]
         case .rollback, .leader: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
-            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans:
+            .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans,
+            .keyUsage, .notices:
             [.get]
         }
     }

@@ -18,6 +18,7 @@ struct Router: Sendable {
     let gubernator: GubernatorRoutes
     let slots: SlotRoutes
     let keys: KeyRoutes
+    let notices: NoticeRoute
     let events: EventRoutes
     let recording: RecordRoute
     let access: PortAccess
@@ -79,8 +80,13 @@ struct Router: Sendable {
         case .key, .keyReset, .keyGrant:
             let id: IdempotencyKey? = method == .get ? nil : try IdempotencyKey(of: head)
             return try await keys.respond(route, method, rule: parameter, target, id: id, by: caller, body: body)
-        case .ruleKeys where method == .get, .usage:
-            return try await keys.list(route, rule: parameter, target.query, for: caller)
+        case .ruleKeys where method == .get, .usage, .keyUsage:
+            return try await keys.list(route, rule: parameter, target, for: caller)
+        case .refund: return try await keys.refund(target.query, id: IdempotencyKey(of: head), by: caller, body: body)
+        case .notices:
+            return try await notices.respond(target.query, client: channel) { () throws(Problem) in
+                try self.caller(of: head)
+            }
         case .plans: return try await keys.plans(ofRule: parameter, for: caller)
         case .ruleKeys:
             let id: IdempotencyKey? = try IdempotencyKey(of: head)

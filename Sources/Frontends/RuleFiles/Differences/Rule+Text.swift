@@ -33,6 +33,11 @@ extension Rule {
         }
     }
 
+    /// Those of `keepWindows`, `usageBy` and `notifyAt` that it has.
+    package var bookkeepingSettings: [(name: String, value: String)] {
+        bookkeeping == .standard ? [] : settings.filter { RuleReader.bookkeepingFields.contains($0.name) }
+    }
+
     /// The limits of each plan, and the plan of each address range.
     package var planSettings: [(name: String, value: String)] {
         plans.flatMap { plan -> [(name: String, value: String)] in

@@ -127,7 +127,7 @@ extension RuleReader {
     ) -> Int? {
         if let text = text(node), text.hasSuffix("%") {
             let digits = text.dropLast()
-            if (1...3).contains(digits.utf8.count), digits == "0" || !digits.hasPrefix("0"),
+            if (1...4).contains(digits.utf8.count), digits == "0" || !digits.hasPrefix("0"),
                 digits.utf8.allSatisfy({ (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }),
                 let percent = Int(digits), range.contains(percent)
             {

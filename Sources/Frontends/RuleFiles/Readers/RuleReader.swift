@@ -17,7 +17,7 @@ package struct RuleReader {
         "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
         "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
         "rememberIdsFor", "countedBy",
-    ]
+    ] + bookkeepingFields
 
     package init(file: String) { self.file = file }
 
@@ -110,8 +110,9 @@ package struct RuleReader {
         let keySource = keySource(fields["key"], path: path)
         let visitors: VisitorOptions? = visitorOptions(fields, of: node, path: path)
         let countedBy: CountedBy? = countedBy(fields["countedBy"], beside: accounts, path: path)
+        let bookkeeping: Bookkeeping? = bookkeeping(fields, beside: accounts, path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, let keySource, let visitors, let accounts, let countedBy, tries != .some(nil)
+            let concurrency, let keySource, let visitors, let accounts, let countedBy, let bookkeeping, tries != .some(nil)
         else {
             return nil
         }
@@ -126,7 +127,7 @@ package struct RuleReader {
             ).keyed(by: keySource, visitors: visitors).with(
                 quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
                 planHeader: accounts.planHeader
-            ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy)
+            ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy).keeping(bookkeeping)
             if rule.needsLog, let warning = rule.shortBurstWarning { warn(node.position, warning) }
             return rule
         } catch {

@@ -63,6 +63,40 @@ package enum TermsText {
         return tokens
     }
 
+    /// When a plan ends: `14d`, a date or a time, or `windowEnd`.
+    package static func planEnd(_ text: String) throws(Fault) -> PlanEnd.Time {
+        if text.lowercased() == "windowend" { return .windowEnd }
+        if let time = TimeText.parse(text) { return .at(time) }
+        if let length = DurationText.parse(clamping: text) { return .after(length) }
+        throw fault(text, "a duration such as 14d, windowEnd, \(TimeText.shape)")
+    }
+
+    package static func render(_ end: PlanEnd.Time) -> String {
+        switch end {
+        case .after(let length): DurationText.render(length)
+        case .at(let time): TimeText.render(time)
+        case .windowEnd: "windowEnd"
+        }
+    }
+
+    package static let shapeOfPercent: String =
+        "a whole percentage from 0% to \(Bookkeeping.percentages.upperBound)%, such as 80%"
+
+    /// A share of a quota: `80%`, or `80`.
+    package static func percent(_ text: String) throws(Fault) -> Int64 {
+        let digits: Substring = text.dropLast(text.hasSuffix("%") ? 1 : 0)
+        guard let percent = number(String(digits)), percent <= Bookkeeping.percentages.upperBound else {
+            throw fault(text, shapeOfPercent)
+        }
+        return percent
+    }
+
+    /// Nanoseconds since 1970.
+    package static func time(_ text: String) throws(Fault) -> Int64 {
+        guard let time = TimeText.parse(text) else { throw fault(text, TimeText.shape) }
+        return time
+    }
+
     /// Spreadsheets write `17.0` and `17,00`. But `17.000` may be thousands, and `1.2E+11` has lost digits.
     private static func number(_ text: String) -> Int64? {
         let digits: Substring = text.prefix { $0.isASCII && $0.isNumber }

@@ -97,6 +97,13 @@ extension MetricsText {
         counter(
             "millrace_idempotency_keys_no_room_total", "Calls that failed because their idempotency key found no room.",
             accounts.refusedIds)
+        gauge(
+            "millrace_kept_windows_going_early", "1 while a lack of memory makes kept windows go early.",
+            accounts.windowsMissingUntil == nil ? 0 : 1)
+        counter(
+            "millrace_kept_windows_dropped_total", "Kept windows that went early in the cluster, for lack of memory.",
+            accounts.droppedWindows)
+        counter("millrace_notices_total", "Notices that the cluster has made.", accounts.notices)
         gauge("millrace_account_budget", "The room for all of these together, in counters.", accounts.budget)
         gauge("millrace_account_budget_used_ratio", "How much of that budget is used.", accounts.budgetUsed)
         counter(

@@ -8,78 +8,113 @@ import NIOHTTP1
 extension HTTPClient {
     /// For how long a request that is safe to repeat is sent again.
     private static let patience: Duration = .seconds(15)
+    private static let olderNodes: String = "some nodes are too old for this change, or for --id: upgrade all nodes"
 
     /// Nil if the node is of an earlier release, or has no such rule.
-    func plans(ofRule rule: String) async throws -> [PlanList.Entry]? {
-        try await answerIfKnown("/v1/rules/\(rule)/plans").map {
-            try JSONDecoder().decode(PlanList.self, from: $0.body).plans
-        }
+    func planList(ofRule rule: String) async throws -> PlanList? {
+        try await answerIfKnown("/v1/rules/\(rule)/plans").map { try JSONDecoder().decode(PlanList.self, from: $0.body) }
     }
 
+    func plans(ofRule rule: String) async throws -> [PlanList.Entry]? { try await planList(ofRule: rule)?.plans }
+
     /// Calls `take` with the body of each page of a list, which returns its number of rows. `path` has a query.
-    func readPages(_ path: String, progress: CommandProgress, _ take: (Data) throws -> Int) async throws {
-        var (next, rows, isIncomplete): (String?, Int, Bool) = ("", 0, false)
+    /// Returns a list without rows, which says what the pages lack.
+    @discardableResult
+    func readPages(_ path: String, top: Int? = nil, progress: CommandProgress, _ take: (Data) throws -> Int)
+        async throws -> KeyList
+    {
+        var (next, rows, gaps): (String?, Int, ListGaps) = ("", 0, ListGaps())
         defer { progress.end() }
         while let after = next {
             let answer: Answer
-            do {
-                answer = try await repeating { try await send("GET", path + "&top=5000&after=" + after, body: nil) }
-                    .answer
-                if answer.status == 405 || answer.says("unknown-path") {
-                    throw StartFailure(.failed, "the node at \(answer.node) is too old to list keys: upgrade it")
-                }
-                if answer.says("unknown parameter 'per'") {
-                    throw StartFailure(.failed, "the node at \(answer.node) is too old for --per: upgrade it")
-                }
-                guard answer.status == 200, answer.headers.contains(name: KeyList.progressField) else {
-                    throw failure(answer)
-                }
-            } catch  where !after.isEmpty {
+            do { answer = try await page(path + "&top=\(top ?? 5_000)&after=" + after) } catch  where !after.isEmpty {
                 throw StartFailure(.failed, "\(error)\n  the output is incomplete: run the command again")
             }
             if isatty(STDOUT_FILENO) == 1 { progress.end() }
             rows += try take(answer.body)
             next = answer.headers.first(name: KeyList.nextField)
-            isIncomplete = isIncomplete || answer.headers.contains(name: KeyList.incompleteField)
+            gaps.add(answer.headers)
             let part: Double = answer.headers.first(name: KeyList.progressField).flatMap { Double($0) } ?? 0
             progress.advance("\(Int(exactly: (100 * part).rounded()) ?? 0) %, \(KeyStatusText.count(rows, "line"))")
         }
-        guard isIncomplete else { return }
         progress.end()
-        warn(
-            "this list is incomplete: an earlier release has stored keys without their names. Each gets its name at "
-                + "its next request, or from 'millrace key load'")
+        gaps.warnings.forEach(warn)
+        return gaps.emptyList
     }
 
-    /// Grants tokens once, however often it must ask. Without an `id`, it makes one.
-    func grant(_ tokens: UInt64, isLasting: Bool, id given: String?, at path: String) async throws -> Answer {
-        let id: String = given ?? UUID().uuidString
-        // A node of an earlier release would ignore the id. This field makes it refuse the request instead.
-        let body = Data(#"{"tokens":\#(tokens),"lasting":\#(isLasting)}"#.utf8)
-        func unknown(_ error: any Error) -> StartFailure {
-            StartFailure(
-                .failed, "\(error)\n  the grant may have happened: repeat the command with --id '\(id.visible)'")
+    /// One page of a list.
+    func page(_ path: String) async throws -> Answer {
+        let answer: Answer = try await getPatiently(path)
+        if answer.status == 405 || answer.says("unknown-path") {
+            throw StartFailure(.failed, "the node at \(answer.node) is too old to list keys or their usage: upgrade it")
         }
-        var (answer, isFirst): (Answer, Bool)
-        do { (answer, isFirst) = try await repeating { try await send("POST", path, body: body, id: id) } } catch {
-            throw unknown(error)
+        for name in ["per", "since", "above", "sort"] where answer.says("unknown parameter '\(name)'") {
+            throw StartFailure(.failed, "the node at \(answer.node) is too old for --\(name): upgrade it")
         }
-        if answer.needsUpgrade, isFirst {
-            guard given == nil, !isLasting else {
-                throw StartFailure(.failed, "some nodes are too old for --lasting and --id: upgrade all nodes")
-            }
-            return try await self.answer("POST", path, body: Data(#"{"tokens":\#(tokens)}"#.utf8))
-        }
-        guard answer.status == 200 else {
-            throw isFirst && answer.status < 500 ? failure(answer) : unknown(failure(answer))
-        }
-        // Its own repeats are no news.
-        if given == nil { answer.headers.remove(name: Answer.replayedField) }
+        guard answer.status == 200, answer.headers.contains(name: KeyList.progressField) else { throw failure(answer) }
         return answer
     }
 
-    private func repeating(_ request: () async throws -> Answer) async throws -> (answer: Answer, isFirst: Bool) {
-        let end: ContinuousClock.Instant = .now + HTTPClient.patience
+    /// Repeats a request while the cluster cannot answer it: for some seconds, or for ever with warnings.
+    func getPatiently(_ path: String, forEver: Bool = false) async throws -> Answer {
+        while true {
+            do {
+                let answer: Answer = try await repeating { try await send("GET", path, body: nil) }.answer
+                guard forEver, answer.status >= 500, !answer.needsUpgrade else { return answer }
+                throw failure(answer)
+            } catch let failure as StartFailure where forEver {
+                warn("\(failure)\n  trying again")
+            }
+        }
+    }
+
+    /// Changes keys. With `needsID`, or with an id of the user's, the change happens once however often it is sent.
+    func change(_ method: String, _ path: String, body: String?, id: ChangeID, needsID: Bool = false) async throws
+        -> Answer
+    {
+        var answer: Answer = try await change(method, path, body: body, id: id.value(isNeeded: needsID))
+        // The command's own repeats are no news.
+        if id.given == nil { answer.headers.remove(name: Answer.replayedField) }
+        return answer
+    }
+
+    /// Repeats the request only if it has an idempotency key.
+    func change(_ method: String, _ path: String, body: String?, id: String?) async throws
+        -> Answer
+    {
+        let data: Data? = body.map { Data($0.utf8) }
+        var (answer, isFirst): (Answer, Bool)
+        func unknown(_ error: any Error) -> any Error {
+            guard let id else { return error }
+            return StartFailure(
+                .failed, "\(error)\n  the change may have happened: repeat the command with --id '\(id.visible)'")
+        }
+        do {
+            (answer, isFirst) = try await repeating(for: id == nil ? .zero : HTTPClient.patience) {
+                try await send(method, path, body: data, id: id)
+            }
+        } catch { throw unknown(error) }
+        guard answer.status != 200 else { return answer }
+        guard isFirst, answer.status < 500 || answer.needsUpgrade else { throw unknown(failure(answer)) }
+        guard answer.needsUpgrade || answer.status == 405 || answer.says("unknown-path") else { throw failure(answer) }
+        throw StartFailure(.failed, HTTPClient.olderNodes)
+    }
+
+    /// Grants tokens once, however often it must ask.
+    func grant(_ tokens: Int64, isLasting: Bool, id: ChangeID, at path: String) async throws -> Answer {
+        // A node of version 0.2 would ignore the id. The field `lasting` makes it refuse the request instead.
+        let body: String = #"{"tokens":\#(tokens),"lasting":\#(isLasting)}"#
+        do { return try await change("POST", path, body: body, id: id, needsID: true) } catch let failure as StartFailure
+            where failure.description == HTTPClient.olderNodes && id.given == nil && !isLasting
+        {
+            return try await answer("POST", path, body: Data(#"{"tokens":\#(tokens)}"#.utf8))
+        }
+    }
+
+    private func repeating(for patience: Duration = HTTPClient.patience, _ request: () async throws -> Answer)
+        async throws -> (answer: Answer, isFirst: Bool)
+    {
+        let end: ContinuousClock.Instant = .now + patience
         var isFirst: Bool = true
         while true {
             do {
@@ -97,9 +132,10 @@ extension HTTPClient.Answer {
 
     var isReplayed: Bool { headers.contains(name: Self.replayedField) }
 
-    fileprivate var needsUpgrade: Bool { says("unknown field 'lasting'") || status == 503 && says(": upgrade") }
+    /// The commands write only fields that nodes know, so an unknown field means an older node.
+    fileprivate var needsUpgrade: Bool { says("unknown field '") || status == 503 && says(": upgrade") }
 
-    fileprivate func says(_ problem: String) -> Bool {
+    func says(_ problem: String) -> Bool {
         status >= 400 && String(decoding: body, as: UTF8.self).contains(problem)
     }
 }

@@ -14,7 +14,8 @@ extension KeyCommand {
             discussion: """
                 The file has a key and a plan in each row, with commas, semicolons or tabs between them. It may have \
                 more columns if its first row names them. An empty plan removes the key's stored one, and keys that \
-                the file does not list stay as they are. The whole file is checked first. Loading it twice does no harm.
+                the file does not list stay as they are. The whole file is checked first. Without \
+                --new-window, loading it twice does no harm.
 
                 The columns startDay, timeZone, quota, used and credits take what 'millrace key set' takes. An empty \
                 cell removes the term, but leaves the usage and the credits.
@@ -36,6 +37,11 @@ extension KeyCommand {
             help: ArgumentHelp("The heading of the column with the plans; by default 'plan'.", valueName: "heading"))
         var planColumn: String?
 
+        @Flag(help: "End each key's open windows now, and begin whole ones. Their usage stays in the export.")
+        var newWindow: Bool = false
+
+        @OptionGroup var id: ChangeID
+
         @Flag(help: "Only check the file.")
         var dryRun: Bool = false
 
@@ -45,19 +51,23 @@ extension KeyCommand {
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
                 let client = try HTTPClient(target.http)
-                let (name, table) = try read()
+                var (name, table): (String, KeyTable) = try read()
+                if newWindow { table.beginNewWindows() }
                 try await check(table, of: name, with: client)
                 if !dryRun { try await store(table, with: client) }
                 await warnOfWindows(in: table, of: name, with: client)
-                if !table.columns.terms.isEmpty { return print(summary(ofTerms: table)) }
-                let removed: Int = table.rows.count { $0.plan == nil }
-                print(
-                    "\(rule): \(dryRun ? "would store" : "stored") the plans of "
-                        + KeyStatusText.count(table.rows.count - removed, "key")
-                        + (removed == 0
-                            ? ""
-                            : ", and \(dryRun ? "remove" : "removed") those of \(KeyStatusText.count(removed, "key"))"))
+                let summary: String = table.columns.terms.isEmpty ? summary(ofPlans: table) : summary(ofTerms: table)
+                print(summary + (newWindow ? ", with new windows" : ""))
             }
+        }
+
+        private func summary(ofPlans table: KeyTable) -> String {
+            let removed: Int = table.rows.count { $0.plan == nil }
+            let stored: String =
+                "\(rule): \(dryRun ? "would store" : "stored") the plans of "
+                + KeyStatusText.count(table.rows.count - removed, "key")
+            guard removed > 0 else { return stored }
+            return stored + ", and \(dryRun ? "remove" : "removed") those of \(KeyStatusText.count(removed, "key"))"
         }
 
         private func summary(ofTerms table: KeyTable) -> String {
@@ -116,7 +126,7 @@ extension KeyCommand {
                     throw StartFailure(.failed, "\(name):\(row.line): \(error)\(hint)")
                 }
             }
-            guard !table.columns.terms.isEmpty else { return }
+            guard !table.columns.terms.isEmpty || newWindow else { return }
             guard let plans = try await client.plans(ofRule: rule) else {
                 throw StartFailure(
                     .failed, "this node's release stores only plans: upgrade it, or omit the other columns")
@@ -145,13 +155,16 @@ extension KeyCommand {
         private func store(_ table: KeyTable, with client: HTTPClient) async throws {
             let progress = CommandProgress("key load", total: table.rows.count)
             defer { progress.end() }
+            let whole: String? = id.value(isNeeded: newWindow)
             for batch in table.batches {
+                // An idempotency key belongs to a request's first key, so all batches can have the same.
                 do {
-                    _ = try await client.get("PUT", "/v1/rules/\(rule)/keys", body: Data(KeyTable.json(batch).utf8))
+                    _ = try await client.change("PUT", "/v1/rules/\(rule)/keys", body: KeyTable.json(batch), id: whole)
                 } catch  where batch.startIndex > 0 {
                     let line: Int = table.rows[batch.startIndex].line
                     throw StartFailure(
-                        .failed, "\(error)\n  the rows before line \(line) are stored: load the file again")
+                        .failed, "\(error)\n  the rows before line \(line) are stored: load the file again"
+                            + (whole.map { " with --id '\($0.visible)'" } ?? ""))
                 }
                 progress.advance(by: batch.count)
             }

@@ -8,13 +8,11 @@ extension KeyCommand {
     /// `millrace key set`.
     struct SetTerms: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "set", abstract: "Set a key's own billing day, time zone or quota, its usage or its credits.",
-            discussion: "They hold under any plan. The value 'none' removes one.")
+            commandName: "set", abstract: "Set a key's own billing day, time zone or quota, the end of its plan, its usage or its credits.",
+            discussion: "A key's own terms hold under any plan. The value 'none' removes a term, or the end of the plan.")
 
         @OptionGroup var subject: Subject
-
-        @Option(help: ArgumentHelp("The day on which its months begin: 1 to 31.", valueName: "day"))
-        var startDay: String?
+        @OptionGroup var change: PlanChange
 
         @Option(help: ArgumentHelp("Such as Asia/Tokyo.", valueName: "zone"))
         var timeZone: String?
@@ -25,15 +23,17 @@ extension KeyCommand {
         @Option(help: ArgumentHelp("The usage of the current window, such as 1234 or 1234/month.", valueName: "tokens"))
         var used: String?
 
-        @Option(help: ArgumentHelp("In place of the credits that it has left, as after a refund.", valueName: "tokens"))
+        @Option(help: ArgumentHelp("In place of the credits that it has left.", valueName: "tokens"))
         var credits: String?
+
+        @OptionGroup var id: ChangeID
 
         func validate() throws { _ = try actions() }
 
         func run() async throws {
             let actions: [KeyRequest.Action] = try actions()
-            let status: KeyStatus? = try await subject.send(
-                "PUT", body: KeyTerm.json(actions), done: "set", actions: actions)
+            let status: KeyStatus? = try await subject.change(
+                body: KeyTerm.json(actions), id: id, needsID: change.needsID, done: "set", actions: actions)
             guard let plan = subject.requestedPlan, status?.planStored != true || status?.plan != plan else { return }
             warn("the plan '\(plan.visible)' is not stored: " + SetTerms.planHint)
         }
@@ -42,13 +42,14 @@ extension KeyCommand {
             "--plan only says which plan the key's requests name, and 'millrace key plan' stores one"
 
         private func actions() throws -> [KeyRequest.Action] {
-            var actions: [KeyRequest.Action] = []
-            for case (let term, let text?) in zip(KeyTerm.allCases, [startDay, timeZone, quota, used, credits]) {
+            var actions: [KeyRequest.Action] = try change.actions()
+            let terms: [(KeyTerm, String?)] = [(.timeZone, timeZone), (.quota, quota), (.used, used), (.credits, credits)]
+            for case (let term, let text?) in terms {
                 do { actions += try term.actions(text) } catch { throw ValidationError(error.message.visible) }
             }
             guard !actions.isEmpty else {
                 let hint: String = subject.requestedPlan == nil ? "" : "; " + SetTerms.planHint
-                throw ValidationError("write --start-day, --time-zone, --quota, --used or --credits" + hint)
+                throw ValidationError("write --start-day, --time-zone, --quota, --used, --credits, --until or --new-window" + hint)
             }
             return actions
         }

@@ -10,11 +10,13 @@ import MillraceTerminalOutput
 /// `millrace key`: the state of single keys.
 struct KeyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "key", abstract: "List, show, reset or block keys, set their plans and terms, or grant tokens.",
+        commandName: "key",
+        abstract: "List, show, reset, block or erase keys, set their plans and terms, or grant or refund tokens.",
         discussion: """
               millrace key show api user:42
               millrace key block api user:42 1h
               millrace key plan api user:42 pro
+              millrace key plan api user:42 trial --until 14d --then free
               millrace key grant api user:42 500
               millrace key set api user:42 --start-day 17
 
@@ -23,7 +25,7 @@ struct KeyCommand: AsyncParsableCommand {
             """,
         subcommands: [
             List.self, Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, SetTerms.self, Grant.self,
-            Load.self, History.self,
+            Refund.self, Delete.self, Load.self, History.self,
         ])
 
     /// The key that a command is about, and where to ask.
@@ -44,19 +46,19 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var target: Target
 
-        /// Sends a request about the key, and prints `done` and the key's state. With `expectsUsage`, it says so if
-        /// the key looks mistyped. `actions` are those to warn of.
+        /// Changes the key, and prints `done` and the key's state.
         @discardableResult
-        func send(
-            _ method: String, _ suffix: String = "", body: String? = nil, done: String? = nil,
-            expectsUsage: Bool = false, actions: [KeyRequest.Action] = []
+        func change(
+            _ method: String = "PUT", _ suffix: String = "", body: String, id: ChangeID, needsID: Bool = false,
+            done: String, expectsUsage: Bool = false, actions: [KeyRequest.Action] = []
         ) async throws -> KeyStatus? {
             try await send(suffix: suffix, done: done, expectsUsage: expectsUsage, actions: actions) { client, path in
-                try await client.answer(method, path, body: body.map { Data($0.utf8) })
+                try await client.change(method, path, body: body, id: id, needsID: needsID)
             }
         }
 
-        /// The same with any way to ask for the key's path.
+        /// Makes a request with the key's path, and prints `done` and the key's state. With `expectsUsage`, it says so
+        /// if the key looks mistyped. `actions` are those to warn of.
         @discardableResult
         func send(
             suffix: String, done: String?, expectsUsage: Bool = false, actions: [KeyRequest.Action],
@@ -76,8 +78,7 @@ struct KeyCommand: AsyncParsableCommand {
                     guard status != nil || done != nil else { throw KeyCommand.notANode(target) }
                     let isBlank: Bool = expectsUsage && (done == nil ? status : before)?.isBlank == true
                     let result: String? =
-                        answer.isReplayed
-                        ? "done before under this id: nothing has changed" : isBlank ? KeyStatusText.blank : done
+                        answer.isReplayed ? KeyStatusText.replayed : isBlank ? KeyStatusText.blank : done
                     show(status, result: result)
                 }
                 guard let status else { return }
@@ -95,7 +96,7 @@ struct KeyCommand: AsyncParsableCommand {
         ///
         /// An address may be an application's key as it is written, while a proxy's visitors from there count under
         /// their network. A rule does not say who calls it, so both keys are changed.
-        func block(for duration: String?) async throws {
+        func block(for duration: String?, id: ChangeID) async throws {
             let body: String = #"{"blockFor":\#(duration.map(RuleFile.quoted) ?? "null")}"#
             let done: String = duration.map { "blocked for \($0)" } ?? "unblocked"
             var subject: Subject = self
@@ -105,42 +106,23 @@ struct KeyCommand: AsyncParsableCommand {
                 let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), plan: requestedPlan)
                 let state: Data = try await client.get("GET", path)
                 guard let visitor = (try? JSONDecoder().decode(KeyStatus.self, from: state))?.visitorKey else { return }
-                _ = try await client.get("PUT", path, body: Data(body.utf8))
+                _ = try await client.change("PUT", path, body: body, id: id)
                 subject.key = visitor
                 guard !json else { return }
                 show(nil, result: "\(done), like the key of a reverse proxy's visitors from this address")
             }
-            try await subject.send("PUT", body: body, done: done, expectsUsage: duration == nil && subject.key == key)
+            try await subject.change(body: body, id: id, done: done, expectsUsage: duration == nil && subject.key == key)
         }
 
-        private func show(_ status: KeyStatus?, result: String?) {
+        func show(_ status: KeyStatus?, result: String?) {
             say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
             if let status { say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n")) }
         }
 
         /// Nil after any failure, which must not keep a change from being tried.
-        private func look() async -> KeyStatus? {
+        func look() async -> KeyStatus? {
             let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), plan: requestedPlan)
             return try? JSONDecoder().decode(KeyStatus.self, from: await HTTPClient(target.http).get("GET", path))
-        }
-    }
-
-    struct List: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "List the keys that have usage of a quota, a plan, a block, terms or credits.")
-
-        @OptionGroup var list: ListOptions
-
-        func run() async throws {
-            var isEmpty: Bool = true
-            try await withExitCodes {
-                try await list.print("keys") { page in
-                    let keys: [KeyStatus] = try JSONDecoder().decode(KeyList.self, from: page).keys ?? []
-                    isEmpty = isEmpty && keys.isEmpty
-                    return Data(KeyStatusText.lines(listing: keys).map { $0 + "\n" }.joined().utf8)
-                }
-            }
-            if isEmpty, !list.json { warn("no such key has usage of a quota, a plan, a block, terms or credits") }
         }
     }
 
@@ -150,7 +132,11 @@ struct KeyCommand: AsyncParsableCommand {
 
         @OptionGroup var subject: Subject
 
-        func run() async throws { try await subject.send("GET", expectsUsage: true) }
+        func run() async throws {
+            try await subject.send(suffix: "", done: nil, expectsUsage: true, actions: []) { client, path in
+                try await client.answer("GET", path)
+            }
+        }
     }
 
     struct Reset: AsyncParsableCommand {
@@ -158,9 +144,10 @@ struct KeyCommand: AsyncParsableCommand {
             abstract: "Forget a key's usage and grants, and end its block. Its plan, terms and credits stay.")
 
         @OptionGroup var subject: Subject
+        @OptionGroup var id: ChangeID
 
         func run() async throws {
-            try await subject.send("POST", "/reset", body: "", done: "reset", expectsUsage: true)
+            try await subject.change("POST", "/reset", body: "", id: id, done: "reset", expectsUsage: true)
         }
     }
 
@@ -173,11 +160,13 @@ struct KeyCommand: AsyncParsableCommand {
         @Argument(help: "How long, such as 15m, 1h or 30d.")
         var duration: String
 
+        @OptionGroup var id: ChangeID
+
         func run() async throws {
             guard let time = DurationText.parse(clamping: duration) else {
                 throw ValidationError("the duration must be \(DurationText.shape)")
             }
-            try await subject.block(for: DurationText.render(time))
+            try await subject.block(for: DurationText.render(time), id: id)
         }
     }
 
@@ -187,8 +176,9 @@ struct KeyCommand: AsyncParsableCommand {
                 "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' forgets both.")
 
         @OptionGroup var subject: Subject
+        @OptionGroup var id: ChangeID
 
-        func run() async throws { try await subject.block(for: nil) }
+        func run() async throws { try await subject.block(for: nil, id: id) }
     }
 
     struct StorePlan: AsyncParsableCommand {
@@ -203,6 +193,9 @@ struct KeyCommand: AsyncParsableCommand {
         @Flag(help: "Remove the stored plan.")
         var remove: Bool = false
 
+        @OptionGroup var change: PlanChange
+        @OptionGroup var id: ChangeID
+
         func validate() throws {
             guard remove == (name == nil) else {
                 throw ValidationError("write either the plan's name after the key, or --remove")
@@ -210,38 +203,32 @@ struct KeyCommand: AsyncParsableCommand {
         }
 
         func run() async throws {
-            try await subject.send(
-                "PUT", body: #"{"plan":\#(name.map { RuleFile.quoted($0.lowercased()) } ?? "null")}"#,
-                done: remove ? "plan removed" : "plan stored")
+            let actions: [KeyRequest.Action] = try [.plan(name?.lowercased())] + change.actions()
+            try await subject.change(
+                body: KeyTerm.json(actions), id: id, needsID: change.needsID,
+                done: remove ? "plan removed" : "plan stored", actions: actions)
         }
     }
 
-    struct Grant: AsyncParsableCommand {
+    struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Add tokens to the current window of each of a key's quotas, or add credits.")
+            abstract: "Erase a key: its name, usage, plan, terms, credits, history and notices.",
+            discussion: "This cannot be undone. Export the key's usage first if you have not billed it yet.")
 
         @OptionGroup var subject: Subject
-
-        @Argument(help: "How many tokens.")
-        var tokens: UInt64
-
-        @Flag(help: "Add credits, which last until they are spent.")
-        var lasting: Bool = false
-
-        @Option(help: "An idempotency key, such as a payment's number. Repeating the command with it adds nothing.")
-        var id: String?
-
-        func validate() throws {
-            if let id, IdempotencyKey(id) == nil || id.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
-                throw ValidationError("--id must have 1 to \(IdempotencyKey.maximumBytes) bytes of printable text")
-            }
-        }
+        @OptionGroup var id: ChangeID
 
         func run() async throws {
-            let done: String = "granted \(KeyStatusText.count(tokens, lasting ? "credit" : "token"))"
-            let action: KeyRequest.Action = lasting ? .credit(Int64(clamping: tokens)) : .grant(Int64(clamping: tokens))
-            try await subject.send(suffix: "/grant", done: done, actions: [action]) { client, path in
-                try await client.grant(tokens, isLasting: lasting, id: id, at: path)
+            try await withExitCodes {
+                try RulesCommand.checkName(subject.rule)
+                let before: KeyStatus? = await subject.look()
+                let path: String = KeyCommand.path(rule: subject.rule, key: KeyText.key(of: subject.key), plan: nil)
+                let answer: HTTPClient.Answer = try await HTTPClient(subject.target.http).change(
+                    "DELETE", path, body: nil, id: id)
+                if subject.json { return say(String(decoding: answer.body, as: UTF8.self)) }
+                subject.show(nil, result: answer.isReplayed ? KeyStatusText.replayed : "erased")
+                guard before?.isBlank == true, !answer.isReplayed else { return }
+                warn("this key had no current usage, plan or block: check its spelling")
             }
         }
     }
@@ -298,7 +285,7 @@ struct KeyCommand: AsyncParsableCommand {
         }.joined()
     }
 
-    private static func notANode(_ target: Target) -> StartFailure {
+    static func notANode(_ target: Target) -> StartFailure {
         StartFailure(.failed, "what answers at \(target.http) is not a Millrace node")
     }
 }

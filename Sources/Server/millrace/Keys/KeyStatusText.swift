@@ -7,13 +7,12 @@ enum KeyStatusText {
     static func name(of key: String, in rule: String) -> String { "'\(key.visible)' in \(rule.visible)" }
 
     static let blank: String = "no usage, plan or block is stored for this key: check its spelling"
+    static let replayed: String = "done before under this id: nothing has changed"
 
     static func lines(_ status: KeyStatus, now: Date) -> [String] {
         var rows: [[String]] = [["plan", status.plan.map { $0 + (status.planStored ? ", stored" : "") } ?? "none"]]
-        if let until = status.blockedUntil {
-            let left: String? = (try? Date(until, strategy: .iso8601)).map { span(seconds: $0.timeIntervalSince(now)) }
-            rows.append(["blocked", "until \(time(until))" + (left.map { " (in \($0))" } ?? "")])
-        }
+        if let until = status.until { rows.append(["", "until \(time(until, from: now)), \(then(status.then))"]) }
+        if let until = status.blockedUntil { rows.append(["blocked", "until \(time(until, from: now))"]) }
         if !terms(of: status).isEmpty { rows.append(["own terms", terms(of: status).joined(separator: ", ")]) }
         if let credits = status.credits, credits > 0 { rows.append(["credits", number(credits)]) }
         if status.limits.isEmpty { rows.append(["limits", "none"]) }
@@ -47,11 +46,20 @@ enum KeyStatusText {
                 return "\(number($0.used)) of \(number(quota)) used per \($0.per ?? "window")"
             }
             if let credits = status.credits, credits > 0 { notes.append(count(credits, "credit")) }
+            if let until = status.until { notes.append("plan until \(time(until)), \(then(status.then))") }
             if let until = status.blockedUntil { notes.append("blocked until \(time(until))") }
             return padded(status.key ?? "", to: 26) + padded(status.plan ?? "-", to: 12)
                 + (notes + terms(of: status)).joined(separator: "; ").visible
         }
     }
+
+    /// One notice, such as `2027-01-14 09:30:00 UTC  'ann' in api: 80 % of its quota per month, which lasts until …`.
+    static func line(_ notice: NoticeList.Entry) -> String {
+        "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule)
+            + ": \(notice.percent) % of its quota per \(notice.per), which lasts until \(time(notice.end))".visible
+    }
+
+    private static func then(_ plan: String?) -> String { "then " + (plan ?? "no plan") }
 
     private static func terms(of status: KeyStatus) -> [String] {
         (status.quota ?? []).map { "quota \($0)" }
@@ -67,7 +75,8 @@ enum KeyStatusText {
             let others: String = change.others > 0 ? ", and \(count(change.others, "more change"))" : ""
             return [
                 at, change.by.isEmpty ? "unknown" : change.by,
-                "\(name(of: change.key, in: change.rule)): \(action(of: change))\(forgotten)\(others)",
+                "\(change.key.isEmpty ? "a key in \(change.rule)" : name(of: change.key, in: change.rule)): "
+                    + "\(action(of: change))\(forgotten)\(others)",
             ]
         }
         return TextTable(rows: rows).lines + (rows.count >= top ? ["… --top shows more than these \(top) changes"] : [])
@@ -80,6 +89,12 @@ enum KeyStatusText {
         case "plan": "plan \(change.plan ?? "") stored"
         case "removePlan": "plan removed"
         case "grant": "granted \(count(change.tokens ?? 0, "token"))"
+        case "until": "plan ends \(end(change.until ?? "")), \(then(change.plan))"
+        case "removeUntil": "end of the plan cancelled"
+        case "newWindow": "new windows begun"
+        case "refund": "refund of \(count(change.tokens ?? 0, "token"))"
+        case "delete": "erased"
+        case "credit" where change.tokens ?? 0 < 0: "took back up to \(count(change.tokens?.magnitude ?? 0, "credit"))"
         case "credit": "granted \(count(change.tokens ?? 0, "credit"))"
         case "setCredits": "credits set to \(number(change.tokens ?? 0))"
         case "startDay": change.startDay.map { "start day \($0) set" } ?? "start day removed"
@@ -88,6 +103,11 @@ enum KeyStatusText {
         case "used": "usage set to \(number(change.tokens ?? 0))" + (change.per.map { " per \($0)" } ?? "")
         default: change.action
         }
+    }
+
+    /// A planned end as a request has named it.
+    private static func end(_ until: String) -> String {
+        until == "windowEnd" ? "with its window" : until.hasSuffix("Z") ? "at \(time(until))" : "after \(until)"
     }
 
     /// Such as `1 token` or `10,000 tokens`.
@@ -100,6 +120,12 @@ enum KeyStatusText {
     }
 
     private static func time(_ text: String) -> String { text.replacing("T", with: " ").replacing("Z", with: " UTC") }
+
+    /// Such as `2027-01-18 08:00:00 UTC (in 4d 14h)`.
+    private static func time(_ text: String, from now: Date) -> String {
+        let left: String? = (try? Date(text, strategy: .iso8601)).map { span(seconds: $0.timeIntervalSince(now)) }
+        return time(text) + (left.map { " (in \($0))" } ?? "")
+    }
 
     /// A time in its two largest units, such as `4d 14h`.
     private static func span(seconds: Double) -> String {

@@ -108,6 +108,11 @@ struct KeyTable {
         rows.append(row)
     }
 
+    /// Lets each key begin new windows.
+    mutating func beginNewWindows() {
+        for i in rows.indices { rows[i].actions.append(.newWindow) }
+    }
+
     /// Quotes keep the blanks around a key, and many programs quote every cell.
     var rowsWithBlanks: [Row] {
         rows.filter { row in

@@ -42,7 +42,11 @@ enum KeyTerm: String, CaseIterable {
             case .used(let tokens, nil): fields.append(#""used":\#(tokens)"#)
             case .used(let tokens, let period?): usage.append(#""\#(QuotaText.render(period))":\#(tokens)"#)
             case .setCredits(let tokens): fields.append(#""credits":\#(tokens)"#)
-            case .show, .reset, .block, .grant, .credit, .until, .newWindow, .refund, .erase: break
+            case .until(let end, let next):
+                fields.append(#""until":\#(end.map { RuleFile.quoted(TermsText.render($0)) } ?? "null")"#)
+                if let next { fields.append(#""then":\#(RuleFile.quoted(next))"#) }
+            case .newWindow: fields.append(#""newWindow":true"#)
+            case .show, .reset, .block, .grant, .credit, .refund, .erase: break
             }
         }
         if !usage.isEmpty { fields.append(#""used":{\#(usage.joined(separator: ","))}"#) }
@@ -85,6 +89,8 @@ enum KeyTerm: String, CaseIterable {
                 possible = [quotas.filter { lack($0.period) == nil }.map { QuotaText.render($0.period) }]
             case .setCredits where plans.allSatisfy(\.periods.isEmpty):
                 return "the rule has no quota with windows for credits to follow: omit the credits"
+            case .newWindow where plans.allSatisfy(\.periods.isEmpty):
+                return "the rule has no quota with windows: omit --new-window"
             case .used(_, let period?): if let fault = lack(period) { return fault }
             case .used(let tokens, nil) where possible.isEmpty || possible.contains { $0.count != 1 }:
                 return "the key may have several quotas, or none: name the period of its usage, as in \(tokens)/month"

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 import MillraceAdminAPI
-import MillraceServer
+import MillraceRuleFiles
 import MillraceTerminalOutput
 
 /// What `millrace key list` and `millrace usage` share: which keys they print, and how.
@@ -23,38 +23,39 @@ struct ListOptions: ParsableArguments {
 
     @OptionGroup var target: Target
 
-    /// Reads the list `keys` or `usage`. Without `--json`, `text` renders each page.
-    func print(_ list: String, query: String = "", text: (Data) throws -> Data) async throws {
+    /// The path of the list `keys` or `usage`, with a query for these options.
+    func path(of list: String) throws -> String {
         try RulesCommand.checkName(rule)
-        var path: String = "/v1/rules/\(rule)/\(list)?blocked=\(blocked)" + query
+        var path: String = "/v1/rules/\(rule)/\(list)?blocked=\(blocked)"
         if let plan { path += "&plan=" + KeyCommand.encoded(plan.utf8) }
         if let prefix { path += "&prefix=" + KeyCommand.encoded(prefix.utf8) }
-        var (opening, isIncomplete): (String?, Bool) = (#"{"\#(list)":["#, false)
-        try await HTTPClient(target.http).readPages(path, progress: CommandProgress(list)) { page in
+        return path
+    }
+
+    /// Reads the list `keys` or `usage`. Without `--json`, `text` renders each page.
+    func print(_ list: String, query: String = "", text: (Data) throws -> Data) async throws {
+        var opening: String? = #"{"\#(list)":["#
+        let gaps: KeyList = try await HTTPClient(target.http).readPages(
+            path(of: list) + query, progress: CommandProgress(list)
+        ) { page in
             guard json else {
                 let lines: Data = try text(page)
-                try write(lines)
+                try writeOutput(lines)
                 return lines.withUnsafeBytes { $0.count { $0 == 0x0A } }
             }
             let decoded: KeyList = try JSONDecoder().decode(KeyList.self, from: page)
             let rows: Int = decoded.keys?.count ?? decoded.usage?.count ?? 0
-            isIncomplete = isIncomplete || decoded.incomplete == true
             // The node's own text has nothing that a terminal would act on, and no brackets outside of the list.
             if rows > 0, let first = page.firstIndex(of: UInt8(ascii: "[")),
                 let last = page.lastIndex(of: UInt8(ascii: "]"))
             {
-                try write(Data((opening.take() ?? ",").utf8) + page[first..<last].dropFirst() + [0x0A])
+                try writeOutput(Data((opening.take() ?? ",").utf8) + page[first..<last].dropFirst() + [0x0A])
             }
             return rows
         }
-        if json { try write(Data("\(opening ?? "")]\(isIncomplete ? #","incomplete":true"# : "")}\n".utf8)) }
-    }
-
-    /// A full disk must not leave half an export without an error.
-    private func write(_ data: Data) throws {
-        do { try FileHandle.standardOutput.write(contentsOf: data) } catch {
-            throw StartFailure(
-                .failed, "the output is incomplete, because it cannot be written: \(error.localizedDescription)")
-        }
+        guard json else { return }
+        let incomplete: String = gaps.incomplete == true ? #","incomplete":true"# : ""
+        let missing: String = gaps.missingUntil.map { #","missingUntil":\#(RuleFile.quoted($0))"# } ?? ""
+        try writeOutput(Data("\(opening ?? "")]\(incomplete)\(missing)}\n".utf8))
     }
 }

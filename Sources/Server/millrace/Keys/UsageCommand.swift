@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceCommandLineSupport
+import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceTerminalOutput
 
@@ -11,6 +12,7 @@ struct UsageCommand: AsyncParsableCommand {
         commandName: "usage", abstract: "Export what each key has used of a rule's quotas, as CSV.",
         discussion: """
               millrace usage api --per month --previous > usage.csv
+              millrace usage api --per month --since 2027-01-01
 
             The columns are \(UsageRow.heading). 'used' includes 'fromCredits', and 'final' is true once no call can \
             change the row. A key that a spreadsheet would evaluate or change gets an apostrophe before it; --json \
@@ -22,6 +24,13 @@ struct UsageCommand: AsyncParsableCommand {
     @Flag(help: "Export each key's last window, instead of its current one.")
     var previous: Bool = false
 
+    @Option(
+        help: ArgumentHelp("Export all windows that end after this date or time, such as 2027-01-01.", valueName: "time"))
+    var since: String?
+
+    @Option(help: "Only this key. Without --since, export all its windows that are kept.")
+    var key: String?
+
     @Option(help: ArgumentHelp("Only the rows of this period, such as month or 15m.", valueName: "period"))
     var per: String?
 
@@ -30,26 +39,51 @@ struct UsageCommand: AsyncParsableCommand {
 
     func validate() throws {
         if bom, list.json { throw ValidationError("JSON has no byte order mark: omit --bom or --json") }
-        guard let per else { return }
-        do { _ = try TermsText.period(per) } catch { throw ValidationError("--per: " + error.message.visible) }
+        if previous, since != nil { throw ValidationError("write either --previous or --since") }
+        if key != nil, previous || list.blocked || list.plan != nil || list.prefix != nil {
+            throw ValidationError("--key cannot be combined with --previous, --plan, --blocked or --prefix")
+        }
+        do { if let per { _ = try TermsText.period(per) } } catch {
+            throw ValidationError("--per: " + error.message.visible)
+        }
+        do { if let since { _ = try TermsText.time(since) } } catch {
+            throw ValidationError("--since: " + error.message.visible)
+        }
     }
 
     func run() async throws {
-        var query: String = "&window=\(previous ? "previous" : "current")&format=\(list.json ? "json" : "csv")"
+        var query: String = "&format=\(list.json ? "json" : "csv")" + (previous ? "&window=previous" : "")
         if let per { query += "&per=" + KeyCommand.encoded(per.utf8) }
+        if let since { query += "&since=" + KeyCommand.encoded(since.utf8) }
         try await withExitCodes {
             var mark: Data? = bom ? Data([0xEF, 0xBB, 0xBF]) : nil
-            try await list.print("usage", query: query) { (mark.take() ?? Data()) + $0 }
-            guard per == nil, let plans = try? await HTTPClient(list.target.http).plans(ofRule: list.rule),
-                let warning = UsageCommand.warning(forAllPeriodsOf: plans)
+            func marked(_ page: Data) -> Data { (mark.take() ?? Data()) + page }
+            if let key {
+                try await printUsage(of: key, query: String(query.dropFirst()), text: marked)
+            } else {
+                try await list.print("usage", query: query, text: marked)
+            }
+            guard per == nil, let plans = try? await HTTPClient(list.target.http).planList(ofRule: list.rule),
+                let warning = UsageCommand.warning(forAllPeriodsOf: plans.plans, usageBy: plans.usageBy)
             else { return }
             warn(warning)
         }
     }
 
+    private func printUsage(of key: String, query: String, text: (Data) -> Data) async throws {
+        try RulesCommand.checkName(list.rule)
+        let path: String = KeyCommand.path(rule: list.rule, key: KeyText.key(of: key), "/usage?" + query, plan: nil)
+        let answer: HTTPClient.Answer = try await HTTPClient(list.target.http).page(path)
+        try writeOutput(list.json ? answer.body + [0x0A] : text(answer.body))
+        guard since != nil else { return }
+        var gaps = ListGaps()
+        gaps.add(answer.headers)
+        gaps.warnings.forEach(warn)
+    }
+
     /// Why an export without `--per` is not fit for a bill; nil if the rule has just one period.
-    static func warning(forAllPeriodsOf plans: [PlanList.Entry]) -> String? {
-        let periods: [String] = Set(plans.flatMap(\.periods)).sorted()
+    static func warning(forAllPeriodsOf plans: [PlanList.Entry], usageBy: String? = nil) -> String? {
+        let periods: [String] = Set(plans.flatMap(\.periods) + [usageBy].compactMap(\.self)).sorted()
         switch periods.count {
         case 0: return "rates and sliding quotas have no windows to export: give the rule a quota such as 1000/month"
         case 1: return nil

@@ -70,6 +70,7 @@ struct WindowCheck {
 
     /// A warning if a window of the key does not end where the start day or the time zone among `actions` puts it.
     static func keptEnd(despite actions: [KeyRequest.Action], of status: KeyStatus) -> String? {
+        guard !actions.contains(.newWindow) else { return nil }
         var (day, zone): (Int?, TimeZoneRules?) = (nil, nil)
         for case .startDay(let given) in actions { day = given }
         for case .timeZone(let given) in actions { zone = given }
@@ -78,7 +79,7 @@ struct WindowCheck {
                 let end = Self.end(of: limit), !isBoundary(end, of: unit, day: unit == .month ? day : nil, in: zone)
             else { continue }
             return "the key's open window per \(unit.name) keeps its end, \(end.ISO8601Format()): the new start day "
-                + "or time zone applies from then on"
+                + "or time zone applies from then on, unless you add --new-window"
         }
         return nil
     }

@@ -13,14 +13,14 @@ struct Problem: Decodable {
         ("GET /v1/cluster", "'millrace status'"), ("GET /v1/members", "'millrace member list'"),
         ("GET /v1/clock", "'millrace clock'"),
         ("send it again with the same 'Idempotency-Key', at any node", "repeat it only with the same --id"),
-        ("send it again", "run the command again"),
+        ("use 'next' of the last answer", "use a cursor from 'millrace notices --json'"), ("send it again", "run the command again"),
         ("use one of these paths", "check the node's URL, or upgrade the node"),
     ]
 
     /// The detail and the remedy, in terms of commands and their options.
     var explanation: [String] {
         let detail: String? = self.detail?.replacing(#/^body, byte \d+: /#, with: "")
-            .replacing(#/^the parameter '(top|part|prefix)' is/#) { "--\($0.1) is" }
+            .replacing(#/^the parameter '(top|part|prefix|since|above)' is/#) { "--\($0.1) is" }
             .replacing("this 'Idempotency-Key'", with: "this --id").replacing(#"{"month":1234} or "#, with: "")
         let remedy: String? = self.remedy.map { remedy in
             // The command has written the JSON, from its user's values.

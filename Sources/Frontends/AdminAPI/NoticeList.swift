@@ -1,0 +1,32 @@
+/// The answer to `GET /v1/notices`. Times have the form of RFC 3339, in UTC.
+package struct NoticeList: Codable, Equatable, Sendable {
+    /// Oldest first.
+    package var notices: [Entry]
+    /// The value of `after` for the next call.
+    package var next: String
+    /// True if the cluster has dropped notices that came after the caller's cursor; otherwise nil.
+    package var missed: Bool?
+
+    package init(notices: [Entry], next: String, hasMissed: Bool) {
+        (self.notices, self.next, missed) = (notices, next, hasMissed ? true : nil)
+    }
+
+    /// A key has reached a share of a quota.
+    package struct Entry: Codable, Equatable, Sendable {
+        package var rule: String
+        /// `\xff` stands for one byte.
+        package var key: String
+        /// The quota's period, and the end of the window.
+        package var per: String
+        package var end: String
+        package var percent: Int
+        package var at: String
+        /// The value of `after` that continues right behind this notice.
+        package var cursor: String
+
+        package init(rule: String, key: String, per: String, end: String, percent: Int, at: String, cursor: String) {
+            (self.rule, self.key, self.per, self.end) = (rule, key, per, end)
+            (self.percent, self.at, self.cursor) = (percent, at, cursor)
+        }
+    }
+}

@@ -1,0 +1,71 @@
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
+
+/// What the parameters of a list of keys, or of an export of usage, ask for.
+struct ListRequest: Sendable {
+    private(set) var query = KeyQuery()
+    /// Whether the answer is CSV.
+    private(set) var isTable: Bool = false
+    /// Only the keys that have used at least so many percent of a quota.
+    private(set) var above: Int64?
+    private(set) var order: KeyOrder?
+
+    private static let filters: [String] = ["plan", "blocked", "prefix", "top", "after"]
+
+    /// `route` is that of the keys, of their usage, or of the usage of the key in the path.
+    init(_ route: Route, _ target: RequestTarget) throws(Problem) {
+        let known: [String]
+        switch route {
+        case .usage: (known, query.usage) = (["window", "since", "per", "format"] + Self.filters, .current)
+        case .keyUsage: (known, query.usage, query.key) = (["since", "per", "format"], .since(0), target.key)
+        default: known = ["above", "sort"] + Self.filters
+        }
+        for (name, value) in target.query {
+            guard known.contains(name) else {
+                let names: [String] = known.map { "'\($0)'" }
+                throw AdminRoutes.unknownParameter(
+                    name, possible: names.dropLast().joined(separator: ", ") + " and " + names[names.count - 1])
+            }
+            try read(name, value)
+        }
+        guard Set(target.query.map(\.name)).isSuperset(of: ["window", "since"]) else { return }
+        throw .malformed("both 'window' and 'since' are given", remedy: "omit one of them")
+    }
+
+    /// Whether a key that the node has found belongs in the list.
+    func wants(_ entry: KeyPage.Entry) -> Bool {
+        above.map { least in entry.state.limits.contains { $0.usedPercent ?? -1 >= least } } ?? true
+    }
+
+    private mutating func read(_ name: String, _ value: String) throws(Problem) {
+        var found: String { "the parameter '\(name)' is '\(value.prefix(60))'" }
+        func choice(of chosen: String, over usual: String) throws(Problem) -> Bool {
+            guard value == chosen || value == usual else { throw .malformed(found, remedy: "use \(chosen) or \(usual)") }
+            return value == chosen
+        }
+        switch name {
+        case "plan": query.plan = value.isEmpty ? nil : value
+        case "blocked": query.isBlockedOnly = try choice(of: "true", over: "false")
+        case "prefix": query.prefix = KeyText.key(of: value)
+        case "top": query.top = try AdminRoutes.top(value, maximum: KeyQuery.maximumTop)
+        case "after":
+            query.after = KeyQuery.Cursor(value)
+            guard query.after == nil, !value.isEmpty else { return }
+            throw KeyRoutes.refusal("the cursor in 'after' is damaged: use 'next' of the last page, unchanged")
+        case "above":
+            above = try? TermsText.percent(value)
+            guard above == nil else { return }
+            throw KeyRoutes.refusal(found, remedy: "use \(TermsText.shapeOfPercent)")
+        case "sort": order = try choice(of: "used", over: "percent") ? .used : .percent
+        case "window": query.usage = try choice(of: "previous", over: "current") ? .previous : .current
+        case "since":
+            guard let time = TimeText.parse(value) else { throw .malformed(found, remedy: "use \(TimeText.shape)") }
+            query.usage = .since(min(max(0, time), Period.latestTime))
+        case "per":
+            query.per = QuotaText.parse(period: value[...])
+            if query.per == nil { throw .malformed(found, remedy: "use a period of the rule, such as month or 15m") }
+        default: isTable = try choice(of: "csv", over: "json")
+        }
+    }
+}

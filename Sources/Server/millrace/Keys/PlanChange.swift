@@ -1,0 +1,41 @@
+import ArgumentParser
+import MillraceLimiterCore
+import MillraceRuleFiles
+import MillraceTerminalOutput
+
+/// What `millrace key plan` and `millrace key set` share: when a plan ends, and when the key's windows begin.
+struct PlanChange: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "When the key's plan ends: after a duration such as 14d, at a date or time, or at windowEnd.",
+            valueName: "end"))
+    var until: String?
+
+    @Option(help: ArgumentHelp("The plan that follows at --until. By default, none is stored.", valueName: "plan"))
+    var then: String?
+
+    @Option(help: ArgumentHelp("The day on which its months begin: 1 to 31.", valueName: "day"))
+    var startDay: String?
+
+    @Flag(help: "End its open windows now, and begin whole ones. Their usage stays in the export.")
+    var newWindow: Bool = false
+
+    func validate() throws { _ = try actions() }
+
+    /// Whether the change would have another effect if it happened twice.
+    var needsID: Bool { newWindow || until != nil }
+
+    func actions() throws -> [KeyRequest.Action] {
+        if then != nil, until == nil || until == "none" {
+            throw ValidationError("--then needs the time of the change: add --until 14d, or --until windowEnd")
+        }
+        var actions: [KeyRequest.Action] = newWindow ? [.newWindow] : []
+        do { if let startDay { actions += try KeyTerm.startDay.actions(startDay) } } catch {
+            throw ValidationError("--start-day: " + error.message.visible)
+        }
+        guard let until else { return actions }
+        do {
+            return actions + [.until(until == "none" ? nil : try TermsText.planEnd(until), then: then?.lowercased())]
+        } catch { throw ValidationError("--until: " + error.message.visible) }
+    }
+}
