@@ -46,13 +46,14 @@ class Calls:
 
 def rules(call: Calls, models: ModuleType) -> None:
     daily = models.Rate(tokens=5, per="1d")
+    yearly = [models.Quota(tokens=10, per="365d")]
     plans = models.RulePlans()
     plans["pro"] = models.Plan(quota=[models.Quota(tokens=100, per="365d")])
     plans["staff"] = models.Plan(unlimited=True)
     file = models.RuleFile(
         rules=[
             models.NamedRule(name="api", rate=daily),
-            models.NamedRule(name="sold", quota=[models.Quota(tokens=10, per="365d")], plans=plans),
+            models.NamedRule(name="sold", quota=yearly, plans=plans, notify_at=["100%"]),
             models.NamedRule(name="monthly", quota=[models.Quota(tokens=10, per=models.QuotaPerType0.MONTH)]),
             models.NamedRule(name="render", concurrency=1, lease="10m"),
         ]
@@ -75,7 +76,7 @@ def rules(call: Calls, models: ModuleType) -> None:
 def limits(call: Calls, models: ModuleType) -> None:
     assert call("acquire", body=models.AcquireOne(rule="api", key="ann", cost=5)).remaining == 0
     refusal = call("acquire", body=models.AcquireOne(rule="api", key="ann"), status=429)
-    assert not refusal.allowed and refusal.retry_after_ms > 0
+    assert not refusal.allowed and refusal.retry_after_ms > 0 and refusal.refused_by == "rate"
     assert call("acquire", body=models.AcquireOne(rule="api", key="ann", cost=6), status=422).remedy
     permits = [models.Permit(rule="api", key="bob"), models.Permit(rule="sold", key="bob", plan="pro")]
     assert call("acquire", body=models.AcquireSeveral(permits=permits)).allowed
@@ -83,6 +84,9 @@ def limits(call: Calls, models: ModuleType) -> None:
     held = call("reserve", body=models.Reserve(rule="sold", key="cy", cost=8))
     assert call("commit", held.id, body=models.Commit(actual=3)).returned == 5
     assert call("cancel", call("reserve", body=models.Reserve(rule="sold", key="di", cost=2)).id).returned == 2
+    both = [models.ReservedPermit(rule="sold", key="flo", cost=4), models.ReservedPermit(rule="api", key="flo", cost=2)]
+    held = call("reserve", body=models.ReserveSeveral(permits=both))
+    assert call("commit", held.id, body=models.Commit(actual=[1, 2])).returned == [3, 0]
     for cost in (0, 7):
         assert call("charge", body=models.ChargeRequest(rule="api", key="cy", cost=cost)).charged == cost
     assert call("check", "api").allowed
@@ -105,6 +109,13 @@ def keys(call: Calls, models: ModuleType) -> None:
     assert call("resetKey", "sold", "mal").blocked_until is None
     assert call("keyHistory", rule="sold", key="mal").changes[0].action == "reset"
     assert {plan.name: plan.keys for plan in call("listPlans", "sold").plans}["pro"] == 1
+    assert call("refund", body=models.Refund(rule="sold", key=key, cost=15), idempotency_key="refund").returned == 15
+    assert call("grantTokens", "sold", key, body=models.Grant(tokens=-5, lasting=True)).credits == 25
+    assert [row.used for row in call("keyUsage", "sold", key).usage] == [95]
+    assert [status.key for status in call("listKeys", "sold", above="90%").keys] == [key]
+    assert call("changeKey", "sold", key, body=models.KeyChange(until="14d", then="staff")).then == "staff"
+    assert [(notice.key, notice.percent) for notice in call("listNotices", rule="sold").notices] == [(key, 100)]
+    assert call("deleteKey", "sold", key).deleted
 
 
 def slots(call: Calls, models: ModuleType) -> None:

@@ -1,6 +1,7 @@
 import Foundation
 import MillraceAdminAPI
 import MillraceLimiterCore
+import Synchronization
 import TestSupport
 import Testing
 
@@ -60,7 +61,9 @@ import Testing
         try await Bench.run { (bench) async throws in
             var page = KeyPage()
             let row = WindowUsage(period: .calendar(.month), start: 0, end: Self.newYear, used: 7)
-            (page.keys, page.missingUntil) = ([.init(key: [0x61], state: KeyState(limits: []), usage: [row])], Self.newYear)
+            (page.keys, page.missingUntil) = (
+                [.init(key: [0x61], state: KeyState(limits: []), usage: [row])], Self.newYear
+            )
             bench.control.state.withLock { $0.keyAnswer = .listed(page) }
             for (path, window, key): (String, KeyQuery.Window, [UInt8]?) in [
                 ("usage?since=2027-01-01&", .since(Self.newYear), nil), ("usage?since=0001-01-01&", .since(0), nil),

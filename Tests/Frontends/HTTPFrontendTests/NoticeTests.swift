@@ -2,6 +2,7 @@ import Foundation
 import MillraceAccessTokens
 import MillraceAdminAPI
 import MillraceLimiterCore
+import Synchronization
 import TestSupport
 import Testing
 
@@ -13,7 +14,8 @@ import Testing
 
     private func add(_ key: String, rule: String = "api", to bench: Bench) {
         let notice = Notice(
-            rule: rule, key: KeyText.key(of: key), period: .calendar(.month), end: 1_798_761_600_000_000_000, percent: 80,
+            rule: rule, key: KeyText.key(of: key), period: .calendar(.month), end: 1_798_761_600_000_000_000,
+            percent: 80,
             at: 0)
         bench.control.state.withLock { $0.notices.append(notice) }
     }
@@ -70,13 +72,18 @@ import Testing
     /// Without an end of their own, the calls would lose their connections when the server stops.
     @Test func waitingCallsAreLimitedAndEndWhenTheServerStops() async throws {
         try await Bench.run { (bench) async throws in
+            var statuses: [Int] = []
             try await withThrowingTaskGroup(of: Int.self) { calls in
                 for _ in 0...NoticeRoute.maximumWaiting { calls.addTask { try await get(Self.longest, bench).status } }
-                #expect(try await calls.next() == 503)
-                #expect(try await get("", bench).status == 200)
-                await bench.shutDown()
-                #expect(try await calls.reduce(into: []) { $0.append($1) } == Array(repeating: 200, count: NoticeRoute.maximumWaiting))
+                for try await status in calls {
+                    statuses.append(status)
+                    guard statuses.count == 1 else { continue }
+                    // A call that does not wait needs no place.
+                    statuses.append(try await get("", bench).status)
+                    await bench.shutDown()
+                }
             }
+            #expect(statuses == [503] + Array(repeating: 200, count: 1 + NoticeRoute.maximumWaiting))
         }
     }
 

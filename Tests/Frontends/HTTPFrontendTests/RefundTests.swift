@@ -1,5 +1,6 @@
 import MillraceAccessTokens
 import MillraceLimiterCore
+import Synchronization
 import TestSupport
 import Testing
 
@@ -11,8 +12,10 @@ import Testing
         try await Bench.run { (bench) async throws in
             bench.control.state.withLock { $0.keyAnswer = .refunded(3, isReplayed: isReplayed) }
             let answer: Answer = try await bench.call(
-                "POST", "/v1/refund", #"{"rule":"api","key":"a","cost":5,"plan":"pro"}"#, headers: ["Idempotency-Key: r"])
-            #expect(answer.body == #"{"returned":3}"# && (answer.headers["idempotent-replayed"] == "true") == isReplayed)
+                "POST", "/v1/refund", #"{"rule":"api","key":"a","cost":5,"plan":"pro"}"#,
+                headers: ["Idempotency-Key: r"])
+            #expect(
+                answer.body == #"{"returned":3}"# && (answer.headers["idempotent-replayed"] == "true") == isReplayed)
             _ = try await bench.call("POST", "/v1/refund", #"{"rule":"api","key":"a","plan":null}"#)
             var first = KeyRequest(rule: "api", key: [0x61], action: .refund(5), plan: "pro")
             first.idempotencyKey = IdempotencyKey("r")
@@ -35,7 +38,8 @@ import Testing
                 (#"{"rule":"api","key":"a","tokens":1}"#, 400, "unknown field 'tokens'"),
                 (#"{"rule":"ap i","key":"a"}"#, 404, "no rule is called"),
             ] {
-                let answer: Answer = try await bench.call("POST", "/v1/refund", body, headers: ["Authorization: Bearer x"])
+                let answer: Answer = try await bench.call(
+                    "POST", "/v1/refund", body, headers: ["Authorization: Bearer x"])
                 #expect(answer.status == status && answer.body.contains(text), "\(body): \(answer)")
             }
             #expect(bench.control.state.withLock { $0.keyRequests.isEmpty })

@@ -212,7 +212,9 @@ final class ScriptedControl: NodeControl {
                 $0 >= max(first, state.droppedNotices) && isWanted(state.notices[$0].rule)
             }
             var page = NoticePage(next: cursor(places.count > top ? places[top] : state.notices.count))
-            page.notices = places.prefix(top).map { NoticePage.Entry(notice: state.notices[$0], cursor: cursor($0 + 1)) }
+            page.notices = places.prefix(top).map {
+                NoticePage.Entry(notice: state.notices[$0], cursor: cursor($0 + 1))
+            }
             page.missed = first < state.droppedNotices
             return page
         }

@@ -13,7 +13,10 @@ import Testing
         let rule: Rule = try read("keepWindows: 12\n    usageBy: day\n    notifyAt: [1000%, 80%]")
         #expect(try rule.bookkeeping == Bookkeeping(keepWindows: 12, usageBy: .day, notifyAt: [80, 1_000]))
         #expect(RuleFile.json(rule).contains(#""keepWindows":12,"usageBy":"day","notifyAt":["80%","1000%"]"#))
-        #expect(rule.bookkeepingSettings.map { "\($0): \($1)" } == ["keepWindows: 12", "usageBy: day", "notifyAt: 80%, 1000%"])
+        #expect(
+            rule.bookkeepingSettings.map { "\($0): \($1)" } == [
+                "keepWindows: 12", "usageBy: day", "notifyAt: 80%, 1000%",
+            ])
         #expect(
             try RuleDifference.lines(from: read("keepWindows: 3\n    notifyAt: 80%"), to: rule) == [
                 "~ a", "    ~ keepWindows: 3 -> 12", "    + usageBy: day", "    ~ notifyAt: 80% -> 80%, 1000%",
@@ -38,7 +41,8 @@ import Testing
         let error: RuleFileError = try #require(throws: RuleFileError.self) {
             try read("rate: 5/s\n    notifyAt: 80%", quota: quota)
         }
-        #expect(error.problems.map(\.line) == [5] && error.description.contains("needs a quota with windows"), "\(error)")
+        #expect(
+            error.problems.map(\.line) == [5] && error.description.contains("needs a quota with windows"), "\(error)")
         #expect(try read("plans: {p: {quota: 5/day}}\n    notifyAt: 80%", quota: quota).bookkeeping.notifyAt == [80])
     }
 }

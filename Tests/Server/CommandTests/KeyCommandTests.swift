@@ -90,6 +90,41 @@ import Testing
             ])
     }
 
+    @Test func noticesAndPlannedEndsStayText() {
+        let notice = NoticeList.Entry(
+            rule: "api", key: "\u{1B}[2J", per: "month", end: "2027-02-01T00:00:00Z", percent: 80,
+            at: "2027-01-14T09:30:00Z", cursor: "")
+        #expect(
+            KeyStatusText.line(notice)
+                == #"2027-01-14 09:30:00 UTC  '\u{1b}[2J' in api: 80 % of its quota per month, which lasts until "#
+                + "2027-02-01 00:00:00 UTC")
+        var status = KeyStatus(limits: [])
+        (status.plan, status.until) = ("trial", "1970-01-15T00:00:00Z")
+        let lines: [String] = KeyStatusText.lines(status, now: Date(timeIntervalSince1970: 0))
+        #expect(lines[1].hasSuffix(" until 1970-01-15 00:00:00 UTC (in 14d), then no plan"), "\(lines)")
+    }
+
+    @Test func optionsBecomeTheFieldsOfAChange() throws {
+        let options: String = "--until 2027-01-01T09:00:00+09:00 --then Free --start-day 20 --new-window"
+        let change: PlanChange = try PlanChange.parse(options.split(separator: " ").map(String.init))
+        #expect(
+            try KeyTerm.json(change.actions())
+                == #"{"newWindow":true,"startDay":20,"until":"2027-01-01T00:00:00Z","then":"free"}"#)
+    }
+
+    @Test(arguments: [
+        ("key set a k --until soon", "a duration such as 14d"), ("key set a k --until none --then b", "add --until"),
+        ("key grant a k 5 --take-back", "add --lasting"), ("key list a --top 5", "add --sort"),
+        ("key list a --sort used --top 0", "from 1 to"), ("usage a --since 2027-01", "such as 2027-01-01"),
+        ("usage a --since 2027-01-01 --previous", "either"), ("usage a --key k --prefix k", "cannot be combined"),
+    ])
+    func mistakesInOptions(line: String, message: String) {
+        let error: (any Error)? = #expect(throws: (any Error).self) {
+            try Millrace.parseAsRoot(line.split(separator: " ").map(String.init))
+        }
+        #expect(error.map(Millrace.message(for:))?.contains(message) == true, "\(error as Any)")
+    }
+
     @Test func aPlanIsRemovedOnlyOnRequest() throws {
         #expect(throws: (any Error).self) { try KeyCommand.StorePlan.parse(["api", "ann"]) }
         #expect(try KeyCommand.StorePlan.parse(["api", "ann", "--remove"]).remove)

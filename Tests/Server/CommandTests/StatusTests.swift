@@ -33,6 +33,12 @@ import Testing
         #expect(condition(status).state == .degraded && condition(status).problems[0].contains("only 7 minutes"))
     }
 
+    @Test func windowsThatGoEarlyNeedAttention() {
+        var status: ClusterStatus = status(of: 3)
+        status.windowsMissingUntil = "2027-02-01T00:00:00Z"
+        #expect(condition(status).state == .degraded && condition(status).problems[0].contains("up to 2027-02-01"))
+    }
+
     @Test("The state follows from how many more nodes may fail", arguments: 1...7)
     func states(count: Int) {
         for deaths in 0..<count {

@@ -112,7 +112,8 @@ enum KeyBody {
         if let until {
             found["until"] = [.until(until, then: then ?? nil)]
         } else if then != nil {
-            throw ScanError(offset: json.offset, message: "'then' needs 'until': say when the plan ends", isOfMeaning: true)
+            throw ScanError(
+                offset: json.offset, message: "'then' needs 'until': say when the plan ends", isOfMeaning: true)
         }
         let actions: [KeyRequest.Action] = fields.flatMap { found[$0] ?? [] }
         guard actions.isEmpty else { return actions }

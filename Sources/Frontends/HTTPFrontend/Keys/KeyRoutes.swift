@@ -147,7 +147,8 @@ struct KeyRoutes: Sendable {
 
     static func check(key: [UInt8]) throws(Problem) {
         guard !(1...Rule.maximumKeyBytes).contains(key.count) else { return }
-        throw .malformed("the key is \(key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
+        throw .malformed(
+            "the key is \(key.count) bytes long", remedy: "use a key of 1 to \(Rule.maximumKeyBytes) bytes")
     }
 
     static func refusal(_ reason: String, remedy: String = "correct it; nothing was changed") -> Problem {

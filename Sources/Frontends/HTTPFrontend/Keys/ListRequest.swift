@@ -41,7 +41,9 @@ struct ListRequest: Sendable {
     private mutating func read(_ name: String, _ value: String) throws(Problem) {
         var found: String { "the parameter '\(name)' is '\(value.prefix(60))'" }
         func choice(of chosen: String, over usual: String) throws(Problem) -> Bool {
-            guard value == chosen || value == usual else { throw .malformed(found, remedy: "use \(chosen) or \(usual)") }
+            guard value == chosen || value == usual else {
+                throw .malformed(found, remedy: "use \(chosen) or \(usual)")
+            }
             return value == chosen
         }
         switch name {

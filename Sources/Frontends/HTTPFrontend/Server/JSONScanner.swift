@@ -12,7 +12,9 @@ struct JSONScanner {
     static let maximumDepth = 32
 
     /// Parses an integer. Unless it `mayBeNegative`, a negative one is an error.
-    mutating func integer(_ body: Span<UInt8>, field: StaticString, mayBeNegative: Bool = false) throws(ScanError) -> Int64 {
+    mutating func integer(_ body: Span<UInt8>, field: StaticString, mayBeNegative: Bool = false) throws(ScanError)
+        -> Int64
+    {
         let start = offset
         let isNegative = take(UInt8(ascii: "-"), body)
         var value: Int64 = 0

@@ -13,11 +13,12 @@ package struct RuleReader {
     private(set) var warnings: [RuleFileError.Problem] = []
     private(set) var omittedWarnings: Int = 0
 
-    static let ruleFields = [
-        "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
-        "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
-        "rememberIdsFor", "countedBy",
-    ] + bookkeepingFields
+    static let ruleFields =
+        [
+            "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
+            "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
+            "rememberIdsFor", "countedBy",
+        ] + bookkeepingFields
 
     package init(file: String) { self.file = file }
 
@@ -112,7 +113,8 @@ package struct RuleReader {
         let countedBy: CountedBy? = countedBy(fields["countedBy"], beside: accounts, path: path)
         let bookkeeping: Bookkeeping? = bookkeeping(fields, beside: accounts, path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, let keySource, let visitors, let accounts, let countedBy, let bookkeeping, tries != .some(nil)
+            let concurrency, let keySource, let visitors, let accounts, let countedBy, let bookkeeping,
+            tries != .some(nil)
         else {
             return nil
         }

@@ -72,7 +72,9 @@ package enum TimeText {
     private static func number(_ rest: inout ArraySlice<UInt8>, digits: Int, in range: ClosedRange<Int64>) -> Int64? {
         let values: [Int64] = rest.prefix(digits).map { Int64($0) - 0x30 }
         let value: Int64 = values.reduce(0) { 10 * $0 + $1 }
-        guard values.count == digits, values.allSatisfy({ (0...9).contains($0) }), range.contains(value) else { return nil }
+        guard values.count == digits, values.allSatisfy({ (0...9).contains($0) }), range.contains(value) else {
+            return nil
+        }
         rest.removeFirst(digits)
         return value
     }

@@ -12,7 +12,9 @@ extension HTTPClient {
 
     /// Nil if the node is of an earlier release, or has no such rule.
     func planList(ofRule rule: String) async throws -> PlanList? {
-        try await answerIfKnown("/v1/rules/\(rule)/plans").map { try JSONDecoder().decode(PlanList.self, from: $0.body) }
+        try await answerIfKnown("/v1/rules/\(rule)/plans").map {
+            try JSONDecoder().decode(PlanList.self, from: $0.body)
+        }
     }
 
     func plans(ofRule rule: String) async throws -> [PlanList.Entry]? { try await planList(ofRule: rule)?.plans }
@@ -104,7 +106,8 @@ extension HTTPClient {
     func grant(_ tokens: Int64, isLasting: Bool, id: ChangeID, at path: String) async throws -> Answer {
         // A node of version 0.2 would ignore the id. The field `lasting` makes it refuse the request instead.
         let body: String = #"{"tokens":\#(tokens),"lasting":\#(isLasting)}"#
-        do { return try await change("POST", path, body: body, id: id, needsID: true) } catch let failure as StartFailure
+        do { return try await change("POST", path, body: body, id: id, needsID: true) } catch let failure
+            as StartFailure
             where failure.description == HTTPClient.olderNodes && id.given == nil && !isLasting
         {
             return try await answer("POST", path, body: Data(#"{"tokens":\#(tokens)}"#.utf8))

@@ -163,7 +163,8 @@ extension KeyCommand {
                 } catch  where batch.startIndex > 0 {
                     let line: Int = table.rows[batch.startIndex].line
                     throw StartFailure(
-                        .failed, "\(error)\n  the rows before line \(line) are stored: load the file again"
+                        .failed,
+                        "\(error)\n  the rows before line \(line) are stored: load the file again"
                             + (whole.map { " with --id '\($0.visible)'" } ?? ""))
                 }
                 progress.advance(by: batch.count)

@@ -8,8 +8,10 @@ extension KeyCommand {
     /// `millrace key set`.
     struct SetTerms: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "set", abstract: "Set a key's own billing day, time zone or quota, the end of its plan, its usage or its credits.",
-            discussion: "A key's own terms hold under any plan. The value 'none' removes a term, or the end of the plan.")
+            commandName: "set",
+            abstract: "Set a key's own billing day, time zone or quota, the end of its plan, its usage or its credits.",
+            discussion:
+                "A key's own terms hold under any plan. The value 'none' removes a term, or the end of the plan.")
 
         @OptionGroup var subject: Subject
         @OptionGroup var change: PlanChange
@@ -43,13 +45,16 @@ extension KeyCommand {
 
         private func actions() throws -> [KeyRequest.Action] {
             var actions: [KeyRequest.Action] = try change.actions()
-            let terms: [(KeyTerm, String?)] = [(.timeZone, timeZone), (.quota, quota), (.used, used), (.credits, credits)]
+            let terms: [(KeyTerm, String?)] = [
+                (.timeZone, timeZone), (.quota, quota), (.used, used), (.credits, credits),
+            ]
             for case (let term, let text?) in terms {
                 do { actions += try term.actions(text) } catch { throw ValidationError(error.message.visible) }
             }
             guard !actions.isEmpty else {
                 let hint: String = subject.requestedPlan == nil ? "" : "; " + SetTerms.planHint
-                throw ValidationError("write --start-day, --time-zone, --quota, --used, --credits, --until or --new-window" + hint)
+                throw ValidationError(
+                    "write --start-day, --time-zone, --quota, --used, --credits, --until or --new-window" + hint)
             }
             return actions
         }

@@ -45,7 +45,8 @@ extension KeyCommand {
     struct Refund: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Take tokens off a key's current windows, as for a call that your service has failed.",
-            discussion: "Credits that have paid come back first. The usage never falls below 0, and a rate gets nothing.")
+            discussion:
+                "Credits that have paid come back first. The usage never falls below 0, and a rate gets nothing.")
 
         @OptionGroup var subject: Subject
 
@@ -61,7 +62,8 @@ extension KeyCommand {
                     throw StartFailure(.failed, "a refund needs a key in UTF-8: use 'millrace key set --used' instead")
                 }
                 let plan: String = subject.requestedPlan.map { #","plan":\#(RuleFile.quoted($0))"# } ?? ""
-                let body: String = #"{"rule":"\#(subject.rule)","key":\#(RuleFile.quoted(key)),"cost":\#(tokens)\#(plan)}"#
+                let body: String =
+                    #"{"rule":"\#(subject.rule)","key":\#(RuleFile.quoted(key)),"cost":\#(tokens)\#(plan)}"#
                 let answer: HTTPClient.Answer = try await HTTPClient(subject.target.http).change(
                     "POST", "/v1/refund", body: body, id: id, needsID: true)
                 if subject.json { return say(String(decoding: answer.body, as: UTF8.self)) }

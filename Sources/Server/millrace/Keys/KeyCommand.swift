@@ -111,7 +111,8 @@ struct KeyCommand: AsyncParsableCommand {
                 guard !json else { return }
                 show(nil, result: "\(done), like the key of a reverse proxy's visitors from this address")
             }
-            try await subject.change(body: body, id: id, done: done, expectsUsage: duration == nil && subject.key == key)
+            try await subject.change(
+                body: body, id: id, done: done, expectsUsage: duration == nil && subject.key == key)
         }
 
         func show(_ status: KeyStatus?, result: String?) {

@@ -25,7 +25,8 @@ struct UsageCommand: AsyncParsableCommand {
     var previous: Bool = false
 
     @Option(
-        help: ArgumentHelp("Export all windows that end after this date or time, such as 2027-01-01.", valueName: "time"))
+        help: ArgumentHelp(
+            "Export all windows that end after this date or time, such as 2027-01-01.", valueName: "time"))
     var since: String?
 
     @Option(help: "Only this key. Without --since, export all its windows that are kept.")

@@ -13,7 +13,8 @@ struct Problem: Decodable {
         ("GET /v1/cluster", "'millrace status'"), ("GET /v1/members", "'millrace member list'"),
         ("GET /v1/clock", "'millrace clock'"),
         ("send it again with the same 'Idempotency-Key', at any node", "repeat it only with the same --id"),
-        ("use 'next' of the last answer", "use a cursor from 'millrace notices --json'"), ("send it again", "run the command again"),
+        ("use 'next' of the last answer", "use a cursor from 'millrace notices --json'"),
+        ("send it again", "run the command again"),
         ("use one of these paths", "check the node's URL, or upgrade the node"),
     ]
 

@@ -60,7 +60,8 @@ struct Check: AsyncParsableCommand {
     }
 
     private static func lines(of rule: Rule) -> [String] {
-        var lines: [String] = [rule.summary] + (rule.planSettings + rule.bookkeepingSettings).map { "  \($0.name): \($0.value)" }
+        var lines: [String] =
+            [rule.summary] + (rule.planSettings + rule.bookkeepingSettings).map { "  \($0.name): \($0.value)" }
         if rule.reserveForCritical > 0 {
             lines.append("  \(rule.reserveForCritical) % of the burst is kept for critical requests")
         }
