@@ -55,10 +55,6 @@ extension SystemTests {
             }
         }
 
-        private func waitUntil(_ condition: () throws -> Bool) rethrows {
-            while try !condition() { Thread.sleep(forTimeInterval: 0.1) }
-        }
-
         @Test func plansEndAndBeginWindows() throws {
             try withShop { shop in
                 #expect(try shop.run("key plan api ann trial --until 14d --then Free").contains("), then free"))
@@ -86,7 +82,7 @@ extension SystemTests {
                 }
 
                 try shop.run("key plan api bob trial --until 1s --then free")
-                try waitUntil { try shop.status("bob").plan == "free" }
+                #expect(try eventually(within: 60, every: 0.1) { try shop.status("bob").plan == "free" })
 
                 let file: String = try shop.cluster.folder.write("keys.csv", "key,plan\nann,free\n")
                 for _ in 0..<2 {
@@ -128,6 +124,31 @@ extension SystemTests {
             }
         }
 
+        /// docs/operating/security.md says when.
+        @Test(.long) func anErasedNameLeavesTheDisk() throws {
+            try withShop { shop in
+                let node: ClusterHarness.Node = shop.cluster.nodes[0]
+                func isOnDisk() throws -> Bool {
+                    try Binary.run(program: "/usr/bin/env", ["grep", "-rqaF", "erika@example.com", node.dataFolder])
+                        .code == 0
+                }
+                try shop.spend(9, of: "erika@example.com")
+                try shop.run("key delete api erika@example.com")
+                #expect(try isOnDisk())
+                // Each request adds half a MiB to the log, and nothing to a snapshot.
+                let keys: [String] = (100..<228).map {
+                    #""\#($0)\#(String(repeating: "k", count: 4_093))":{"plan":null}"#
+                }
+                for _ in 0..<2 * 48 {
+                    let answer: HTTPAnswer = try HTTPCall.send(
+                        "PUT /v1/rules/api/keys", port: node.httpPort,
+                        body: #"{"keys":{\#(keys.joined(separator: ","))}}"#)
+                    try #require(answer.status == 200, "\(answer)")
+                }
+                #expect(try eventually(within: 60, every: 1) { try !isOnDisk() })
+            }
+        }
+
         @Test func aFollowerGetsEachNoticeOnceWhileNodesFail() throws {
             try withShop(nodes: 3) { shop in
                 let (cluster, output): (ClusterHarness, String) = (shop.cluster, shop.cluster.folder.file("notices"))
@@ -136,7 +157,7 @@ extension SystemTests {
                     output: output, errors: cluster.folder.file("warnings"))
                 defer { follower.destroy() }
                 func printed(atLeast count: Int) throws -> [NoticeList.Entry] {
-                    waitUntil { Binary.text(of: output).count { $0 == "\n" } >= count || follower.wait(upTo: 0) != nil }
+                    try #require(eventually(within: 60) { Binary.text(of: output).count { $0 == "\n" } >= count })
                     return try Binary.text(of: output).split(separator: "\n").map {
                         try JSONDecoder().decode(NoticeList.Entry.self, from: Data($0.utf8))
                     }
