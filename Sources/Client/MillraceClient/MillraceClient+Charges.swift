@@ -41,18 +41,56 @@ extension MillraceClient {
         let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical, id: cost > 0 ? id : nil)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
-        // A call with an id waits for the cluster, which other rules do not want.
-        let makesID: Bool =
-            permit.bucket.isAccount && permit.bucket.onIsolation == .deny
-            && lookup.directory?.staysWithOwners(permit.bucket) == false
+        let makesID: Bool = repeatsCharges(to: permit.bucket)
         let call = Call(charging: Int64(cost), to: permit.bucket, key: permit.key)
-        let decision: MillraceLimiterCore.Decision = try await once(by: id, makesID: makesID) { id in
-            let decision: MillraceLimiterCore.Decision = try await submit(call.idempotent(by: id)).decision
-            guard decision.outcome == .unavailable else { return .answered(decision) }
-            return [.notUpgraded, .overloaded].contains(decision.cause) ? .notTaken(decision) : .unknown(decision)
-        }
+        let decision: MillraceLimiterCore.Decision = try await submit(charge: call, id: id, makesID: makesID).decision
         try validate(repeat: decision, about: permit, of: rule, plan: plan)
         guard decision.isAllowed else { return .refused(Decision(rule: rule, core: decision)) }
         return .charged(debt: .nanoseconds(decision.debt))
+    }
+
+    /// Charges the tokens of all permits, or of none if the debt of one would be too large.
+    ///
+    /// ```swift
+    /// _ = try await client.chargeAll([
+    ///     .init("model-tokens", key: user, cost: answer.tokens), .init("cents", key: team, cost: answer.cents),
+    /// ])
+    /// ```
+    ///
+    /// The result has the longest debt of any permit. There may be ``maximumPermits`` permits, and a cost may be 0.
+    /// The client repeats a charge of several permits that gets no answer, and it counts once. With an
+    /// `idempotencyKey`, your own repeats count once too. All else is as in ``charge(_:key:cost:)``.
+    public func chargeAll(_ permits: [Permit], idempotencyKey: String? = nil) async throws -> ChargeResult {
+        let id: IdempotencyKey? = try idempotencyKey.map(Self.id)
+        if let cost: Int = permits.map(\.cost).max(), Int64(cost) > Quota.maximumTokens {
+            throw MillraceClientError(.invalidCost, "the cost is \(cost), but must be \(Quota.maximumTokens) at most")
+        }
+        // A cost may be above the burst.
+        let looks: [Permit] = permits.map { Permit($0.rule, key: $0.key, plan: $0.plan, cost: min(0, $0.cost)) }
+        var wanted: [JointCall.Permit] = try await resolve(looks, priority: .critical, id: id)
+        for i in wanted.indices { wanted[i].cost = Int64(permits[i].cost) }
+        // Such a call needs the log anyway, so an id makes it no slower.
+        let makesID: Bool =
+            wanted.count { !$0.bucket.isShadow } > 1 || wanted.allSatisfy { repeatsCharges(to: $0.bucket) }
+        let answer: Call.Answer = try await submit(charge: Call(charging: wanted), id: id, makesID: makesID)
+        for (permit, found) in zip(permits, wanted) {
+            try validate(repeat: answer.decision, about: found, of: permit.rule, plan: permit.plan)
+        }
+        guard answer.decision.isAllowed else { return .refused(Decision(answer, about: permits)) }
+        return .charged(debt: .nanoseconds(answer.joint?.decisions.map(\.debt).max() ?? 0))
+    }
+
+    /// Whether the client gives a charge an id of its own. A call with an id waits for the cluster, which other rules
+    /// do not want.
+    private func repeatsCharges(to bucket: RequestedBucket) -> Bool {
+        bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
+    }
+
+    private func submit(charge call: Call, id: IdempotencyKey?, makesID: Bool) async throws -> Call.Answer {
+        try await once(by: id, makesID: makesID) { id in
+            let answer: Call.Answer = try await submit(call.idempotent(by: id))
+            guard answer.decision.outcome == .unavailable else { return .answered(answer) }
+            return [.notUpgraded, .overloaded].contains(answer.decision.cause) ? .notTaken(answer) : .unknown(answer)
+        }
     }
 }

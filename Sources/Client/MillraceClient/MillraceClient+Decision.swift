@@ -32,16 +32,41 @@ extension MillraceClient {
             case overloaded
         }
 
+        /// The limit that has refused a request.
+        public enum RefusingLimit: Sendable, Hashable {
+            /// The key's rate has too few tokens now. The caller should slow down.
+            case rate
+            /// This quota has too few tokens left in its window.
+            case quota(LimitState)
+            /// The key is blocked, by its rule's `blockFor` or by an operator.
+            case block
+        }
+
         /// The rule that decided. For several permits: the one that refused, or else the one with the smallest part
         /// of its limit left.
         public let rule: String
         let core: MillraceLimiterCore.Decision
         private let admission: AccountAdmission?
+        private var list: PermitList?
+
+        /// What a call for several permits was told. It is an object, so that other decisions stay small.
+        private final class PermitList: Sendable {
+            let permits: [Permit]
+            let answer: JointAnswer
+
+            init(_ permits: [Permit], _ answer: JointAnswer) { (self.permits, self.answer) = (permits, answer) }
+        }
 
         init(rule: String, core: MillraceLimiterCore.Decision, admission: AccountAdmission? = nil) {
             self.rule = rule
             self.core = core
             self.admission = admission
+        }
+
+        /// The decision about a list of permits.
+        init(_ answer: Call.Answer, about permits: [Permit]) {
+            self.init(rule: permits[answer.deciding].rule, core: answer.decision)
+            list = PermitList(permits, answer.joint ?? JointAnswer())
         }
 
         private var account: AccountDetails? { core.account ?? admission?.details }
@@ -99,12 +124,35 @@ extension MillraceClient {
         /// An unlimited plan has none. Nil if the rule has only a rate, which the other properties describe, unless
         /// the key is blocked. Nil, too, if the cluster did not decide. Reading it allocates memory.
         public var limits: [LimitState]? { account?.limits.map(LimitState.init) }
+        /// The limit that has refused the request. If several would, a block comes before a quota, and a quota before
+        /// the rate. Nil unless the outcome is ``Outcome/limited``, and nil with ``hasNoRoom``.
+        ///
+        /// ```swift
+        /// if case .quota = decision.refusedBy { offerUpgrade() }
+        /// ```
+        public var refusedBy: RefusingLimit? {
+            switch core.refusedBy {
+            case .rate: .rate
+            case .quota(let standing): .quota(LimitState(standing))
+            case .block: .block
+            case nil: nil
+            }
+        }
+        /// For a list of permits, the place of the one that this decision describes, from 0. Otherwise nil.
+        public var permit: Int? { list?.answer.deciding }
+        /// For a list of permits, the decision about each, in their order. Otherwise nil.
+        ///
+        /// If the call is refused, a permit that is allowed would have fitted, and has taken nothing. Unless the call
+        /// has asked for `details`, such a permit may show a full bucket in place of its real figures.
+        public var permits: [Decision]? {
+            list.map { zip($0.permits, $0.answer.decisions).map { Decision(rule: $0.rule, core: $1) } }
+        }
 
         public static func == (a: Decision, b: Decision) -> Bool {
             var (first, second): (MillraceLimiterCore.Decision, MillraceLimiterCore.Decision) = (a.core, b.core)
             (first.account, second.account) = (nil, nil)
             return a.rule == b.rule && first == second && a.plan == b.plan && a.isBlocked == b.isBlocked
-                && a.limits == b.limits
+                && a.limits == b.limits && a.refusedBy == b.refusedBy
         }
 
         public var description: String {

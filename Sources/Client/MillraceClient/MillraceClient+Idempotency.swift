@@ -36,7 +36,7 @@ extension MillraceClient {
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal, idempotencyKey: String) async throws
         -> Decision
     {
-        try await acquireAll(permits, priority: priority, id: Self.id(idempotencyKey))
+        try await acquireAll(permits, priority: priority, details: true, id: Self.id(idempotencyKey))
     }
 
     /// Does the same as ``reserve(_:key:cost:priority:for:)``, but a repeat gets the first call's reservation.
@@ -48,7 +48,8 @@ extension MillraceClient {
         idempotencyKey: String
     ) async throws -> ReserveResult {
         try await reserve(
-            rule, key: key, plan: plan, cost: cost, priority: priority, for: time, once: Self.id(idempotencyKey))
+            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time,
+            once: Self.id(idempotencyKey))
     }
 
     /// Does the same as ``charge(_:key:cost:)``, but counts once however often it is repeated.
@@ -87,23 +88,24 @@ extension MillraceClient {
     /// Adds tokens to a key's current windows, or with `lasting`, to its credits. See ``reset(_:key:)``.
     ///
     /// Credits are spent once the quota with the longest period is used up, and outlive windows, plans and resets.
-    /// Repeats with the same `idempotencyKey`, such as a payment's number, add nothing for a week at least.
+    /// With `lasting`, a negative number takes credits back, but never below zero. Repeats with the same
+    /// `idempotencyKey`, such as a payment's number, change nothing for a week at least.
     @_disfavoredOverload
     public func grant(
         _ rule: String, key: String, plan: String? = nil, tokens: Int, lasting: Bool = false,
         idempotencyKey: String? = nil
     ) async throws {
         try await send(
-            lasting ? .credit(Int64(tokens)) : .grant(Int64(tokens)), rule, key: key, plan: plan,
+            [lasting ? .credit(Int64(tokens)) : .grant(Int64(tokens))], rule, key: key, plan: plan,
             id: idempotencyKey.map(Self.id))
     }
 
     /// Does the same as ``reset(_:key:)``, but a repeat does not forget what the key has used since.
     public func reset(_ rule: String, key: String, idempotencyKey: String) async throws {
-        try await send(.reset, rule, key: key, id: Self.id(idempotencyKey))
+        try await send([.reset], rule, key: key, id: Self.id(idempotencyKey))
     }
 
-    private static func id(_ text: String) throws -> IdempotencyKey {
+    static func id(_ text: String) throws -> IdempotencyKey {
         if let id = IdempotencyKey(text) { return id }
         throw MillraceClientError(
             .invalidKey, "an idempotency key must have 1 to \(IdempotencyKey.maximumBytes) bytes: use a UUID")

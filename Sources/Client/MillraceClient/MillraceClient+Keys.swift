@@ -16,12 +16,18 @@ extension MillraceClient {
         public let limits: [LimitState]
         /// The credits that are left.
         public let credits: Int
+        /// How long until the key's plan ends by itself, by this machine's wall clock; nil if no end is planned.
+        public let planEndsIn: Duration?
+        /// The plan that is stored at that end; nil if none is, or if no end is planned.
+        public let nextPlan: String?
 
         init(_ core: MillraceLimiterCore.KeyState, wall: Int64) {
             (plan, isPlanStored) = (core.plan, core.isPlanStored)
             blockedFor = core.blockedUntil.map { .nanoseconds(max($0, wall) - wall) }
             remaining = core.remaining.map { Int($0) }
             credits = Int(core.terms.credits)
+            planEndsIn = core.planEnd.map { .nanoseconds(max($0.until, wall) - wall) }
+            nextPlan = core.planEnd?.then
             limits = core.limits.map(LimitState.init)
         }
     }
@@ -30,7 +36,7 @@ extension MillraceClient {
     ///
     /// `plan` is the plan that the key's requests name, if they name one.
     public func keyState(_ rule: String, key: String, plan: String? = nil) async throws -> KeyState {
-        guard let state: MillraceLimiterCore.KeyState = try await send(.show, rule, key: key, plan: plan) else {
+        guard case .done(let state?) = try await send([.show], rule, key: key, plan: plan) else {
             throw MillraceClientError(.notAvailable, "the key's state could not be read in time: try again")
         }
         return KeyState(state, wall: SystemClock.wall())
@@ -50,19 +56,19 @@ extension MillraceClient {
     ///
     /// After ``MillraceClientError/Code/outcomeUnknown`` or a `CancellationError`, the change may still take effect.
     /// After any other error, nothing has changed.
-    public func reset(_ rule: String, key: String) async throws { try await send(.reset, rule, key: key) }
+    public func reset(_ rule: String, key: String) async throws { try await send([.reset], rule, key: key) }
 
     /// Refuses all requests of a key for `time` from now, in place of any earlier block. See ``reset(_:key:)``.
     public func block(_ rule: String, key: String, for time: Duration) async throws {
-        try await send(.block(time.nanoseconds), rule, key: key)
+        try await send([.block(time.nanoseconds)], rule, key: key)
     }
 
     /// Ends a key's block. Its usage stays. See ``reset(_:key:)``.
-    public func unblock(_ rule: String, key: String) async throws { try await send(.block(nil), rule, key: key) }
+    public func unblock(_ rule: String, key: String) async throws { try await send([.block(nil)], rule, key: key) }
 
     /// Stores a plan for a key; nil removes the stored one. The key's usage stays. See ``reset(_:key:)``.
     public func setPlan(_ rule: String, key: String, to plan: String?) async throws {
-        try await send(.plan(plan), rule, key: key)
+        try await send([.plan(plan)], rule, key: key)
     }
 
     /// Adds tokens to the current window of each of a key's quotas. See ``reset(_:key:)``.
@@ -71,35 +77,45 @@ extension MillraceClient {
     /// client repeats it if no answer comes. To repeat it yourself, use
     /// ``grant(_:key:plan:tokens:lasting:idempotencyKey:)``.
     public func grant(_ rule: String, key: String, plan: String? = nil, tokens: Int) async throws {
-        try await send(.grant(Int64(tokens)), rule, key: key, plan: plan)
+        try await send([.grant(Int64(tokens))], rule, key: key, plan: plan)
     }
 
-    /// Returns the key's state afterwards, if the node could read it.
+    /// Makes one request with these actions for a key. Throws unless it has succeeded, or only reads.
     @discardableResult
     func send(
-        _ action: KeyRequest.Action, _ rule: String, key: String, plan: String? = nil, id: IdempotencyKey? = nil
-    ) async throws -> MillraceLimiterCore.KeyState? {
+        _ actions: [KeyRequest.Action], _ rule: String, key: String, plan: String? = nil, id: IdempotencyKey? = nil
+    ) async throws -> KeyAnswer {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key, plan: plan)
-        if case .plan(let stored) = action { try validate(rule, key: key, plan: stored) }
-        let request = KeyRequest(rule: rule, key: Array(key.utf8), action: action, plan: plan)
+        for action in actions {
+            switch action {
+            case .plan(let stored), .until(_, let stored): try validate(rule, key: key, plan: stored)
+            default: break
+            }
+        }
+        let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: Array(key.utf8), action: $0) }
+        let request = KeyRequest(rule: rule, items: items, plan: plan)
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
         let span = ClientSpan(request)
-        let state: MillraceLimiterCore.KeyState? = try await span.endingIfThrown {
-            try self.state(in: try await submit(request, id: id), to: request)
+        let answer: KeyAnswer = try await span.endingIfThrown {
+            let answer: KeyAnswer = try await submit(request, id: id)
+            try self.check(answer, to: request)
+            return answer
         }
         span.end()
-        return state
+        return answer
     }
 
     private func submit(_ request: KeyRequest, id: IdempotencyKey?) async throws -> KeyAnswer {
-        let isGrant: Bool =
-            switch request.items[0].action {
-            case .grant, .credit: true
+        // These must not happen twice, so the client repeats them only with an id.
+        let needsID: Bool = request.items.contains { item in
+            switch item.action {
+            case .grant, .credit, .refund, .newWindow, .erase: true
             default: false
             }
+        }
         var request: KeyRequest = request
-        return try await once(by: id, makesID: isGrant) { id in
+        return try await once(by: id, makesID: needsID) { id in
             request.idempotencyKey = id
             let answer: KeyAnswer = try await submit(request)
             if case .unavailable = answer { return .notTaken(answer) }
@@ -118,23 +134,16 @@ extension MillraceClient {
         return .unknown
     }
 
-    private func state(in answer: KeyAnswer, to request: KeyRequest) throws(MillraceClientError)
-        -> MillraceLimiterCore.KeyState?
-    {
+    private func check(_ answer: KeyAnswer, to request: KeyRequest) throws(MillraceClientError) {
         switch answer {
-        case .done(let state), .replayed(let state): return state
+        case .done, .replayed, .listed, .refunded: break
         case .conflict: throw .reusedKey
-        case .listed, .refunded: return nil
         case .noSuchRule:
             let others: [String] = lookup.directory?.rules.map(\.rule.name).filter { $0 != request.rule } ?? []
             throw .unknownRule(request.rule, known: others)
         case .refused(let reason): throw MillraceClientError(.refused, reason)
         case .unavailable(let reason): throw MillraceClientError(.notAvailable, reason)
-        case .unknown where request.isReadOnly: return nil
-        case .unknown:
-            throw MillraceClientError(
-                .outcomeUnknown, "no answer came in time, and the change may still take effect: look at the key's state"
-            )
+        case .unknown: if !request.isReadOnly { throw .outcomeUnknown }
         }
     }
 }

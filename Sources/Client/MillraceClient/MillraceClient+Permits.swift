@@ -41,15 +41,31 @@ extension MillraceClient {
     /// All permits have the same priority, and there may be ``maximumPermits`` of them. Throws as
     /// ``tryAcquire(_:key:cost:priority:)`` does. If the task is cancelled, the tokens may have been spent.
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal) async throws -> Decision {
-        try await acquireAll(permits, priority: priority, id: nil)
+        try await acquireAll(permits, priority: priority, details: false, id: nil)
     }
 
-    func acquireAll(_ permits: [Permit], priority: Priority, id: IdempotencyKey?) async throws -> Decision {
+    /// Does the same as ``acquireAll(_:priority:)``. With `details`, ``Decision/permits`` has the real figures of every
+    /// permit in a refusal too. That can cost a round trip, where this process could have refused the call alone.
+    public func acquireAll(_ permits: [Permit], priority: Priority = .normal, details: Bool) async throws -> Decision {
+        try await acquireAll(permits, priority: priority, details: details, id: nil)
+    }
+
+    func acquireAll(_ permits: [Permit], priority: Priority, details: Bool, id: IdempotencyKey?) async throws
+        -> Decision
+    {
+        let wanted: [JointCall.Permit] = try await resolve(permits, priority: priority, id: id)
+        var answer: Call.Answer = try await submit(Call(taking: wanted, describesAll: details).idempotent(by: id))
+        try validate(answer, about: permits, foundAs: wanted)
+        answer.decision = try await waitForTurn(answer.decision)
+        return Decision(answer, about: permits)
+    }
+
+    /// Finds the buckets of all permits before anything is spent: a request that can never pass must not cost anything.
+    func resolve(_ permits: [Permit], priority: Priority, id: IdempotencyKey?) async throws -> [JointCall.Permit] {
         guard (1...Self.maximumPermits).contains(permits.count) else {
             throw MillraceClientError(
                 .tooManyPermits, "\(permits.count) permits at once: ask for 1 to \(Self.maximumPermits) at a time")
         }
-        // All permits are checked before anything is spent: a request that can never pass must not cost anything.
         var wanted: [JointCall.Permit] = []
         for permit in permits {
             wanted.append(
@@ -57,11 +73,16 @@ extension MillraceClient {
                     permit.rule, key: permit.key, plan: permit.plan, cost: Int64(permit.cost), priority: priority,
                     id: id))
         }
-        let answer: Call.Answer = try await submit(Call(taking: wanted).idempotent(by: id))
+        return wanted
+    }
+
+    /// Throws if the answer shows that one of the permits can never pass.
+    func validate(_ answer: Call.Answer, about permits: [Permit], foundAs wanted: [JointCall.Permit])
+        throws(MillraceClientError)
+    {
         for (permit, found) in zip(permits, wanted) {
             try validate(repeat: answer.decision, about: found, of: permit.rule, plan: permit.plan)
         }
         try validate(answer.decision, about: wanted[answer.deciding], of: permits[answer.deciding].rule)
-        return Decision(rule: permits[answer.deciding].rule, core: try await waitForTurn(answer.decision))
     }
 }

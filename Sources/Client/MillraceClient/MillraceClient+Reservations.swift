@@ -12,33 +12,36 @@ extension MillraceClient {
 
     /// Tokens that are held for work whose cost is known only afterwards.
     ///
-    /// End each reservation once: call ``commit(_:)`` with the tokens that were used, or ``cancel()``. If neither
-    /// happens in time, all of its tokens count as used.
+    /// End each reservation once: commit the tokens that were used, or call ``cancel()``. If neither happens in time, all
+    /// of its tokens count as used.
     public final class Reservation: Sendable {
         /// The limiter's decision when the reservation was made.
         public let decision: Decision
-        /// How many tokens are held.
-        public let cost: Int
+        /// How many tokens each permit holds, in their order. A reservation for one key has one number.
+        public let costs: [Int]
         private let client: MillraceClient
         private let id: UInt64
-        private let bucket: RequestedBucket
+        private let buckets: [RequestedBucket]
         private let deadline: ClockTime
         private let isOpen: Atomic<Bool>
 
         init(
-            _ id: UInt64, of permit: JointCall.Permit, until deadline: ClockTime, _ decision: Decision,
+            _ id: UInt64, of permits: [JointCall.Permit], until deadline: ClockTime, _ decision: Decision,
             isOpen: Bool, client: MillraceClient
         ) {
             self.isOpen = Atomic(isOpen)
             (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
-            (bucket, cost) = (permit.bucket, Int(permit.cost))
+            (buckets, costs) = (permits.map(\.bucket), permits.map { Int($0.cost) })
         }
 
         deinit {
             client.openReservations.subtract(1, ordering: .relaxed)
             // If the reservation was never settled, all its tokens count as used.
-            try? end(actual: cost)
+            try? end(using: costs)
         }
+
+        /// How many tokens are held. Of several permits, it is the largest number.
+        public var cost: Int { costs.max()! }
 
         /// Reports how many tokens were used, without waiting. The others go back a moment later, except to a
         /// window whose bill is final: one that has ended half a period ago.
@@ -46,35 +49,55 @@ extension MillraceClient {
         /// Throws `alreadySettled` if the reservation has ended before. Throws `reservationExpired` after the time
         /// limit, and `actualAboveReserved` if more tokens were used than reserved; in both cases all of them count as
         /// used. So they do after the client has shut down: then it throws `stopped`.
+        ///
+        /// With several permits, each has used `actual` tokens.
         public func commit(_ actual: Int) throws(MillraceClientError) {
-            if actual < 0 { throw .invalidCost(Int64(actual)) }
+            try commit(Array(repeating: actual, count: costs.count))
+        }
+
+        /// Reports how many tokens each permit has used, in their order.
+        ///
+        /// Throws `actualOfWrongLength` unless there is one number for each permit. The reservation then stays open.
+        /// If one permit has used more than it has reserved, it throws `actualAboveReserved`, and the others get their
+        /// rest back all the same. The other errors are those of the commit of one number.
+        public func commit(_ actual: [Int]) throws(MillraceClientError) {
+            guard actual.count == costs.count else {
+                throw MillraceClientError(
+                    .actualOfWrongLength,
+                    "the list of actual costs has the length \(actual.count), and that of the permits \(costs.count): "
+                        + "give one number for each permit, or one number for all")
+            }
+            if let negative = actual.first(where: { $0 < 0 }) { throw .invalidCost(Int64(negative)) }
             let isLate: Bool = client.path.clock() > deadline
-            try end(actual: isLate ? cost : min(actual, cost))
+            try end(using: isLate ? costs : zip(actual, costs).map { min($0, $1) })
             if isLate {
                 throw MillraceClientError(
                     .reservationExpired,
                     "the reservation of \(cost) tokens was committed after its time limit, so all of them count as used: "
                         + "reserve for a longer time, or commit sooner")
             }
-            if actual > cost {
+            if let (used, held) = zip(actual, costs).first(where: { $0 > $1 }) {
                 throw MillraceClientError(
                     .actualAboveReserved,
-                    "\(actual) tokens were used but only \(cost) reserved: reserve the most that the work can cost, since "
+                    "\(used) tokens were used but only \(held) reserved: reserve the most that the work can cost, since "
                         + "unused tokens go back")
             }
         }
 
-        /// Gives all tokens back. Throws as ``commit(_:)`` does.
+        /// Gives all tokens back. Throws as a commit does.
         public func cancel() throws(MillraceClientError) { try commit(0) }
 
-        private func end(actual: Int) throws(MillraceClientError) {
+        private func end(using used: [Int]) throws(MillraceClientError) {
             guard isOpen.exchange(false, ordering: .relaxed) else {
                 throw MillraceClientError(
                     .alreadySettled, "the reservation has already been committed or cancelled: do either, and only once"
                 )
             }
-            let end = Call(ending: id, actual: Int64(actual), of: actual < cost ? bucket : nil)
-            guard client.driver.submit(end: end) || actual == cost else { throw .stopped }
+            let actual: ActualCosts = used.count == 1 ? .all(Int64(used[0])) : .each(used.map { Int64($0) })
+            let refilled: [RequestedBucket] = used.indices.filter { used[$0] < costs[$0] }.map { buckets[$0] }
+            guard client.driver.submit(end: Call(ending: id, actual: actual, of: refilled)) || refilled.isEmpty else {
+                throw .stopped
+            }
         }
     }
 
@@ -103,13 +126,33 @@ extension MillraceClient {
     public func reserve(
         _ rule: String, key: String, plan: String?, cost: Int, priority: Priority = .normal, for time: Duration
     ) async throws -> ReserveResult {
-        try await reserve(rule, key: key, plan: plan, cost: cost, priority: priority, for: time, once: nil)
+        try await reserve(
+            [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time, once: nil)
     }
 
-    func reserve(
-        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority, for time: Duration,
-        once: IdempotencyKey?
+    /// Holds the tokens of all permits, or of none.
+    ///
+    /// ```swift
+    /// let permits: [MillraceClient.Permit] = [
+    ///     .init("model-tokens", key: user, cost: 4_000), .init("cents", key: team, cost: 120),
+    /// ]
+    /// if case .reserved(let reservation) = try await client.reserveAll(permits, for: .seconds(60)) {
+    ///     let answer = try await model.complete(prompt, maximumTokens: 4_000)
+    ///     try reservation.commit([answer.tokens, answer.cents])
+    /// }
+    /// ```
+    ///
+    /// There may be ``maximumPermits`` permits, and each needs at least 1 token. All else is as in
+    /// ``reserve(_:key:cost:priority:for:)``. A repeat with the same `idempotencyKey` gets the first reservation.
+    public func reserveAll(
+        _ permits: [Permit], priority: Priority = .normal, for time: Duration, idempotencyKey: String? = nil
     ) async throws -> ReserveResult {
+        try await reserve(permits, isList: true, priority: priority, for: time, once: idempotencyKey.map(Self.id))
+    }
+
+    func reserve(_ permits: [Permit], isList: Bool, priority: Priority, for time: Duration, once: IdempotencyKey?)
+        async throws -> ReserveResult
+    {
         guard openReservations.add(1, ordering: .relaxed).newValue <= configuration.maximumReservations else {
             openReservations.subtract(1, ordering: .relaxed)
             throw MillraceClientError(
@@ -120,8 +163,8 @@ extension MillraceClient {
         var isMade = false
         // A successful reservation frees its own place.
         defer { if !isMade { openReservations.subtract(1, ordering: .relaxed) } }
-        let permit = try await permit(rule, key: key, plan: plan, cost: Int64(cost), priority: priority, id: once)
-        if cost == 0 {
+        let wanted: [JointCall.Permit] = try await resolve(permits, priority: priority, id: once)
+        if permits.contains(where: { $0.cost == 0 }) {
             throw MillraceClientError(.invalidCost, "a reservation needs at least 1 token, not 0")
         }
         let life: Int64 = time.nanoseconds
@@ -130,15 +173,15 @@ extension MillraceClient {
                 .reservationExpired, "nothing was reserved: the time must be above 0, not \(time)")
         }
         let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
-        let answer: Call.Answer = try await submit(Call(reserving: [permit], id: id, life: life).idempotent(by: once))
-        try validate(repeat: answer.decision, about: permit, of: rule, plan: plan)
-        try validate(answer.decision, about: permit, of: rule)
-        let decision = Decision(rule: rule, core: answer.decision)
+        let answer: Call.Answer = try await submit(Call(reserving: wanted, id: id, life: life).idempotent(by: once))
+        try validate(answer, about: permits, foundAs: wanted)
+        let decision: Decision =
+            isList ? Decision(answer, about: permits) : Decision(rule: permits[0].rule, core: answer.decision)
         guard decision.isAllowed else { return .refused(decision) }
         isMade = true
         return .reserved(
             Reservation(
-                answer.joint?.reservation ?? id, of: permit, until: deadline, decision,
+                answer.joint?.reservation ?? id, of: wanted, until: deadline, decision,
                 isOpen: answer.joint?.end != .notOpen, client: self))
     }
 }

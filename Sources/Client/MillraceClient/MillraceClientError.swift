@@ -12,7 +12,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
                 costAboveBurst
             case tooManyPermits, alreadySettled, reservationExpired, actualAboveReserved, tooManyReservations, queueFull
             case noFreeSlot, slotLost, notAvailable, unknownPlan, refused, outcomeUnknown, idempotencyKeyReused
-            case countedByOwners
+            case countedByOwners, actualOfWrongLength
         }
 
         private let kind: Kind
@@ -32,7 +32,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         /// A key must have 1 to 4,096 bytes of UTF-8, an idempotency key 1 to 255, and the name of a slot's client at
         /// most 256.
         public static let invalidKey = Code(kind: .invalidKey)
-        /// A cost must not be negative.
+        /// A cost must not be negative, nor above 2^60 in a charge of several permits.
         public static let invalidCost = Code(kind: .invalidCost)
         /// No limit of the rule can ever admit that many tokens, so trying again is useless.
         public static let costAboveBurst = Code(kind: .costAboveBurst)
@@ -44,6 +44,8 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let reservationExpired = Code(kind: .reservationExpired)
         /// More tokens were used than reserved. All reserved ones count as used.
         public static let actualAboveReserved = Code(kind: .actualAboveReserved)
+        /// The list of actual costs does not have one number for each permit. The reservation is still open.
+        public static let actualOfWrongLength = Code(kind: .actualOfWrongLength)
         /// Too many reservations are open.
         public static let tooManyReservations = Code(kind: .tooManyReservations)
         /// A bounded queue is full.
@@ -131,6 +133,9 @@ extension MillraceClientError {
 
     static let reusedKey = MillraceClientError(
         .idempotencyKeyReused, "a different call has succeeded with this idempotency key: give each new call a new one")
+
+    static let outcomeUnknown = MillraceClientError(
+        .outcomeUnknown, "no answer came in time, and the change may still take effect: look at the key's state")
 
     static let notRunning = MillraceClientError(
         .notRunning, "the client is not running: add it to a ServiceGroup, or call run() in a separate task")

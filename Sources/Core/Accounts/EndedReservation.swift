@@ -35,8 +35,8 @@ public struct EndedReservation: Hashable, Sendable {
 }
 
 extension EndedReservation.Result {
-    /// The results for permits that hold these tokens, if their rest can go back. `largest` is the largest cost that was
-    /// asked for.
+    /// The results for permits that hold these tokens, if their rest can go back. `largest` is the largest cost that
+    /// was asked for.
     ///
     /// One number for all permits has one result: that of the first permit that has used too many, or else that of the
     /// largest. A permit that a shadow rule has refused holds nothing, and never uses too many.

@@ -9,7 +9,10 @@ import UnixSignals
 // nothing is missing here.
 
 private struct TooManyRequests: Error { var retryAfter: Duration? }
-private struct Answer { var tokens: Int }
+private struct Answer {
+    var tokens: Int
+    var cents: Int = 0
+}
 private struct Model {
     func complete(_ prompt: String, maximumTokens: Int = 0) async throws -> Answer { Answer(tokens: 1) }
 }
@@ -174,4 +177,42 @@ private func repeatable(_ client: MillraceClient, customer: some Identifiable<St
 {
     let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
     _ = decision
+}
+
+private func offerUpgrade() {}
+
+private func refusals(_ decision: MillraceClient.Decision, advice: inout String) {
+    if case .quota = decision.refusedBy { offerUpgrade() }
+    switch decision.refusedBy {
+    case .rate: advice = "slow down"
+    case .quota(let quota): advice = "upgrade, or wait for \(quota.resetAfter)"
+    case .block: advice = "ask support"
+    case nil: break
+    }
+}
+
+private func severalLimits(_ client: MillraceClient, _ model: Model, user: String, team: String, prompt: String)
+    async throws
+{
+    let permits: [MillraceClient.Permit] = [
+        .init("model-tokens", key: user, cost: 4_000), .init("cents", key: team, cost: 120),
+    ]
+    if case .reserved(let reservation) = try await client.reserveAll(permits, for: .seconds(60)) {
+        let answer = try await model.complete(prompt, maximumTokens: 4_000)
+        try reservation.commit([answer.tokens, answer.cents])
+        _ = try await client.chargeAll([
+            .init("model-tokens", key: user, cost: answer.tokens), .init("cents", key: team, cost: answer.cents),
+        ])
+    }
+    _ = try await client.chargeAll(permits)
+}
+
+private func customers(_ client: MillraceClient, user: String) async throws {
+    try await client.setPlan("api", key: user, to: "trial", until: .after(.seconds(14 * 86_400)), then: "free")
+    try await client.setPlan("api", key: user, to: "pro", startDay: 20, newWindow: true, idempotencyKey: "order-7")
+    let returned = try await client.refund("api", key: user, cost: 5, idempotencyKey: "refund-7")
+    try await client.grant("api", key: user, tokens: -30, lasting: true, idempotencyKey: "chargeback-7")
+    try await client.setPlanEnd("api", key: user, until: .windowEnd, then: "free")
+    try await client.deleteKey("api", key: user)
+    _ = returned
 }

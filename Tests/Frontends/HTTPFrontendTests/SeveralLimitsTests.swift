@@ -183,7 +183,9 @@ import Testing
             }
             let unknown: Answer = try await post(bench, "charge", list(["user": 1, "nope": 1]))
             #expect(unknown.status == 404 && unknown.body.hasSuffix(#""permit":1}"#))
-            #expect(try await post(bench, "charge", list(["user": 1, "team": .max])).status == 422)
+            for huge in [Int(Quota.maximumTokens) + 1, .max] {
+                #expect(try await post(bench, "charge", list(["user": 1, "team": huge])).status == 422)
+            }
             #expect(try await remaining(bench) == [100, 50, 10])
         }
     }

@@ -494,7 +494,7 @@ extension ClientDriver: NodeLink.Delegate {
         connection.withLock { $0 = Connection(number: $0.number + 1, takesIDs: link.takesCalls) }
         logger.info("connected", metadata: ["node": "\(move.welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
-        runtime.connected(entropy: generator.next(), takesCalls: link.takesCalls)
+        runtime.connected(entropy: generator.next(), takesCalls: link.takesCalls, knowsFormat13: link.knowsFormat13)
         emptySlotCache(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
         for message in move.messages where link === self.link { self.link(link, received: message) }

@@ -13,7 +13,8 @@ struct ClientSpan {
     init(_ request: PendingRequest, rule: @autoclosure () -> String?) {
         let cost: Int64 = request.joint?.permits.first?.cost ?? request.cost
         let isPeek: Bool = cost == 0 && request.joint == nil
-        let name = request.purpose == .charge ? "millrace.charge" : isPeek ? "millrace.peek" : "millrace.acquire"
+        let isCharge: Bool = request.purpose == .charge || request.joint?.kind == .charge
+        let name = isCharge ? "millrace.charge" : isPeek ? "millrace.peek" : "millrace.acquire"
         span = startSpan(name, ofKind: .client)
         guard span.isRecording else { return }
         span.attributes["millrace.rule"] = rule()

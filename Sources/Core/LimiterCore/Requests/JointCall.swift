@@ -87,8 +87,8 @@ public struct JointAnswer: Equatable, Sendable {
     public var deciding: Int
     /// For the end of a reservation, unless the call's decision is unavailable.
     public var end: End?
-    /// If the actual costs were a list, the tokens that each permit gets back. A permit that has used 5 more than it had
-    /// reserved has -5.
+    /// If the actual costs were a list, the tokens that each permit gets back. A permit that has used 5 more than it
+    /// had reserved has -5.
     public var returned: [Int64] = []
     /// How a reservation that is not open has ended; nil if that was long ago, or if it was never made.
     public var earlierEnd: ReservationEnd?

@@ -79,7 +79,9 @@ public struct RequestedBucket: Sendable {
     @inline(__always)
     package func rejects(_ cost: Int64) -> Bool { time(of: cost) == nil && !isShadow && !isForRepeats }
 
-    package func rejects(charge cost: Int64) -> Bool { terms.time(ofCharge: cost) == nil && !isShadow && !isForRepeats }
+    package func rejects(charge cost: Int64) -> Bool {
+        (terms.time(ofCharge: cost) == nil || cost > Quota.maximumTokens) && !isShadow && !isForRepeats
+    }
 
     /// Whether part of the bucket is reserved for critical requests and so closed to this one.
     @inlinable @inline(__always)

@@ -103,7 +103,7 @@ struct Charger: Sendable {
     }
 
     private static func largestCharge(to bucket: RequestedBucket, by decision: Decision) -> Int64 {
-        min(decision.account?.largestCharge ?? .max, bucket.terms.largestCharge)
+        min(decision.account?.largestCharge ?? .max, bucket.terms.largestCharge, Quota.maximumTokens)
     }
 
     private static func problem(_ cost: Int64, above largest: Int64) -> Problem {

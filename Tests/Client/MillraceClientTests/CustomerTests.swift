@@ -1,0 +1,99 @@
+import Foundation
+import MillraceLimiterCore
+import Testing
+
+@testable import MillraceClient
+
+extension SystemTests {
+    /// `api` has a quota of 10, and its plan `pro` one of 100.
+    private func withCustomers(_ body: (MillraceClient) async throws -> Void) async throws {
+        try await TestCluster.with(nodes: 1, [try rule("api", quota: 10, plans: plans(pro: 100))]) { cluster in
+            try await withClient(of: cluster) { try await body($0) }
+        }
+    }
+
+    @Test func aPlanEndsByItself() async throws {
+        try await withCustomers { client in
+            let tomorrow = Int(Date().timeIntervalSince1970) + 86_400
+            try await client.setPlan("api", key: "ann", to: "pro", until: .at(unixTime: tomorrow), then: "staff")
+            var state: MillraceClient.KeyState = try await client.keyState("api", key: "ann")
+            #expect(state.plan == "pro" && state.nextPlan == "staff" && state.planEndsIn ?? .zero > .seconds(80_000))
+
+            try await client.setPlanEnd("api", key: "ann", until: nil)
+            state = try await client.keyState("api", key: "ann")
+            #expect(state.plan == "pro" && state.nextPlan == nil && state.planEndsIn == nil)
+
+            try await client.setPlanEnd("api", key: "ann", until: .windowEnd)
+            #expect(try await client.keyState("api", key: "ann").planEndsIn != nil)
+
+            try await client.setPlanEnd("api", key: "ann", until: .after(.milliseconds(200)), then: "staff")
+            #expect(try await eventually { try await client.tryAcquire("api", key: "ann").plan == "staff" })
+        }
+    }
+
+    @Test func aMistakeInAChangeChangesNothing() async throws {
+        try await withCustomers { client in
+            let ends: [MillraceClient.PlanEnd] = [
+                .at(unixTime: 1), .at(unixTime: .min), .at(unixTime: .max), .after(.zero),
+            ]
+            for end in ends {
+                #expect(await code { try await client.setPlan("api", key: "ann", to: "pro", until: end) } == .refused)
+            }
+            #expect(await code { try await client.setPlan("api", key: "ann", to: "pro", then: "staff") } == .refused)
+            #expect(await code { try await client.setPlan("api", key: "ann", to: "pro", startDay: 32) } == .refused)
+            #expect(
+                await code { try await client.setPlanEnd("api", key: "ann", until: .windowEnd, then: "x") }
+                    == .unknownPlan)
+            for cost in [0, -1, Int.max] {
+                #expect(await code { try await client.refund("api", key: "ann", cost: cost) } == .refused)
+            }
+            #expect(await code { try await client.grant("api", key: "ann", tokens: .min, lasting: true) } == .refused)
+            #expect(try await client.keyState("api", key: "ann").plan == nil)
+        }
+    }
+
+    @Test func anUpgradeBeginsAWholeWindowOnce() async throws {
+        try await withCustomers { client in
+            _ = try await client.tryAcquire("api", key: "ann", cost: 7)
+            for left in [97, 94] {
+                try await client.setPlan("api", key: "ann", to: "pro", newWindow: true, idempotencyKey: "order")
+                #expect(try await client.tryAcquire("api", key: "ann", cost: 3).remaining == left)
+            }
+            #expect(try await client.keyState("api", key: "ann").limits.map(\.previousUsed) == [7])
+            try await client.beginNewWindow("api", key: "ann")
+            let quota: MillraceClient.LimitState = try await client.keyState("api", key: "ann").limits[0]
+            #expect(quota.used == 0 && quota.previousUsed == 6 && quota.limit == 100)
+        }
+    }
+
+    @Test func refundsOfTokensAndCreditsAreSafeToRepeat() async throws {
+        try await withCustomers { client in
+            _ = try await client.tryAcquire("api", key: "ann", cost: 10)
+            #expect(try await client.tryAcquire("api", key: "ann").outcome == .limited)
+            for _ in 0..<2 { #expect(try await client.refund("api", key: "ann", cost: 4, idempotencyKey: "a") == 4) }
+            #expect(try await client.tryAcquire("api", key: "ann").remaining == 3)
+            #expect(
+                await code { try await client.refund("api", key: "ann", idempotencyKey: "a") } == .idempotencyKeyReused)
+            #expect(try await client.refund("api", key: "ann", cost: 50) == 7)
+
+            try await client.grant("api", key: "ann", tokens: 50, lasting: true)
+            for (id, credits) in [("b", 20), ("b", 20), ("c", 0)] {
+                try await client.grant("api", key: "ann", tokens: -30, lasting: true, idempotencyKey: id)
+                #expect(try await client.keyState("api", key: "ann").credits == credits)
+            }
+        }
+    }
+
+    @Test func anErasedKeyIsLikeANewOne() async throws {
+        try await withCustomers { client in
+            try await client.setPlan("api", key: "ann", to: "pro", until: .windowEnd)
+            try await client.grant("api", key: "ann", tokens: 5, lasting: true)
+            _ = try await client.tryAcquire("api", key: "ann", cost: 30)
+            try await client.block("api", key: "ann", for: .seconds(600))
+            try await client.deleteKey("api", key: "ann")
+            let erased: MillraceClient.KeyState = try await client.keyState("api", key: "ann")
+            #expect(try await client.keyState("api", key: "new") == erased)
+            #expect(try await client.tryAcquire("api", key: "ann").remaining == 9)
+        }
+    }
+}
