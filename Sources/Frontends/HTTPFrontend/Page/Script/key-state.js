@@ -8,7 +8,7 @@ const slowRefresh = 10, probedRules = 24;
 //   state, reason         what the events say about the key, or why they say nothing
 //   status, statusReason  its limits and terms, or why they could not be read
 //   elsewhere             its status in each rule that knows it, by the rule's name
-//   usage, changes        the answers about its past, or {reason}
+//   usage, changes        the answers about its past, with one for each period; a failed one has a `reason`
 //   similar               the keys that the reader may have meant, if no rule knows this one
 //   points                the tokens that it had left, for each second of the last minute
 let followed;
@@ -90,8 +90,11 @@ function takeStatus(subject, status, statusReason) {
 async function loadPast(subject) {
   if (!subject.status) return;
   const {rule, key, edits} = subject, read = path => get(path).catch(error => ({reason: error.message}));
-  const [usage, changes] = await Promise.all([hasWindows(ruleNamed(rule) ?? {}) && read(pathOf(subject) + '/usage'),
-    read('/v1/keys/history?' + new URLSearchParams({rule, key, top: mostChanges}))]);
+  const [changes, ...usage] = await Promise.all([
+    read('/v1/keys/history?' + new URLSearchParams({rule, key, top: mostChanges})),
+    // Each period is kept for another time, so each is asked for by itself.
+    ...periodsOf(ruleNamed(rule) ?? {}).map(async per => ({per, ...await read(`${pathOf(subject)}/usage?per=${per}`)})),
+  ]);
   if (edits === subject.edits) Object.assign(subject, {usage, changes});
   show();
 }

@@ -27,14 +27,13 @@ function clusterTime(status) {
 }
 
 function showUsage() {
-  const {usage, status} = followed, all = usage?.usage ?? [], zone = followedZone();
-  $('usage-card').hidden = !usage;
-  if (!usage) return;
-  const periods = [...new Set(all.map(row => row.per))].sort((a, b) => lengthOf(b) - lengthOf(a));
+  const {usage: answers = [], status} = followed, periods = answers.map(({per}) => per), zone = followedZone();
+  $('usage-card').hidden = answers.length === 0;
+  if (answers.length === 0) return;
   const chosen = [followed.period, quotasOf(status)[0]?.per, periods[0]].find(per => periods.includes(per));
+  const {usage: rows = [], missingUntil, reason} = answers[periods.indexOf(chosen)];
   list($('periods'), periods, per => per, per => Object.assign(make('button', '', 'By ' + period(per)), {value: per}),
     (button, per) => button.ariaPressed = String(per === chosen));
-  const rows = all.filter(row => row.per === chosen).sort((a, b) => Date.parse(a.start) - Date.parse(b.start));
   const bars = rows.map(row => barOf(row, zone, clusterTime(status)));
   $('usage-figures').hidden = rows.length === 0;
   drawBars($('usage-chart'), bars);
@@ -45,9 +44,9 @@ function showUsage() {
     make('td', '', ...rangeOf(row, zone).map((text, i) => make('span', i ? 'note' : '', text))),
     make('td', 'n', exact(row.used), make('span', 'note', row.fromCredits ? exact(row.fromCredits) + ' credits' : '')),
     make('td', 'n', row.limit === null ? '–' : exact(row.limit), make('span', 'note', row.plan ?? ''))));
-  put('usage-note', usage.reason ? `The usage could not be read: ${shown(usage.reason)}.`
-    : usage.missingUntil ? `Windows that ended up to ${dayAndClock(usage.missingUntil, zone)} may be missing.`
-    : rows.length === 0 ? 'No usage is kept for this key.' : '');
+  put('usage-note', reason ? `The usage could not be read: ${shown(reason)}.`
+    : (rows.length === 0 ? 'No usage is kept for this key. ' : '')
+      + (missingUntil ? `Windows that ended before ${dayAndClock(missingUntil, zone)} may be missing.` : ''));
 }
 
 on('periods', 'click', ({target}) => followed.period = target.value ?? followed.period);

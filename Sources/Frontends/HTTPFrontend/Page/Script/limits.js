@@ -24,7 +24,11 @@ const rulesOfKeys = () => (rules ?? []).filter(rule => hasTokens(rule) && !rule.
 
 // The quotas of a rule, and then those of its plans.
 const allQuotasOf = rule => [rule, ...Object.values(rule.plans ?? {})].flatMap(({quota = []}) => quota);
-const hasWindows = rule => allQuotasOf(rule).some(quota => !quota.sliding);
+
+// The periods for which a rule keeps usage, the longest first.
+const periodsOf = rule => [...new Set([...allQuotasOf(rule).filter(quota => !quota.sliding).map(quota => quota.per),
+  ...rule.usageBy ? [rule.usageBy] : []])].sort((a, b) => lengthOf(b) - lengthOf(a));
+const hasWindows = rule => periodsOf(rule).length > 0;
 
 // The limits of a key with this plan, and with its `own` quotas such as ["50000/month"]: {rate, burst, quota}.
 function limitsUnder(rule, planName, own) {
