@@ -48,7 +48,8 @@ extension SystemTests {
                 #expect(await code { try await client.refund("api", key: "ann", cost: cost) } == .refused)
             }
             #expect(await code { try await client.grant("api", key: "ann", tokens: .min, lasting: true) } == .refused)
-            #expect(try await client.keyState("api", key: "ann").plan == nil)
+            let state = try await client.keyState("api", key: "ann")
+            #expect(state.plan == nil)
         }
     }
 
