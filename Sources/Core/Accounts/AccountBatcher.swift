@@ -45,7 +45,7 @@ package struct AccountBatcher: Sendable {
         func isLate(at now: ClockTime) -> Bool {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
-            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs: true
+            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs, .forgetWindows: true
             case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
             case .putBack, .giveUp, .drains: false
             }
@@ -385,6 +385,7 @@ extension AccountOperation {
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
+        case .end(_, .each(let list), _): 64 + 9 * list.count
         default: 224 + keyBytes
         }
     }

@@ -11,11 +11,17 @@ package struct AccountImage: Sendable {
     fileprivate var changes: [PastKeyChange]
     fileprivate var proposers: [AccountTable.Proposer]
     fileprivate var reservations: ReservationTable<Reserved>
+    fileprivate var pastReservations: PastReservations
     fileprivate var clockSteps: [ClockStep]
     fileprivate var era: UInt8
     fileprivate var knowsCalls: Bool
     fileprivate var plain: PlainTable
     fileprivate var books: KeyBooks
+    fileprivate var kept: KeptWindowTable
+    fileprivate var retention: Retention
+    fileprivate var planEnds: PlanEnds
+    fileprivate var notices: NoticeLog
+    fileprivate var erasures: Erasures
     fileprivate var ids: RememberedCalls
     fileprivate var turns: SharedTurns
     fileprivate var closing: WindowClosing
@@ -28,6 +34,7 @@ package struct AccountImage: Sendable {
     package var expectedBytes: Int {
         68 * keys.counterCount + 148 * keys.customers.count + keys.customers.allocatedBytes + 52 * keys.otherRates.count
             + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40 * ids.count
+            + kept.expectedBytes + 48 * planEnds.count + notices.expectedBytes
     }
 
     package func encode(into writer: inout ByteWriter) {
@@ -93,8 +100,14 @@ package struct AccountImage: Sendable {
         waitingCalls.encode(into: &writer)
         guard let rates else { return }
         clock.refill.encode(into: &writer)
+        pastReservations.encode(into: &writer)
         rates.homes.encode(into: &writer)
         rates.table.encode(into: &writer, ratesOf: keys, at: clock.refill.time)
+        kept.encode(into: &writer, at: clock)
+        retention.encode(into: &writer)
+        planEnds.encode(into: &writer)
+        notices.encode(into: &writer, at: clock)
+        erasures.encode(into: &writer, at: clock)
     }
 }
 
@@ -120,8 +133,10 @@ extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
             clock: clock, keys: keys, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
-            reservations: reservations, clockSteps: clockSteps, era: era, knowsCalls: knowsCalls, plain: plain,
-            books: books, ids: ids, turns: turns, closing: closing, loans: loans, waitingCalls: waitingCalls,
+            reservations: reservations, pastReservations: pastReservations, clockSteps: clockSteps, era: era,
+            knowsCalls: knowsCalls, plain: plain, books: books, kept: kept, retention: retention, planEnds: planEnds,
+            notices: notices, erasures: erasures, ids: ids, turns: turns, closing: closing, loans: loans,
+            waitingCalls: waitingCalls,
             rates: knowsRates ? (rates, homes) : nil)
     }
 
@@ -158,7 +173,7 @@ extension AccountTable {
             let (id, plan) = (try reader.readBucketID(), PlanID(rawValue: try reader.read()))
             store(StoredPlan(plan: plan, rule: knowsCalls ? try reader.read() : 0), as: id)
         }
-        let changes: [PastKeyChange] = try reader.readEach(limit: 2 * PastKeyChange.maximumCount, bytesEach: 30) {
+        let changes: [PastKeyChange] = try reader.readEach(limit: 3 * PastKeyChange.maximumCount, bytesEach: 30) {
             (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
             var change = PastKeyChange(
                 version: try reader.read(), rule: try reader.readString(limit: Rule.maximumNameLength),
@@ -183,8 +198,14 @@ extension AccountTable {
         try waitingCalls.read(from: &reader)
         guard knowsRates else { return }
         clock.refill = try RefillClock(from: &reader)
+        try pastReservations.read(from: &reader)
         try homes.read(from: &reader)
         try rates.read(from: &reader, ratesInto: &keys)
+        try kept.read(from: &reader)
+        try retention.read(from: &reader)
+        try planEnds.read(from: &reader)
+        try notices.read(from: &reader)
+        try erasures.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {
