@@ -62,7 +62,7 @@ extension Mutant {
             "quotas.outlives-window",
             "An allowance lives as long at the end of a window as at its beginning.",
             .expression(
-                "min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin)",
+                "min(AccountAnswer.maximumLife, end - clock.time - endingMargin)",
                 becomes: "AccountAnswer.maximumLife",
                 in: ruling)),
         Mutant(

@@ -166,8 +166,10 @@ package struct AccountBatcher: Sendable {
             return nil
         }
         let estimate: ClusterClock? = clock(of: table, now: now)
-        if let followed = table.followPrecedent(for: request, at: estimate ?? table.clock) {
-            ruling.isNew = followed.isNewKey
+        if let isNew = table.followPrecedent(for: request, at: estimate ?? table.clock)?.isNewKey
+            ?? table.increment(for: request, at: estimate ?? table.clock)?.isNewKey
+        {
+            ruling.isNew = isNew
             return nil
         }
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)

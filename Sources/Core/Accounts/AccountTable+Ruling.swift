@@ -109,7 +109,7 @@ extension AccountTable {
         let end: Int64 = min(
             quotas.end, planEnd > clock.time ? planEnd : .max,
             ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max)
-        ruling.answer.life = max(0, min(AccountAnswer.maximumLife, end - clock.time - AccountTable.endingMargin))
+        ruling.answer.life = AccountTable.life(until: end, at: clock)
         ruling.returnsUntil = quotas.returnsUntil
         ruling.answer.borrowed = waitingCalls.tokens(of: account, at: clock.time) ?? 0
         if ruling.answer.borrowed > 0 { ruling.answer.lastTurn = waitingCalls.lastEnd(of: account) }
@@ -118,6 +118,11 @@ extension AccountTable {
             ruling.answer.borrowed += min(lent ?? .max, .max - ruling.answer.borrowed)
         }
         if !quotas.isOrdinary { ruling.addParticulars() }
+    }
+
+    /// The ``AccountAnswer/life`` of an answer that stops being true at `end`.
+    static func life(until end: Int64, at clock: ClusterClock) -> Int64 {
+        max(0, min(AccountAnswer.maximumLife, end - clock.time - endingMargin))
     }
 
     /// Notes the key's bucket, if it has one. Returns what keeps the log from judging the rate; nil if nothing does.

@@ -162,12 +162,17 @@ package struct AccountTable: ~Copyable {
             if outcomes.count % 16 == 0, keys.isLarge {
                 prefetch(operations.extracting(droppingFirst: outcomes.count))
             }
-            if case .request(let request) = operations[outcomes.count], request.call == 0,
-                let followed = followPrecedent(for: request, at: clock)
-            {
-                admit(request, as: followed, drift: drift)
-                outcomes.append(isAnswered ? .answer(answer(to: request, as: followed)) : .unheard)
-                continue
+            if case .request(let request) = operations[outcomes.count], request.call == 0 {
+                if let followed = followPrecedent(for: request, at: clock) {
+                    admit(request, as: followed, drift: drift)
+                    outcomes.append(isAnswered ? .answer(answer(to: request, as: followed)) : .unheard)
+                    continue
+                }
+                if let increment = increment(for: request, at: clock) {
+                    admit(request, as: increment, drift: drift)
+                    outcomes.append(isAnswered ? .answer(answer(to: request, as: increment)) : .unheard)
+                    continue
+                }
             }
             let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
             let first: Int = outcomes.count

@@ -67,6 +67,32 @@ struct CellTests {
         return request
     }
 
+    /// A request that wants a loan gets the full ruling, and so little is left that it gets no loan.
+    @Test func anIncrementStoresWhatTheFullRulingStores() throws {
+        var short = Ledger()
+        var full = Ledger()
+        var (random, increments) = (SplitMix64(seed: 1), 0)
+        for _ in 0..<500 {
+            let window = try CallerWindow(
+                tokens: random.pick([3, 7]), end: .after(random.pick([second, 5 * second])),
+                options: random.pick([[], .isBounded, [.isBounded, .opensOnLook], [.isBounded, .extends]]))
+            let (cost, key, time): (Int64, String, Int64) = (
+                random.pick([1, 1, 2, 8]), random.pick(["a", "b"]), random.pick([0, second / 3, 4 * second])
+            )
+            short.wait(time)
+            full.wait(time)
+            let request: AccountRequest = short.request(cost: cost, key: key, window: window)
+            if short.table.increment(for: request, at: short.table.clock) != nil { increments += 1 }
+            let answers: [AccountAnswer] = [
+                short.ask(cost: cost, key: key, window: window),
+                full.ask(cost: cost, key: key, want: 1, window: window),
+            ]
+            let haveSameBytes: Bool = short.bytes == full.bytes
+            try #require(answers[0] == answers[1] && haveSameBytes)
+        }
+        #expect(increments > 100)
+    }
+
     /// The log's second replica begins each batch from a snapshot, so it has no precedents, and the two must agree.
     @Test func precedentsAdmitWhatTheFullRulingAdmits() throws {
         var followed: (known: Int, new: Int) = (0, 0)
