@@ -203,10 +203,11 @@ extension NodeRuntime {
         return hasReturned || hasAsked || !batches.isEmpty
     }
 
-    /// Lets the oldest windows and ids go if memory is short.
+    /// Lets the oldest windows, notices and ids go if memory is short.
     private mutating func makeRoom(now: ClockTime) {
         let operations: [AccountOperation?] = [
             state.accounts.makingRoomForWindows(budget: accountBudget),
+            state.accounts.makingRoomForNotices(budget: accountBudget),
             state.accounts.makingRoomForIDs(budget: accountBudget),
         ]
         for case let operation? in operations { submit(operation, for: .nobody, now: now) }

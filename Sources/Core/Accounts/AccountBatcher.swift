@@ -45,7 +45,7 @@ package struct AccountBatcher: Sendable {
         func isLate(at now: ClockTime) -> Bool {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
-            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs, .forgetWindows: true
+            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs, .forgetWindows, .forgetNotices: true
             case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
             case .putBack, .giveUp, .drains: false
             }

@@ -78,6 +78,9 @@ extension ByteWriter {
         case .forgetWindows(let time):
             write(UInt8(17))
             write(time)
+        case .forgetNotices(let number):
+            write(UInt8(18))
+            write(number)
         case .forgetIDs(let second):
             write(UInt8(11))
             write(second)
@@ -253,6 +256,7 @@ extension ByteReader {
         case 10: return .lockOut(try readBucketID(), rule: try read(), key: Array(try readCounted()))
         case 11: return .forgetIDs(before: try read())
         case 17: return .forgetWindows(until: try readTime())
+        case 18: return .forgetNotices(through: try read())
         case 12: return .plain(try readPlainCommands())
         case 14: return .giveUp(try readGivenUpTurn())
         case let kind: throw DecodingFailure("an unknown operation \(kind) on accounts")

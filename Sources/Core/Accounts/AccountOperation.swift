@@ -109,6 +109,8 @@ public enum AccountOperation: Hashable, Sendable {
     case forgetIDs(before: UInt32)
     /// Lets the kept windows that have ended up to this time go, because memory is short.
     case forgetWindows(until: Int64)
+    /// Lets the notices up to this number go, for the same reason.
+    case forgetNotices(through: UInt64)
     /// A key with open reservations has got another rate.
     case drains(BucketID, interval: Int64, unit: Int64)
     /// Sets the cluster's clock to the wall clocks.
@@ -124,6 +126,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.call
         case .reserve(_, let call): call
         case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .forgetNotices,
             .giveUp:
             0
         }
@@ -140,7 +143,7 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .putBack, .giveUp: true
         case .request, .lockOut, .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs,
-            .forgetWindows:
+            .forgetWindows, .forgetNotices:
             false
         }
     }
@@ -151,7 +154,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): request.terms != nil || request.limits.isRate
         case .putBack(let returned): returned.limits.isRate
         case .giveUp(let turn): turn.tokens?.quotas?.limits.isRate == true
-        case .end(_, .each, _), .forgetWindows: true
+        case .end(_, .each, _), .forgetWindows, .forgetNotices: true
         default: false
         }
     }
@@ -165,7 +168,9 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): returned.isOfFormat11
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
-        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .giveUp: false
+        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .forgetNotices,
+            .giveUp:
+            false
         }
     }
 
@@ -202,7 +207,9 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): returned.account
         case .lockOut(let account, _, _): account
         case .giveUp(let turn): turn.account
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows: nil
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .forgetNotices:
+            nil
         }
     }
 
@@ -213,7 +220,8 @@ public enum AccountOperation: Hashable, Sendable {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .giveUp:
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .forgetNotices, .giveUp:
             return nil
         }
         return switch limits {

@@ -294,6 +294,7 @@ package struct AccountTable: ~Copyable {
         case .giveUp(let turn): return .ended(giveUp(turn))
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
         case .forgetWindows(let time): if knowsRates { retention.beginReview(cutting: time) }
+        case .forgetNotices(let number): notices.drop(through: number)
         case .reserve: return apply(together: [operation], drift: drift)[0]
         case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
         case .end(let id, let actual, nil): return end(reservation: id, actual: actual)
@@ -414,6 +415,9 @@ package struct AccountTable: ~Copyable {
         budget - keys.places - plain.count - blocks.count - plans.count - books.places - turns.count
             - ids.count / AccountTable.idsPerPlace - kept.places - planEnds.count - notices.places - erasures.count
     }
+
+    /// Whether a large rule would soon get no new key.
+    func isShort(of budget: Int) -> Bool { free(of: budget) < budget / 8 }
 
     /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
     /// limit may have eight places for each free one, and the last 64th is only for rules

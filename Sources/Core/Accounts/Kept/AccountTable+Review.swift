@@ -15,10 +15,9 @@ extension AccountTable {
     }
     package var droppedWindows: UInt64 { retention.dropped.count }
 
-    /// The operation that lets the oldest windows go, if a large rule would soon get no new key. Each one cuts off
-    /// about a quarter of what may go.
+    /// The operation that lets the oldest windows go, if memory is short. It cuts off about a quarter of what may go.
     package func makingRoomForWindows(budget: Int) -> AccountOperation? {
-        guard knowsRates, retention.review == nil, free(of: budget) < budget / 8 else { return nil }
+        guard knowsRates, retention.review == nil, isShort(of: budget) else { return nil }
         var cuts: [Int64] = []
         for policy in policies.keys().map({ policies[known: $0] }) {
             for (period, span) in zip(policy.periods, policy.spans) where !period.isSliding {

@@ -25,7 +25,10 @@ struct NoticeLog: Sendable {
     var awaited: Set<BucketID> = []
 
     /// Its part of the budget.
-    var places: Int { entries.count + (told.count + awaited.count) / 2 + 2 * keyBytes / AccountTable.bytesPerPlace }
+    var places: Int { placesOfEntries + (told.count + awaited.count) / 2 }
+    var placesOfEntries: Int { entries.count + 2 * keyBytes / AccountTable.bytesPerPlace }
+    /// The number of the notice with which the oldest quarter ends; nil if there is none.
+    var endOfOldestQuarter: UInt64? { entries.dropFirst(entries.count / 4).first?.number }
     /// About the size of its encoding, and rather more.
     var expectedBytes: Int { 64 * entries.count + keyBytes + 32 * told.count }
 
@@ -39,9 +42,15 @@ struct NoticeLog: Sendable {
         count &+= 1
         entries.append((count, notice))
         keyBytes += notice.key.count
-        guard entries.count > Notice.maximumCount else { return }
-        let oldest: (number: UInt64, notice: Notice) = entries.removeFirst()
-        (lastDropped, keyBytes) = (oldest.number, keyBytes - oldest.notice.key.count)
+        if entries.count > Notice.maximumCount { drop(through: entries.first!.number) }
+    }
+
+    /// Lets the oldest notices go.
+    mutating func drop(through last: UInt64) {
+        while let (number, notice) = entries.first, number <= last {
+            (lastDropped, keyBytes) = (number, keyBytes - notice.key.count)
+            entries.removeFirst()
+        }
     }
 
     /// Lets a counter's next window have its notices, even if it has the same end.
