@@ -50,7 +50,7 @@ extension AccountTable {
             case .until(.at(let time)?, _) where time <= clock.time: return KeyRequest.endInThePast
             case .until(.windowEnd?, _) where windowCount == 0:
                 return
-                    "key '\(shownKey)' has no quota with windows, so 'windowEnd' names no time: give a duration or a time"
+                    "key '\(shownKey)' has no quota with windows: give 'until' a duration or a time"
             default: break
             }
             terms.apply(item.action, policy)

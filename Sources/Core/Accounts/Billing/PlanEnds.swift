@@ -11,7 +11,7 @@ struct PlanEnds: Sendable {
     }
 
     private var entries: ShardedTable<Entry> = ShardedTable()
-    /// The first words of the accounts, by time. It may have ends that were replaced since, and replicas differ in those.
+    /// The first words of the accounts, by time. Replicas differ in the replaced ends that it still has.
     private var deadlines = Deadlines()
 
     var count: Int { entries.count }

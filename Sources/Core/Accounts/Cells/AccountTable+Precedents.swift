@@ -15,8 +15,8 @@ extension AccountTable {
     /// The maximum number of precedents. Callers choose plans, so their number needs a limit.
     private static let maximumPrecedents: Int = 4_096
 
-    /// Nil unless the request is one call that only takes tokens, and its key has nothing but a cell and a plan. Shortly
-    /// before a plan ends, answers have a shorter life.
+    /// Nil unless the request is one call that only takes tokens, and its key has nothing but a cell and a plan.
+    /// Shortly before a plan ends, answers have a shorter life.
     private func usualCase(of request: borrowing AccountRequest, at time: Int64) -> Precedent.Case? {
         let account: BucketID = request.account
         guard case .rule(let rule, let plan) = request.limits, request.terms?.borrower == 0, request.purpose == .take,

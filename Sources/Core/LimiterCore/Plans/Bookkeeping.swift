@@ -50,9 +50,10 @@ public struct Bookkeeping: Hashable, Sendable {
         let shares: [Int] = try reader.readEach(limit: Bookkeeping.maximumShares, bytesEach: 2) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Int in Int(try reader.read(UInt16.self))
         }
+        let count: Int? = windows == 0 ? nil : Int(windows)
         guard unit == 0 || unit == CalendarUnit.day.rawValue, shares == shares.sorted(),
             let read = try? Bookkeeping(
-                keepWindows: windows == 0 ? nil : Int(windows), usageBy: CalendarUnit(rawValue: unit), notifyAt: shares),
+                keepWindows: count, usageBy: CalendarUnit(rawValue: unit), notifyAt: shares),
             read != .standard
         else { throw DecodingFailure("an invalid keepWindows, usageBy or notifyAt") }
         self = read

@@ -1,0 +1,49 @@
+extension Mutant {
+    private static let keptWindows: String = "Sources/Core/Accounts/Kept/AccountTable+KeptWindows.swift"
+    private static let planEnds: String = "Sources/Core/Accounts/Billing/AccountTable+PlanEnds.swift"
+    private static let refunds: String = "Sources/Core/Accounts/Billing/AccountTable+Refunds.swift"
+    private static let notices: String = "Sources/Core/Accounts/Notices/AccountTable+Notices.swift"
+
+    /// Bugs in kept windows, planned ends, refunds, notices and erasing (docs/internals/log.md, "Accounts").
+    static let customers: [Mutant] = [
+        Mutant(
+            "model.silent-key-loses-its-windows",
+            "The counter of a silent key goes after one more window, whatever its rule keeps.",
+            .remove(
+                "counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))", in: keptWindows)),
+        Mutant(
+            "model.new-window-drops-a-row",
+            "A new window pushes the one before the last out of the export.",
+            .remove("leaving.append(before)", in: keptWindows)),
+        Mutant(
+            "model.ended-plan-stays-on-the-bill",
+            "The open window of a silent key is billed under a plan that has ended.",
+            .remove("updateBooks(of: customer)", in: planEnds)),
+        Mutant(
+            "model.later-plan-keeps-the-end",
+            "A plan that is stored later still ends when the one before would have.",
+            .statements(
+                "setPlan(name, of: customer)",
+                become: "let end = planEnds[account]; setPlan(name, of: customer); planEnds.set(end, of: account)",
+                in: "Sources/Core/Accounts/AccountTable+Changes.swift")),
+        Mutant(
+            "model.reserved-tokens-are-spent",
+            "Refunds and notices take the tokens of an open reservation for spent.",
+            .remove("open.reserved = (Amount(open.reserved) + part.cost).value", in: refunds)),
+        Mutant(
+            "model.refund-keeps-credits",
+            "A refund does not return the credits that its tokens have taken.",
+            .remove("books.addCredits(credits, to: customer.account)", in: refunds)),
+        Mutant(
+            "model.notice-comes-twice",
+            "A window gets a notice again with each further call.",
+            .expression("percent > told", becomes: "percent >= told", in: notices)),
+        Mutant(
+            "model.erased-key-keeps-its-windows",
+            "An erased key that comes back has its earlier windows again.",
+            .statements(
+                "(kept[account], loans[account], waitingCalls[account]) = (nil, nil, nil)",
+                become: "(loans[account], waitingCalls[account]) = (nil, nil)",
+                in: "Sources/Core/Accounts/Billing/AccountTable+Erasing.swift")),
+    ]
+}
