@@ -1,8 +1,9 @@
+import MillraceAccounts
 import MillraceClusterState
 import MillraceLimiterCore
-import MillraceNodeRuntime
 import Testing
 
+@testable import MillraceNodeRuntime
 @testable import MillraceSimulator
 
 /// What nodes add to a customer's life in the log: waiting for loans, batches without calls, and the formats.
