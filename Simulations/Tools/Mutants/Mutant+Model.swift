@@ -91,7 +91,7 @@ extension Mutant {
             "model.grant-forgets-its-id",
             "The log does not keep the idempotency key of a change (statement 8).",
             .remove(
-                "remember(call, in: first, rule: rule, result: 0, isGrant: isGrant)",
+                "remember(call, in: first, rule: rule, result: UInt64(returned), isGrant: isGrant)",
                 in: "Sources/Core/Accounts/AccountTable+Changes.swift")),
         Mutant(
             "model.loser-stays-counted",

@@ -102,7 +102,8 @@ extension Mutant {
             "quotas.plan-resets",
             "A key that gets another plan loses its usage.",
             .insert(
-                "if case .plan = item.action { _ = reset(customer, by: limits) }", before: "updateBooks(of: customer)",
+                "if case .plan = item.action { _ = reset(customer, by: limits) }",
+                before: "return (done, knowsCalls ? forgotten : [])",
                 in: accountChanges)),
     ]
 

@@ -12,8 +12,8 @@ extension MillraceClient {
 
     /// Tokens that are held for work whose cost is known only afterwards.
     ///
-    /// End each reservation once: commit the tokens that were used, or call ``cancel()``. If neither happens in time, all
-    /// of its tokens count as used.
+    /// End each reservation once: commit the tokens that were used, or call ``cancel()``. If neither happens in time,
+    /// all of its tokens count as used.
     public final class Reservation: Sendable {
         /// The limiter's decision when the reservation was made.
         public let decision: Decision

@@ -61,11 +61,8 @@ extension AccountTable {
             giveNotices(to: customer.account)
         }
         let returned: Int64 = if case .refund(let tokens)? = changes.first?.item.action { tokens } else { 0 }
-        if let call {
-            remember(
-                call, in: first, rule: rule, result: UInt64(returned),
-                isGrant: request.items.contains(where: \.action.isLikeGrant))
-        }
+        let isGrant: Bool = request.items.contains(where: \.action.isLikeGrant)
+        if let call { remember(call, in: first, rule: rule, result: UInt64(returned), isGrant: isGrant) }
         history.add(changes, ofRule: request.rule, by: origin, version: index)
         return request.answer(returning: returned, isReplayed: false)
     }

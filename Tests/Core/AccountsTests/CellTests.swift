@@ -18,7 +18,8 @@ struct CellTests {
         #expect(free == [498, 498] && counters == 500)
         #expect(MemoryLayout<(BucketID, CustomerCell)>.stride == 88)
 
-        log.wait(80 * day)
+        // January is kept for three more months.
+        log.wait(130 * day)
         for _ in 0..<200 { _ = log.ledger.apply(.readClock) }
         let later = (log.ledger.table.free(of: 1_000), log.ledger.table.counts.counters)
         #expect(later == (1_000, 0))
@@ -48,7 +49,8 @@ struct CellTests {
         ]
         let own: Quota = try Quota(tokens: 400, per: period, countsRefused: random.below(8) == 0)
         let limit: Limit = random.pick([rate(), rate(), rate(3, burst: 40), .unlimited])
-        return [rule(limit, own, plans: plans, blockFor: random.pick([nil, nil, 5 * second]))]
+        let rule: Rule = rule(limit, own, plans: plans, blockFor: random.pick([nil, nil, 5 * second]))
+        return [rule.keeping(random.pick([nil, nil, 1, 40]), notifyAt: random.pick([[], [5, 20]]))]
     }
 
     private static func call(in log: RateLog, key: String, _ random: inout SplitMix64) -> AccountRequest {
@@ -109,7 +111,8 @@ struct CellTests {
                 case 2..<12: log.wait(random.pick([second / 10, second, 12 * second]))
                 case 12, 13:
                     let action: KeyRequest.Action = random.pick([
-                        .plan("pro"), .plan(nil), .block(second), .grant(9), .credit(9), .reset,
+                        .plan("pro"), .plan(nil), .block(second), .grant(9), .credit(9), .reset, .refund(9), .newWindow,
+                        .until(.after(random.pick([second, 13 * second, day])), then: "pro"), .erase,
                     ])
                     log.apply([.change(KeyRequest(rule: "api", key: Array(key.utf8), action: action), by: .unknown)])
                 default:

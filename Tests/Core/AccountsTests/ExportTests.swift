@@ -224,7 +224,7 @@ struct ExportTests {
     }
 
     @Test func namesTakeMemoryUntilTheirUsageIsOver() {
-        var ledger = Ledger(api)
+        var ledger = Ledger(api.keeping(1))
         ledger.take(1, key: String(repeating: "x", count: 4_000))
         var forged = ledger.named(1)
         forged.key = KeyBytes([1])
@@ -236,7 +236,7 @@ struct ExportTests {
     }
 
     @Test func namesOfAnyLengthLastThroughARestartAndThenFreeTheirMemory() throws {
-        var ledger = Ledger(api)
+        var ledger = Ledger(api.keeping(1))
         let keys = [1, 39, 40, 1_000].map { String(repeating: "k", count: $0) }
         for key in keys { ledger.take(1, key: key) }
         ledger.wait(33 * day)
