@@ -14,33 +14,60 @@ extension Model {
 
     /// What an operator does to a key. Nil removes its plan, or ends its block.
     package enum Change: Hashable, Sendable {
-        case look, reset
+        case look, reset, newWindow, erase
         case plan(String?)
         case block(seconds: Double?)
         case grant(Int)
+        /// Fewer than 0 take credits back.
         case credit(Int)
         case setCredits(Int)
         case startDay(Int?)
         case timeZone(String?)
         case quota(Quota?)
         case used(Int, per: Period?)
+        case until(End?, then: String?)
+        case refund(Int)
+        /// Several fields of one request, which acts whole or not at all.
+        case all([Change])
+
+        /// Whether the answer has the key's state.
+        var showsKey: Bool { if case .refund = self { false } else { self != .erase } }
+    }
+
+    /// When a plan is to end.
+    package enum End: Hashable, Sendable {
+        case after(seconds: Double)
+        case windowEnd, longAgo
     }
 
     package enum Call: Hashable, Sendable {
         case put(Rule)
         case delete(rule: String)
         case acquire([Permit], isCritical: Bool = false)
-        case reserve(id: Int, Permit, life: Double = 3_600)
-        case commit(id: Int, actual: Int)
-        case charge(Permit)
+        case reserve(id: Int, [Permit], life: Double)
+        /// It has one number for all permits, or one for each.
+        case commit(id: Int, actual: [Int])
+        case charge([Permit])
         case key(rule: String, key: String, plan: String? = nil, Change)
         /// A rate and a counter that the caller brings.
         case throttle(key: String, Rate, cost: Int)
         case count(key: String, tokens: Int, seconds: Double, cost: Int)
         /// The lines of a key in the export of the current windows.
         case usage(rule: String, key: String)
+        /// The rows of a key's windows of one period that have not ended more than so many seconds ago.
+        case pastUsage(rule: String, key: String, per: Period, seconds: Double)
+        /// All notices of a rule.
+        case notices(rule: String)
         /// A call with an idempotency key.
         indirect case once(id: String, Call)
+
+        package static func reserve(id: Int, _ permit: Permit, life: Double = 3_600) -> Call {
+            .reserve(id: id, [permit], life: life)
+        }
+
+        package static func commit(id: Int, actual: Int) -> Call { .commit(id: id, actual: [actual]) }
+
+        package static func charge(_ permit: Permit) -> Call { .charge([permit]) }
 
         /// The same without its idempotency key.
         package var plain: Call { if case .once(_, let call) = self { call } else { self } }
@@ -48,9 +75,8 @@ extension Model {
         /// What it takes of rules.
         package var permits: [Permit] {
             switch plain {
-            case .acquire(let permits, _): permits
-            case .reserve(_, let permit, _), .charge(let permit): [permit]
-            case .put, .delete, .commit, .key, .throttle, .count, .usage, .once: []
+            case .acquire(let permits, _), .reserve(_, let permits, _), .charge(let permits): permits
+            case .put, .delete, .commit, .key, .throttle, .count, .usage, .pastUsage, .notices, .once: []
             }
         }
     }
@@ -64,17 +90,22 @@ extension Model {
         package var retryAfter: Double
         /// For a refusal, whether the key of each permit is blocked; empty if the protocol does not say.
         package var blocked: [Bool] = []
+        /// For such a refusal, the limit that it names. The model has several if permits must wait equally long. Nil if
+        /// the protocol does not say.
+        package var refusedBy: Set<Limit>?
         /// How long a call that passes waits for its turn, or a charge leaves its key in debt. Nil for other calls, for
         /// repeats, and if the protocol does not say.
         package var dueIn: Double?
         /// For a call that takes tokens, what each permit's plan has left after it. Empty if the protocol does not say.
         package var remaining: [Int?] = []
-        /// For a commit that passes. Nil if the protocol does not say.
+        /// For a commit or a refund that passes. Nil if the protocol does not say.
         package var settled: Settled?
         package var state: State?
         package var isReplayed: Bool = false
         /// For an export, `used` and `fromCredits` of each line that has any usage.
         package var lines: Set<[Int]> = []
+        package var past: PastUsage?
+        package var notices: [Notice] = []
 
         /// A refusal by a protocol that says neither when the call could pass, nor whether it ever could.
         package static let bareRefusal = Answer(.refused, retryAfter: -.infinity)
@@ -84,15 +115,70 @@ extension Model {
         }
     }
 
-    /// What a commit says of the tokens that were not used.
+    package enum Limit: Hashable, Sendable {
+        case rate, block
+        case quota(per: String)
+    }
+
+    /// What a commit or a refund says of the tokens that came back.
     package struct Settled: Equatable, Sendable {
-        package var returned: Int
+        /// It has the form of a commit's `actual`. One number for all permits is the most that any got back.
+        package var returned: [Int]
         /// Whether a bill was final already, and keeps them.
         package var isAfterFinalBill: Bool
 
-        package init(returned: Int, isAfterFinalBill: Bool = false) {
+        package init(returned: [Int], isAfterFinalBill: Bool = false) {
             (self.returned, self.isAfterFinalBill) = (returned, isAfterFinalBill)
         }
+
+        package init(returned: Int, isAfterFinalBill: Bool = false) {
+            self.init(returned: [returned], isAfterFinalBill: isAfterFinalBill)
+        }
+    }
+
+    /// An export of past usage.
+    package struct PastUsage: Equatable, Sendable {
+        package struct Row: Equatable, Sendable {
+            package var end: Double
+            package var used: Int
+            package var fromCredits: Int
+            /// The model names only a plan that was stored for the key.
+            package var plan: String?
+
+            package init(end: Double, used: Int, fromCredits: Int, plan: String?) {
+                (self.end, self.used, self.fromCredits, self.plan) = (end, used, fromCredits, plan)
+            }
+        }
+
+        /// The windows with any usage, oldest first. The model has all, and the time from which they were asked for.
+        package var rows: [Row]
+        var since: Double = 0
+        /// Windows that have ended by then may be missing. The model says the latest time that the rule allows.
+        package var missingUntil: Double?
+
+        package init(rows: [Row], missingUntil: Double?) { (self.rows, self.missingUntil) = (rows, missingUntil) }
+    }
+
+    /// Tells that a key has spent a share of a quota, in the window with this end.
+    package struct Notice: Equatable, Sendable {
+        package var key: String
+        package var per: String
+        package var end: Double
+        package var percent: Int
+        /// False if it came due without a call, and its window had ended by the next call.
+        var isCertain: Bool = true
+
+        package init(key: String, per: String, end: Double, percent: Int) {
+            (self.key, self.per, self.end, self.percent) = (key, per, end, percent)
+        }
+    }
+
+    /// When a key's plan ends by itself, and which plan is stored then.
+    package struct PlanEnd: Equatable, Sendable {
+        package var until: Double
+        package var then: String?
+
+        package init(until: Double, then: String?) { (self.until, self.then) = (until, then) }
     }
 
     /// What a look at a key shows.
@@ -114,6 +200,7 @@ extension Model {
         package var rateRemaining: Int?
         package var quotas: [Quota]
         package var credits: Int = 0
+        package var planEnd: PlanEnd?
 
         package init(plan: String?, blockedUntil: Double?, rateRemaining: Int?, quotas: [Quota]) {
             (self.plan, self.blockedUntil, self.rateRemaining, self.quotas) = (

@@ -275,7 +275,8 @@ struct Doubts {
         for (id, reservation) in model.reservations {
             fastest[id] = max(fastest[id] ?? 0, model[reservation.permit.name].bucket.perSecond)
         }
-        if case .key(let rule, let key, _, .reset) = call, case let name = Model.Name(rule: rule, key: key),
+        if case .key(let rule, let key, _, let change) = call, [.reset, .erase].contains(change),
+            case let name = Model.Name(rule: rule, key: key),
             homes.isInLog(name), model[name].bucket.used == 0, before[name].bucket.used > 0
         {
             doubts[name] = Doubt()
@@ -284,7 +285,13 @@ struct Doubts {
         if case .throttle(_, _, let cost) = call, cost < 0, isSoonAfterCrash(model.names(of: call)[0], at: model.now) {
             mayLoseTokens(of: call)
         }
-        guard case .commit(let id, _) = call.plain, let reservation = before.reservations[id] else { return }
+        guard case .commit(let id, _) = call.plain else { return }
+        for part in before.parts(of: id) { followEnd(of: part, from: before, to: model) }
+    }
+
+    /// Adds the doubts about what a reservation has given back.
+    private mutating func followEnd(of id: Int, from before: Model, to model: Model) {
+        let reservation: Model.Reservation = before.reservations[id]!
         let name: Model.Name = reservation.permit.name
         guard var doubt = doubts[name] else { return }
         let crashedAt: Double = homes.lastCrash(of: name)

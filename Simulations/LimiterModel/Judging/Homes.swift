@@ -48,7 +48,8 @@ extension Model.Call {
         if case .put(let rule) = self { return rule.needsLog ? [rule.name] : [] }
         guard model.isValid(plain) else { return [] }
         let rules: [String] = permits.map(\.rule)
-        guard case .acquire = self else { return needsLog ? rules : [] }
+        if case .reserve = self { return rules }
+        guard self == plain else { return rules }
         // A shadow rule moves no other rule.
         let shadows: [String] = rules.filter { model.rules[$0]!.isShadow }
         return rules.count - shadows.count > 1 ? rules : rules.count > 1 ? shadows : []
@@ -58,9 +59,9 @@ extension Model.Call {
     var needsLog: Bool {
         switch self {
         case .put(let rule): rule.needsLog
-        case .acquire(let permits, _): permits.count > 1
+        case .acquire(let permits, _), .charge(let permits): permits.count > 1
         case .reserve, .once: !permits.isEmpty
-        case .delete, .commit, .charge, .key, .throttle, .count, .usage: false
+        case .delete, .commit, .key, .throttle, .count, .usage, .pastUsage, .notices: false
         }
     }
 }

@@ -23,7 +23,7 @@ package struct Judge {
 
     package init(precision: Double) { (self.precision, doubts) = (precision, Doubts(precision: precision)) }
 
-    /// Whether a window, a block, a wait or a reservation ends too near to say what a call at this time must get.
+    /// Whether a window, a plan, a block, a wait or a reservation ends too near to say what a call at this time must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
         let margin: Double = 4 * precision
         var ends: [Double] = model.keys.values.flatMap { key in
@@ -32,6 +32,7 @@ package struct Judge {
                 window.taken?.keys.map { $0 + period.length } ?? [window.end, window.end + period.length]
             } + [key.blockedUntil] + key.bucket.turns.map { model.now + $0.dueIn }
         }
+        ends += model.keys.values.compactMap(\.planEnd?.until)
         ends += model.reservations.values.filter { $0.dueAt > $0.takenAt }.map(\.dueAt)
         ends += model.reservations.flatMap { $0 > 0 ? Array($1.finalAt.values) : [] }
         // Reservations and ids age by steady time, which stands still while no node leads.
@@ -108,7 +109,7 @@ package struct Judge {
             for other in answers where other.blocked.count == answer.blocked.count {
                 answer.blocked = zip(answer.blocked, other.blocked).map { $0 || $1 }
             }
-            if case .acquire(let permits, _) = call.plain, permits.count == answer.blocked.count {
+            if case let permits = call.permits, permits.count == answer.blocked.count {
                 // Of several permits for one key, the one that is too many tells of the block.
                 let blocked: [Model.Name] = zip(permits, answer.blocked).filter(\.1).map(\.0.name)
                 answer.blocked = permits.map { blocked.contains($0.name) }
@@ -176,7 +177,7 @@ package struct Judge {
         let nearest = hasDeadTurns ? fitting.min { error(of: $0.answer) < error(of: $1.answer) } : nil
         guard let first = other ?? nearest ?? fitting.first,
             (left.min()! - lent...left.max()!).contains(answer.state?.rateRemaining ?? 0),
-            isOnTime(answer, to: call, by: readings),
+            isOnTime(answer, to: call, by: readings), answer.namesLimit(of: readings.map(\.answer), isAlone: isAlone),
             !isAlone || lent > 0 || answer.hasRemaining(within: readings.map(\.answer)),
             answer.status != .refused || answer == .bareRefusal
                 || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
@@ -201,7 +202,8 @@ package struct Judge {
         // A reading that refuses the call sets no latest time. A shadow rule refuses a charge by taking no tokens.
         var mayBeRefused: Bool = times.count < readings.count
         var last: Double = times.max()!
-        if case .charge(let permit) = call.plain {
+        let charged: [Model.Permit] = if case .charge(let permits) = call.plain { permits } else { [] }
+        for permit in charged {
             if Set(readings.map { $0.model[permit.name].bucket.used }).count > 1 { mayBeRefused = true }
             // It may overtake a return.
             for turn in returning where turn.name == permit.name && turn.time > model.now - Judge.returnTime {
@@ -217,9 +219,17 @@ package struct Judge {
     func names(of call: Model.Call) -> [Model.Name] { Set(model.names(of: call)).sorted() }
 
     mutating func advance(to time: Double) {
-        guard time > model.now else { return }
-        doubts.advance(to: time, since: model)
-        model.advance(to: time)
+        // The end of a plan raises the same doubts as a change of the plan.
+        for next in model.keys.values.compactMap(\.planEnd?.until).filter({ $0 < time }).sorted() + [time]
+        where next > model.now {
+            var before: Model = model
+            doubts.advance(to: next, since: model)
+            model.advance(to: next)
+            guard before.keys.contains(where: { $1.planEnd != model[$0].planEnd }) else { continue }
+            for name in before.keys.keys { before[name].planEnd = nil }
+            before.advance(to: next)
+            doubts.follow(.key(rule: "", key: "", .plan(nil)), from: before, to: model)
+        }
     }
 }
 
@@ -236,6 +246,12 @@ extension Model.Answer {
         }
     }
 
+    /// Whether a refusal names the limit that one of the readings names. Borrowed tokens can be missing in any limit.
+    fileprivate func namesLimit(of readings: [Model.Answer], isAlone: Bool) -> Bool {
+        guard let refusedBy else { return true }
+        return !refusedBy.isEmpty && (!isAlone || readings.contains { refusedBy.isSubset(of: $0.refusedBy ?? []) })
+    }
+
     /// Whether all is equal that does not depend on a rate's fractions.
     fileprivate func agrees(with expected: Model.Answer, within seconds: Double, blockLateBy late: Double, lent: Int)
         -> Bool
@@ -243,10 +259,12 @@ extension Model.Answer {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
         if self == .bareRefusal, expected.status == .neverPasses { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
-            zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }), settled == nil || settled == expected.settled
+            zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }), settled == nil || settled == expected.settled,
+            past?.agrees(with: expected.past!, within: seconds) ?? true, notices.agree(with: expected.notices, within: seconds)
         else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
         return state.plan == other.plan && state.credits == other.credits
+            && state.planEnd?.then == other.planEnd?.then && isNear(state.planEnd?.until, other.planEnd?.until)
             && (-seconds...seconds + late).contains((state.blockedUntil ?? 0) - (other.blockedUntil ?? 0))
             && (state.rateRemaining == nil) == (other.rateRemaining == nil)
             && state.quotas.elementsEqual(other.quotas) {

@@ -65,6 +65,8 @@ extension Model.Rule {
             isShadow ? "shadow: true" : nil, criticalPercent > 0 ? "reserveForCritical: \(criticalPercent)%" : nil,
         ]
         if rememberIdsFor != 3_600 { fields.append("rememberIdsFor: \(rememberIdsFor.text)") }
+        fields += [keepWindows.map { "keepWindows: \($0)" }, countsDays ? "usageBy: day" : nil]
+        if !notifyAt.isEmpty { fields.append("notifyAt: [" + notifyAt.map { "\($0)%" }.joined(separator: ", ") + "]") }
         return "rules: [" + mapping(fields + otherFields) + "]"
     }
 }
@@ -76,42 +78,80 @@ extension Model.Permit {
     }
 }
 
+extension [Model.Permit] {
+    /// Their fields in the body of an HTTP request.
+    package var fields: String {
+        count == 1 ? self[0].fields : #""permits":[\#(map { "{\($0.fields)}" }.joined(separator: ","))]"#
+    }
+}
+
+extension [Int] {
+    /// One number, or a list.
+    package var json: String { count == 1 ? "\(self[0])" : "[" + map(String.init).joined(separator: ",") + "]" }
+}
+
+extension Model.Change {
+    /// Its fields in the body of a `PUT`.
+    fileprivate var fields: String {
+        func json(_ text: String?) -> String { text.map { "\"\($0)\"" } ?? "null" }
+        return switch self {
+        case .plan(let name): #""plan":\#(json(name))"#
+        case .block(let seconds): #""blockFor":\#(json(seconds?.text))"#
+        case .setCredits(let tokens): #""credits":\#(tokens)"#
+        case .startDay(let day): #""startDay":\#(day?.description ?? "null")"#
+        case .timeZone(let zone): #""timeZone":\#(json(zone))"#
+        case .quota(let own): #""quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))"#
+        case .used(let tokens, nil): #""used":\#(tokens)"#
+        case .used(let tokens, let per?): #""used":{"\#(per.text)":\#(tokens)}"#
+        case .until(nil, _): #""until":null"#
+        case .until(let end?, let then): #""until":"\#(end.text)","then":\#(json(then))"#
+        case .newWindow: #""newWindow":true"#
+        case .all(let changes): changes.map(\.fields).joined(separator: ",")
+        case .look, .reset, .grant, .credit, .refund, .erase: preconditionFailure("\(self) has a route of its own")
+        }
+    }
+}
+
+extension Model.End {
+    fileprivate var text: String {
+        switch self {
+        case .after(let seconds): seconds.text
+        case .windowEnd: "windowEnd"
+        case .longAgo: "2020-01-01"
+        }
+    }
+}
+
 extension Model.Call: CustomStringConvertible {
     package var description: String {
         switch self {
         case .put(let rule): return "echo '\(rule.file)' | millrace rules apply -f -"
         case .delete(let rule): return "DELETE /v1/rules/\(rule)"
         case .acquire(let permits, let isCritical):
-            let list: String = permits.map { "{\($0.fields)}" }.joined(separator: ",")
-            let fields: String = permits.count == 1 ? permits[0].fields : #""permits":[\#(list)]"#
-            return "POST /v1/acquire {\(fields)\(isCritical ? #","priority":"critical""# : "")}"
-        case .reserve(let id, let permit, let life):
-            return #"ID\#(id) = POST /v1/reserve {\#(permit.fields),"ttlMs":\#(Int(life * 1_000))}"#
-        case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual)}"#
+            return "POST /v1/acquire {\(permits.fields)\(isCritical ? #","priority":"critical""# : "")}"
+        case .reserve(let id, let permits, let life):
+            return #"ID\#(id) = POST /v1/reserve {\#(permits.fields),"ttlMs":\#(Int(life * 1_000))}"#
+        case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual.json)}"#
         case .once(let id, let call): return "\(call) with Idempotency-Key: \(id)"
         case .usage(let rule, let key): return "millrace usage \(rule) | grep ^\(key),"
-        case .charge(let permit): return "POST /v1/charge {\(permit.fields)}"
+        case .pastUsage(let rule, let key, let per, let seconds):
+            return "millrace usage \(rule) --key \(key) --per \(per.text) --since $(date -Is -d-\(Int(seconds))sec)"
+        case .notices(let rule): return "GET /v1/notices?rule=\(rule)"
+        case .charge(let permits): return "POST /v1/charge {\(permits.fields)}"
         case .throttle(let key, let rate, let cost):
             return "CL.THROTTLE \(key) \(rate.burst - 1) \(rate.tokens) \(rate.seconds) \(cost)"
         case .count(let key, let tokens, let seconds, let cost):
             return "INCREX \(key) BYINT \(cost) UBOUND \(tokens) EX \(Int(seconds)) ENX"
         case .key(let rule, let key, let plan, let change):
             let (path, query) = ("/v1/rules/\(rule)/keys/\(key)", plan.map { "?plan=\($0)" } ?? "")
-            func json(_ text: String?) -> String { text.map { "\"\($0)\"" } ?? "null" }
             return switch change {
             case .look: "GET \(path)\(query)"
             case .reset: "POST \(path)/reset\(query)"
-            case .plan(let name): #"PUT \#(path)\#(query) {"plan":\#(json(name))}"#
-            case .block(let seconds): #"PUT \#(path)\#(query) {"blockFor":\#(json(seconds?.text))}"#
+            case .erase: "DELETE \(path)"
             case .grant(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens)}"#
             case .credit(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens),"lasting":true}"#
-            case .setCredits(let tokens): #"PUT \#(path)\#(query) {"credits":\#(tokens)}"#
-            case .startDay(let day): #"PUT \#(path)\#(query) {"startDay":\#(day?.description ?? "null")}"#
-            case .timeZone(let zone): #"PUT \#(path)\#(query) {"timeZone":\#(json(zone))}"#
-            case .quota(let own):
-                #"PUT \#(path)\#(query) {"quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))}"#
-            case .used(let tokens, nil): #"PUT \#(path)\#(query) {"used":\#(tokens)}"#
-            case .used(let tokens, let per?): #"PUT \#(path)\#(query) {"used":{"\#(per.text)":\#(tokens)}}"#
+            case .refund(let cost): "POST /v1/refund {\(Model.Permit(rule, key, cost: cost, plan: plan).fields)}"
+            default: "PUT \(path)\(query) {\(change.fields)}"
             }
         }
     }
@@ -122,14 +162,21 @@ extension Model.Answer: CustomStringConvertible {
         var parts: [String] = ["\(status)"]
         if status == .refused, self != .bareRefusal { parts.append("retry in \((retryAfter * 100).rounded() / 100) s") }
         parts += blocked.indices.filter { blocked[$0] }.map { "permit \($0 + 1) is blocked" }
+        parts += (refusedBy ?? []).map { "by \($0)" }.sorted()
         if let dueIn, dueIn > 0 { parts.append("due in \((dueIn * 100).rounded() / 100) s") }
         parts += remaining.map { $0.map { "\($0) left" } ?? "no limit" }
-        if let settled { parts.append("\(settled.returned) returned") }
+        if let settled { parts.append("\(settled.returned.json) returned") }
         if settled?.isAfterFinalBill == true { parts.append("after a final bill") }
         if isReplayed { parts.append("replayed") }
         parts += lines.map { "\($0[0]) used, \($0[1]) from credits" }.sorted()
+        parts += (past?.rows ?? []).map {
+            "\($0.used) used (\($0.fromCredits) from credits) under \($0.plan ?? "no plan") until @\(Int($0.end))"
+        }
+        if let time = past?.missingUntil { parts.append("missing until @\(Int(time))") }
+        parts += notices.map { "\($0.key) at \($0.percent)% of the \($0.per) until @\(Int($0.end))" }
         if let credits = state?.credits, credits > 0 { parts.append("\(credits) credits") }
         if let plan = state?.plan { parts.append("plan \(plan)") }
+        if let end = state?.planEnd { parts.append("then \(end.then ?? "no plan") from @\(Int(end.until))") }
         if let end = state?.blockedUntil { parts.append("blocked until @\(Int(end))") }
         if let tokens = state?.rateRemaining { parts.append("\(tokens) left of the rate") }
         for quota in state?.quotas ?? [] {

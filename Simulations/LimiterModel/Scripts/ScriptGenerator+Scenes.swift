@@ -6,6 +6,7 @@ extension ScriptGenerator {
         var rule: Model.Rule = rules[pick(["r", "s"])]!
         (rule.rate, rule.blockFor, rule.isShadow) = (Model.Rate(1, per: pick([1, 5, 900]), burst: 50), 3_600, false)
         if chance(70) { rule.quotas = [] }
+        rule.dropWhatNeedsWindows()
         guard rule.isValid else { return [] }
         rules[rule.name] = rule
         func take(_ cost: Int) -> Model.Call { .acquire([Model.Permit(rule.name, "last", cost: cost)]) }
@@ -16,6 +17,28 @@ extension ScriptGenerator {
         ]
         let pause: [ScriptStep] = chance(50) ? [.wait(seconds: 20)] : []
         return before + pause + [.call(take(50 - cost * (times + 1)), node: pick([0, 1, 2]))]
+    }
+
+    /// Some periods in the life of a customer, under a rule that stays as it is.
+    mutating func customer() -> [ScriptStep] {
+        func quotas(_ tokens: Int) -> [Model.Quota] { [Model.Quota(tokens, per: .calendar(unit))] }
+        var rule = Model.Rule("shop", rate: chance(30) ? rate() : nil, quotas: quotas(20))
+        rule.plans = ["a": Model.Plan(quotas: quotas(40)), "b": Model.Plan(rate: chance(30) ? rate() : nil, quotas: quotas(100))]
+        (rule.keepWindows, rule.countsDays, rule.notifyAt) = (pick([nil, 2, 12]), chance(50), [10, 50, 80, 100])
+        rules[rule.name] = rule
+        func make(_ change: Model.Change) -> Model.Call { .key(rule: "shop", key: "k", change) }
+        var steps: [ScriptStep] = [.call(.put(rule))]
+        for _ in 0..<8 {
+            let asked = Model.Permit("shop", "k", cost: pick([3, 8, 15]))
+            let changes: [Model.Change] = [
+                planEnd(), planEnd(), upgrade(), .refund(5), .refund(20), .credit(10), pick([.erase, .reset, .grant(9)]),
+            ]
+            let calls: [Model.Call] = [pick([.acquire([asked]), .charge(asked)]), reservation(of: asked), make(pick(changes))]
+            steps += calls.map { .call($0, node: pick([0, 1, 2])) } + [step(pick([.longWait, .longWait, .shortWait]))]
+            if chance(10) { steps.append(step(pick([.crash, .restart]))) }
+        }
+        let reads: [Model.Call] = [pastUsage(of: "shop", key: "k"), pastUsage(of: "shop", key: "k"), .notices(rule: "shop"), make(.look)]
+        return steps + reads.map { .call($0, node: pick([0, 1, 2])) }
     }
 
     /// A reservation that may outlive the bills of some of its windows, and the repeat of its commit.
@@ -104,6 +127,7 @@ extension ScriptGenerator {
         (rule.rate, rule.delay) = (Model.Rate(1, per: pick([5, 60]), burst: 10), 3_600)
         (rule.criticalPercent, rule.isShadow) = (0, false)
         if chance(70) { rule.quotas = [] }
+        rule.dropWhatNeedsWindows()
         guard rule.isValid else { return [] }
         rules[rule.name] = rule
         func permit(_ cost: Int) -> Model.Permit { Model.Permit(rule.name, "queue", cost: cost) }
@@ -129,6 +153,7 @@ extension ScriptGenerator {
         (rule.rate, rule.delay) = (Model.Rate(1, per: 60, burst: pick([3, 5, 10])), 3_600)
         (rule.criticalPercent, rule.isShadow, rule.blockFor) = (0, false, pick([nil, 3_600]))
         if chance(70) { rule.quotas = [] }
+        rule.dropWhatNeedsWindows()
         guard rule.isValid else { return [] }
         let (name, burst, node): (String, Int, Int) = (rule.name, rule.rate!.burst, pick([0, 1, 2]))
         func permit(_ cost: Int) -> Model.Permit { Model.Permit(name, "queue", cost: cost) }

@@ -7,12 +7,12 @@ package struct ScriptGenerator {
     /// Whether time cannot be skipped, and wall clocks cannot be moved.
     private let isInRealTime: Bool
     var rules: [String: Model.Rule] = [:]
-    private var reservations: [(id: Int, cost: Int)] = []
+    private var reservations: [(id: Int, costs: [Int])] = []
     var lastReservation: Int = 0
     /// The calls that had an idempotency key.
     var repeatable: [(id: String, call: Model.Call)] = []
     /// Most of a script's quotas have this unit, so that their calendars meet.
-    private var unit: Model.Unit = .month
+    private(set) var unit: Model.Unit = .month
     /// Whether the steps that it draws now leave all rules at their owners.
     private var staysAtOwners: Bool = false
 
@@ -37,11 +37,13 @@ package struct ScriptGenerator {
                 !staysAtOwners || !step.calls.contains(where: \.needsLog)
             }
         }
-        guard !isInRealTime else { return first + middle + looks }
+        let books: [ScriptStep] = ["r", "s"].flatMap { [.call(pastUsage(of: $0, key: "k")), .call(.notices(rule: $0))] }
+        guard !isInRealTime else { return first + middle + looks + books }
+        let start: [ScriptStep] = first + middle + looks + books + (chance(30) ? customer() : [])
         guard chance(50) else {
-            return first + middle + looks + (chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit())
+            return start + (chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit())
         }
-        return first + middle + looks + (chance(75) ? lastWord() : lastTokens()) + looks
+        return start + (chance(75) ? lastWord() : lastTokens()) + looks
     }
 
     private var looks: [ScriptStep] { ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) } }
@@ -91,15 +93,16 @@ package struct ScriptGenerator {
     enum Kind: CaseIterable {
         case acquire, permits, burst, reservation, charge, look, plan, change, rule, callersLimit
         case once, again, credits, terms, export
+        case planEnd, newWindow, refund, erase, pastUsage, notices
         case shortWait, longWait, restart, crash, clocks
 
         var weight: Int {
             switch self {
             case .acquire, .reservation, .look, .once, .again: 10
             case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait, .credits, .terms: 5
-            case .burst, .charge, .export: 3
-            case .restart: 2
-            case .crash, .clocks: 1
+            case .burst, .charge, .export, .planEnd, .newWindow, .refund, .pastUsage: 3
+            case .restart, .notices: 2
+            case .crash, .clocks, .erase: 1
             }
         }
     }
@@ -121,26 +124,33 @@ package struct ScriptGenerator {
             return .call(
                 .acquire(chance(60) ? [asked] : [permit("r"), permit("s")]), node: node, times: pick([3, 12, 30]))
         case .reservation: return call(reservation(of: asked))
-        case .charge: return call(.charge(asked))
+        case .charge: return call(.charge(perhapsMore(than: asked)))
         case .look:
             return chance(85)
                 ? make(.look) : call(.acquire([Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan)]))
         case .plan: return make(.plan(pick(["a", "b", nil])))
         case .change:
             return make(pick([.reset, .grant(asked.cost), .grant(50), .block(seconds: 20), .block(seconds: nil)]))
-        case .credits: return make(pick([.credit(2), .credit(7), .credit(30), .setCredits(0), .setCredits(4)]))
+        case .credits: return make(chance(70) ? .credit(pick([2, 7, 30, -5])) : .setCredits(pick([0, 4])))
+        case .planEnd: return make(planEnd())
+        case .newWindow: return make(upgrade())
+        case .refund: return make(.refund(asked.cost))
+        case .erase: return call(.key(rule: asked.rule, key: asked.key, .erase))
+        case .pastUsage: return call(pastUsage(of: asked.rule, key: asked.key))
+        case .notices: return call(.notices(rule: asked.rule))
         case .terms: return make(terms())
         case .export: return call(.usage(rule: asked.rule, key: asked.key))
         case .again where !repeatable.isEmpty:
             let (id, first) = pick(repeatable.suffix(4))
-            guard case .reserve(_, let permit, let life) = first else { return call(.once(id: id, first)) }
+            guard case .reserve(_, let permits, let life) = first else { return call(.once(id: id, first)) }
             lastReservation += 1
-            return call(.once(id: id, .reserve(id: lastReservation, permit, life: life)))
+            return call(.once(id: id, .reserve(id: lastReservation, permits, life: life)))
         case .once, .again:
             let calls: [Model.Call] = [
-                .acquire([asked]), .acquire([asked]), .acquire([permit("r"), permit("s")]), .charge(asked),
+                .acquire([asked]), .acquire([asked]), .acquire([permit("r"), permit("s")]), .charge(perhapsMore(than: asked)),
             ]
-            let change = Model.Call.key(rule: asked.rule, key: asked.key, pick([.reset, .grant(5), .credit(5)]))
+            let changes: [Model.Change] = [.reset, .grant(5), .credit(5), .credit(-3), .refund(2), .newWindow, .erase]
+            let change = Model.Call.key(rule: asked.rule, key: asked.key, pick(changes))
             let first: Model.Call = chance(25) ? reservation(of: asked) : pick(calls + [change])
             // Some use the id of another call.
             let id: String = "id\(repeatable.count - (chance(15) ? 1 : 0))"
@@ -173,15 +183,40 @@ package struct ScriptGenerator {
         ])
     }
 
-    private mutating func reservation(of permit: Model.Permit) -> Model.Call {
+    mutating func planEnd() -> Model.Change {
+        let later: Double = Model.Period.calendar(unit).length * pick([1, 5]) / 10
+        let ends: [Model.End?] = [.windowEnd, .windowEnd, .after(seconds: pick([5, 30])), .after(seconds: later)]
+        let end: Model.Change = .until(pick(chance(85) ? ends : [nil, .longAgo]), then: pick(["a", "b", nil]))
+        return chance(50) ? end : .all([.plan(pick(["a", "b"])), end])
+    }
+
+    mutating func upgrade() -> Model.Change {
+        let terms: [Model.Change] = [.plan(pick(["a", "b"])), .startDay(pick([2, 17, 31]))]
+        return .all(terms.filter { _ in chance(35) } + [.newWindow])
+    }
+
+    mutating func pastUsage(of rule: String, key: String) -> Model.Call {
+        let periods: [Model.Period] = rules[rule]!.limits(of: key, plan: nil).periods.map(\.period.counter)
+        let per: Model.Period = pick(chance(95) && periods.contains { !$0.slides } ? periods.filter { !$0.slides } : [.calendar(.day)])
+        return .pastUsage(rule: rule, key: key, per: per, seconds: per.length * pick([0.5, 1, 3, 40]))
+    }
+
+    /// A permit, and sometimes others for the same call.
+    private mutating func perhapsMore(than first: Model.Permit) -> [Model.Permit] {
+        [first] + (0..<pick([0, 0, 0, 0, 1, 1, 2])).map { _ in permit(pick(["r", "s", "s"])) }
+    }
+
+    mutating func reservation(of permit: Model.Permit) -> Model.Call {
         guard !reservations.isEmpty, chance(55) else {
             lastReservation += 1
-            reservations.append((lastReservation, permit.cost))
-            return .reserve(id: lastReservation, permit, life: pick([300, 3_600]))
+            let permits: [Model.Permit] = perhapsMore(than: permit)
+            reservations.append((lastReservation, permits.map(\.cost)))
+            return .reserve(id: lastReservation, permits, life: pick([300, 3_600]))
         }
-        let (id, cost) = pick(reservations)
+        let (id, costs) = pick(reservations)
         if chance(90) { reservations.removeAll { $0.id == id } }
-        return .commit(id: id, actual: pick([0, 0, 1, cost / 2, cost, cost + 1]))
+        let actual: [Int] = costs.map { pick([0, 0, 1, $0 / 2, $0, $0 + 1]) }
+        return .commit(id: id, actual: chance(5) ? actual + [1] : chance(70) ? actual : [actual[0]])
     }
 
     mutating func permit(_ rule: String) -> Model.Permit {
@@ -209,7 +244,11 @@ package struct ScriptGenerator {
             if chance(anew) { rule.criticalPercent = chance(15) ? 20 : 0 }
             if chance(anew) { rule.rememberIdsFor = pick([300, 3_600, 3_600, 30 * 86_400]) }
             if chance(anew) { rule.otherFields = ScriptGenerator.otherFields.filter { _ in chance(15) } }
+            if chance(anew) { rule.keepWindows = pick([nil, nil, 1, 2, 12, 400]) }
+            if chance(anew) { rule.countsDays = chance(25) }
+            if chance(anew) { rule.notifyAt = pick([[], [80, 100], [10, 50, 120]]) }
             if staysAtOwners { rule.dropWhatNeedsLog() }
+            rule.dropWhatNeedsWindows()
         } while !rule.isValid
         rules[name] = rule
         return rule
@@ -261,14 +300,14 @@ extension Model.Call {
     fileprivate var isOfClients: Bool {
         switch plain {
         case .acquire, .charge, .reserve, .commit: true
-        case .put, .delete, .key, .throttle, .count, .usage, .once: false
+        case .put, .delete, .key, .throttle, .count, .usage, .pastUsage, .notices, .once: false
         }
     }
 
     /// An embedded client's reservation may last longer than an hour.
     fileprivate var lengthened: Model.Call {
-        guard case .reserve(let id, let permit, 3_600) = self else { return self }
-        return .reserve(id: id, permit, life: (id.isMultiple(of: 2) ? 2 : 400) * 86_400)
+        guard case .reserve(let id, let permits, 3_600) = self else { return self }
+        return .reserve(id: id, permits, life: (id.isMultiple(of: 2) ? 2 : 400) * 86_400)
     }
 
     fileprivate var mayRaceItself: Bool {
@@ -286,6 +325,12 @@ extension Model.Rule {
         otherFields.removeAll { $0.hasPrefix("countedBy") }
     }
 
+    private var hasWindows: Bool { allQuotas.contains { !$0.period.slides } }
+
+    mutating func dropWhatNeedsWindows() {
+        if !hasWindows { (keepWindows, countsDays, notifyAt) = (nil, false, []) }
+    }
+
     /// Whether a rules file may have it.
     var isValid: Bool {
         func has(_ field: String) -> Bool { otherFields.contains { $0.hasPrefix(field) } }
@@ -293,7 +338,8 @@ extension Model.Rule {
         guard lists.allSatisfy({ Set($0.map(\.period.counter)).count == $0.count }),
             !lists.joined().contains(where: \.countsRefused) || !lists.joined().contains(where: \.period.slides),
             plans.values.count(where: { $0.network != nil }) < 2, delay == nil || criticalPercent == 0,
-            !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow
+            !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow,
+            hasWindows || keepWindows == nil && !countsDays && notifyAt.isEmpty
         else { return false }
         return rate != nil || !quotas.isEmpty && delay == nil && criticalPercent == 0
     }

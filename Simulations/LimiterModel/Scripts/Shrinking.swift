@@ -31,6 +31,9 @@ extension ScriptStep {
                 .call(.acquire([$0], isCritical: isCritical), node: node, times: times)
             }
                 + (times > 1 ? [.call(.acquire(permits, isCritical: isCritical), node: node)] : [])
+        case .call(.charge(let permits), let node, 1) where permits.count > 1: permits.map { .call(.charge($0), node: node) }
+        case .call(.key(let rule, let key, let plan, .all(let changes)), let node, _):
+            changes.map { .call(.key(rule: rule, key: key, plan: plan, $0), node: node) }
         case .call(.once(_, let call), let node, 1): [.call(call, node: node)]
         case .race(let calls, let fault):
             (fault == nil ? [] : [.race(calls, nil)])
@@ -51,6 +54,7 @@ extension Model.Rule {
         var edits: [(inout Model.Rule) -> Void] = [
             { $0.otherFields = [] }, { $0.overrides = [:] }, { $0.delay = nil }, { $0.isShadow = false },
             { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil }, { $0.rememberIdsFor = 3_600 },
+            { $0.keepWindows = nil }, { $0.countsDays = false }, { $0.notifyAt = [] },
         ]
         edits += quotas.indices.map { i in { $0.quotas.remove(at: i) } }
         for plan in plans.keys.sorted() {

@@ -1,120 +1,6 @@
-// Calls that count once, the terms of one key, and the export.
+// Exports and notices. Sliding quotas have neither, since they have no windows.
 
 extension Model {
-    struct Remembered: Equatable {
-        /// The call without what may differ in a repeat.
-        var call: Call
-        var status: Answer.Status
-        var settled: Settled?
-        var since: Double
-        var until: Double
-    }
-
-    /// A call that has succeeded under this id succeeds again, and changes nothing. Any other one gets 422.
-    mutating func apply(_ call: Call, once id: String) -> Answer {
-        var (trial, names, essence) = (self, names(of: call), call)
-        var least: Double = 0
-        func bare(_ permit: Permit) -> Permit { Permit(permit.rule, permit.key, cost: permit.cost) }
-        switch call {
-        case .acquire(let all, _): essence = .acquire(all.map(bare))
-        case .reserve(_, let permit, _): essence = .reserve(id: 0, bare(permit))
-        case .charge(let permit): essence = .charge(bare(permit))
-        case .key(let rule, let key, _, let change):
-            (essence, least) = (.key(rule: rule, key: key, change), change == .reset ? 0 : 7 * 86_400)
-        case .commit(let number, _):
-            names = (reservations[number].map { [$0.permit.name] } ?? []) + [Name(rule: "", key: "#\(number)")]
-        case .put, .delete, .throttle, .count, .usage, .once: preconditionFailure("\(call) takes no id")
-        }
-        let known: [Remembered] = names.compactMap { self[$0].ids[id] }
-        let answer: Answer = trial.apply(call, at: now)
-        let isSame: Bool = known.allSatisfy { $0.call == essence }
-        if !isValid(call) {
-            // A call for tokens is replayed although its rule has since lost its plan, or room for its cost.
-            if case .key = call { return answer }
-            guard names.allSatisfy({ rules[$0.rule] != nil }), !known.isEmpty, isSame else { return answer }
-        }
-        guard isSame else { return Answer(.neverPasses) }
-        if let first = known.first {
-            var replay = Answer(first.status)
-            if case .key(let rule, let key, let plan, _) = call {
-                replay = apply(.key(rule: rule, key: key, plan: plan, .look), at: now)
-            }
-            (replay.isReplayed, replay.settled) = (true, first.settled)
-            return replay
-        }
-        // A commit of too many tokens has ended its reservation all the same.
-        let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
-        // It never gives its turn up.
-        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn] = nil }
-        self = trial
-        for name in names where hasActed {
-            let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
-            self[name].ids[id] = Remembered(
-                call: essence, status: answer.status, settled: answer.settled, since: now,
-                until: now + max(least, life))
-        }
-        return answer
-    }
-
-    /// Whether the rules have all that a call names, and room for its cost.
-    func isValid(_ call: Call) -> Bool {
-        func rule(of permit: Permit) -> Rule? {
-            limits(of: permit.name, plan: permit.plan) == nil ? nil : rules[permit.rule]
-        }
-        return switch call {
-        case .acquire(let permits, let isCritical):
-            permits.allSatisfy { rule(of: $0)?.rejects($0, isCritical: isCritical) == false }
-        case .reserve(_, let permit, _): rule(of: permit)?.rejects(permit, isCritical: false) == false
-        case .charge(let permit): rule(of: permit)?.rejects(charge: permit) == false
-        case .key(let rule, let key, let plan, _): limits(of: Name(rule: rule, key: key), plan: plan) != nil
-        default: true
-        }
-    }
-
-    /// The keys that a call names.
-    func names(of call: Call) -> [Name] {
-        switch call {
-        case .acquire(let permits, _): permits.map(\.name)
-        case .reserve(_, let permit, _), .charge(let permit): [permit.name]
-        case .key(let rule, let key, _, _): [Name(rule: rule, key: key)]
-        case .throttle(let key, _, _): [Name(rule: "", key: key)]
-        case .once(_, let call): names(of: call)
-        case .put, .delete, .commit, .count, .usage: []
-        }
-    }
-
-    /// Returns false if the key's rule lacks the period that the change needs.
-    mutating func setTerms(_ change: Change, of name: Name, _ limits: Limits) -> Bool {
-        let periods: [Period.Counter] = limits.periods.map(\.period.counter)
-        switch change {
-        case .credit(let tokens) where periods.contains { !$0.slides }: self[name].credits += tokens
-        case .setCredits(let tokens) where periods.contains { !$0.slides }: self[name].credits = tokens
-        case .startDay(let day) where day == nil || periods.contains(.calendar(.month)): self[name].terms.startDay = day
-        case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
-            self[name].terms.zone = zone
-        case .quota(let quota) where quota == nil || periods.contains(quota!.period): self[name].terms.quota = quota
-        case .used(let used, let per):
-            let only: Period? = limits.fixedQuotas.count == 1 ? limits.longest : nil
-            guard let (period, tokens) = limits.periods.first(where: { $0.period.counter == per ?? only?.counter })
-            else { return false }
-            var window: Window = window(of: name, period, tokens: tokens)
-            unbillReservations(of: name, in: window, period)
-            window.set(used: used, at: now)
-            self[name].windows[period.counter] = window
-        default: return false
-        }
-        return true
-    }
-
-    /// Once a window's usage is replaced, no bill has the reservations that it had counted.
-    mutating func unbillReservations(of name: Name, in window: Window, _ period: Period) {
-        for (id, held) in reservations where id > 0 && held.permit.name == name {
-            guard period.slides || held.windows[period.counter] == window.opened else { continue }
-            (reservations[id]!.windows[period.counter], reservations[id]!.finalAt[period.counter]) = (nil, nil)
-        }
-    }
-
-    /// Sliding quotas have no windows to bill.
     func export(_ name: Name) -> Answer {
         guard let limits = limits(of: name, plan: nil) else { return Answer(.invalid) }
         var answer = Answer(.ok)
@@ -123,5 +9,51 @@ extension Model {
             if window.used > 0 { answer.lines.insert([window.used, window.fromCredits]) }
         }
         return answer
+    }
+
+    func export(_ name: Name, per: Period.Counter, since: Double) -> Answer {
+        guard let (period, tokens) = limits(of: name, plan: nil)?.periods.first(where: { $0.period.counter == per })
+        else { return Answer(.invalid) }
+        let missing: Double = max(now - rules[name.rule]!.keptTime(of: per)!, forgottenUntil[name.rule]?[per] ?? 0)
+        var answer = Answer(.ok)
+        answer.past = PastUsage(rows: window(of: name, period, tokens: tokens).rows, missingUntil: missing)
+        answer.past!.since = since
+        return answer
+    }
+
+    /// A rule that keeps more windows, or another period, cannot bring back what was not kept before.
+    mutating func noteForgottenWindows(before new: Rule) {
+        guard rules[new.name] != nil || forgottenUntil[new.name] != nil else { return forgottenUntil[new.name] = [:] }
+        for per in new.limits(of: "", plan: nil).periods.map(\.period.counter) {
+            let until: Double = now - (rules[new.name]?.keptTime(of: per) ?? 0)
+            forgottenUntil[new.name]![per] = max(forgottenUntil[new.name]![per] ?? 0, until)
+        }
+    }
+
+    func notices(of rule: String) -> Answer {
+        var answer = Answer(.ok)
+        answer.notices = keys.keys.filter { $0.rule == rule }.sorted().flatMap { self[$0].notices }
+        return answer
+    }
+
+    /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
+    /// of each share above the last one that the key has spent. Reserved tokens are not spent yet.
+    mutating func review(_ name: Name, plan: String? = nil, nextCall: Double = 0) {
+        guard let rule = rules[name.rule], let limits = limits(of: name, plan: rule.known(plan)) else { return }
+        for (period, tokens) in limits.periods where !period.slides {
+            let (per, window): (Period.Counter, Window) = (period.counter, window(of: name, period, tokens: tokens))
+            if self[name].windows[per] == window { self[name].windows[per]!.plan = rule.known(self[name].storedPlan) }
+            guard let limit = tokens.map(window.limit), limit > 0 else { continue }
+            let spent: Int = held(of: name, in: window, period).reduce(window.used) {
+                $0 - ($1.key > 0 ? $1.value.permit.cost : 0)
+            }
+            let told: Int = self[name].told[per].map { $0.end == window.end ? $0.percent : 0 } ?? 0
+            for percent in rule.notifyAt where percent > told && 100 * spent >= percent * limit {
+                var notice = Notice(key: name.key, per: per.text, end: window.end, percent: percent)
+                notice.isCertain = window.end > nextCall
+                self[name].notices.append(notice)
+                self[name].told[per] = notice
+            }
+        }
     }
 }

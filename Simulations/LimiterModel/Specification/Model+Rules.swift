@@ -31,6 +31,8 @@ extension Model {
         typealias Counter = Period
         var counter: Counter { if case .calendar(let unit, _, _) = self { .calendar(unit) } else { self } }
 
+        var zone: String { if case .calendar(_, let zone, _) = self { zone } else { "UTC" } }
+
         /// Whether its windows are there without a request.
         var isFixed: Bool { if case .duration = self { false } else { !slides } }
         var slides: Bool { if case .sliding = self { true } else { false } }
@@ -119,6 +121,10 @@ extension Model {
         package var isShadow: Bool = false
         package var criticalPercent: Int = 0
         package var rememberIdsFor: Double = 3_600
+        package var keepWindows: Int?
+        package var countsDays: Bool = false
+        /// Shares of a quota in percent, in ascending order.
+        package var notifyAt: [Int] = []
         /// Fields that must change no answer on a healthy cluster, as a file has them.
         package var otherFields: [String] = []
 
@@ -132,6 +138,17 @@ extension Model {
         var hasAccounts: Bool { !quotas.isEmpty || !plans.isEmpty || blockFor != nil }
         var hasRates: Bool { rate != nil || !overrides.isEmpty || plans.values.contains { $0.rate != nil } }
         var allQuotas: [Quota] { quotas + plans.keys.sorted().flatMap { plans[$0]!.quotas ?? [] } }
+
+        /// The longest period that has windows, under any plan.
+        private var longest: Period? { allQuotas.map(\.period).filter { !$0.slides }.max { $0.length < $1.length } }
+
+        /// For how long after its end a window is kept at least. Nil if the rule has no such windows.
+        func keptTime(of per: Period.Counter) -> Double? {
+            let like: Period? =
+                countsDays && per == .calendar(.day)
+                ? [per, longest!].max { $0.length < $1.length } : allQuotas.first { $0.period.counter == per }?.period
+            return like.map { Double(keepWindows ?? ($0.length < 7 * 86_400 ? 1 : 3)) * $0.length }
+        }
 
         /// A plan's name if the rule has that plan.
         func known(_ plan: String?) -> String? { plan.flatMap { plans[$0] == nil ? nil : $0 } }
@@ -156,9 +173,10 @@ extension Model {
             }
             for i in limits.quotas.indices { limits.quotas[i].period = terms.adjusted(limits.quotas[i].period) }
             limits.periods = limits.quotas.map { ($0.period, $0.tokens) }
-            for quota in allQuotas where !limits.periods.contains(where: { $0.period.counter == quota.period.counter })
-            {
-                limits.periods.append((terms.adjusted(quota.period), nil))
+            let days: [Period] = countsDays ? [.calendar(.day, zone: longest!.zone)] : []
+            for period in allQuotas.map(\.period) + days
+            where !limits.periods.contains(where: { $0.period.counter == period.counter }) {
+                limits.periods.append((terms.adjusted(period), nil))
             }
             return limits
         }

@@ -10,6 +10,8 @@ extension Model {
         var quotaCost: Int
         var block: Double
         var quota: Double = 0
+        /// The period of the quota with that wait.
+        var per: Period?
         var rate: Double = 0
         /// The wait for its rate, if it may wait so long. Then `rate` is 0.
         var turn: Double = 0
@@ -47,7 +49,10 @@ extension Model {
         // Until its turn has come, a call that may wait can be undone like a reservation.
         let mayWait: Bool = delay > 0 && !rule.isShadow
         if mayWait { lastTurn -= 1 }
-        for waits in all { admit(waits, keepingAs: mayWait ? (lastTurn, delay + 60) : reserving) }
+        for (i, waits) in all.enumerated() {
+            admit(waits, keepingAs: mayWait ? (lastTurn, delay + 60) : reserving.map { (part(i, of: $0.id), $0.life) })
+        }
+        for waits in all where waits.longest == 0 { review(waits.name, plan: waits.permit.plan) }
         var answer = Answer(.ok)
         answer.dueIn = enforced.first?.turn ?? 0
         answer.remaining = permits.map { remaining(for: $0, isCritical: isCritical) }
@@ -70,7 +75,8 @@ extension Model {
             let credits: Int = quota.period == limits.longest ? self[name].credits : 0
             let mayPass: Bool =
                 quota.tokens == 0 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits
-            waits.quota = max(waits.quota, mayPass ? window.end(for: permit.cost, quota) - now : .infinity)
+            let time: Double = mayPass ? window.end(for: permit.cost, quota) - now : .infinity
+            if time >= waits.quota { (waits.quota, waits.per) = (time, quota.period) }
         }
         guard let rate = limits.rate else { return waits }
         let (cost, burst): (Int, Int) = (total { $0.rate != nil }, rule.burst(of: rate, isCritical: isCritical))
@@ -130,6 +136,12 @@ extension Model {
             (self[waits.name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
         }
         answer.blocked = permits.map { self[$0.name].blockedUntil > now }
+        // It speaks of the permit with the longest wait. A quota comes before a rate, since slowing down would not help.
+        let slowest: [Waits] = enforced.filter {
+            max($0.longest, self[$0.name].blockedUntil - now) > answer.retryAfter - 0.001
+        }
+        answer.refusedBy = Set(
+            slowest.map { self[$0.name].blockedUntil > now ? .block : $0.per.map { .quota(per: $0.text) } ?? .rate })
         return answer
     }
 
@@ -144,6 +156,7 @@ extension Model {
         }
         for (name, last) in Dictionary(over.map { ($0.name, $0) }, uniquingKeysWith: { $1 }) {
             count(last.quotaCost, for: name, last.limits)
+            review(name, plan: last.permit.plan)
         }
     }
 
@@ -162,9 +175,31 @@ extension Model {
         return counted
     }
 
-    /// Ends a reservation. Its rest goes back to its credits first, to its windows that are not final, and to the rate.
-    mutating func commit(_ id: Int, actual: Int) -> Answer {
-        guard let reservation = reservations.removeValue(forKey: id) else { return Answer(.invalid) }
+    /// Each permit of a reservation is kept under a number of its own.
+    private func part(_ index: Int, of id: Int) -> Int { id + index << 40 }
+
+    func parts(of id: Int) -> [Int] { (0..<16).map { part($0, of: id) }.filter { reservations[$0] != nil } }
+
+    /// Ends a reservation, even if a permit has used more than it has reserved. A list of the wrong length does not.
+    mutating func commit(_ id: Int, actual: [Int]) -> Answer {
+        let parts: [Int] = parts(of: id)
+        guard !parts.isEmpty, actual.count == 1 || actual.count == parts.count else { return Answer(.invalid) }
+        let permits: [Permit] = parts.map { reservations[$0]!.permit }
+        let all: [Settled] = parts.enumerated().compactMap { settle($1, actual: actual[$0 % actual.count]) }
+        for permit in permits where id > 0 { review(permit.name, plan: permit.plan) }
+        guard all.count == parts.count else { return Answer(.neverPasses) }
+        let returned: [Int] = all.flatMap(\.returned)
+        var answer = Answer(.ok)
+        answer.settled = Settled(
+            returned: actual.count == 1 ? [returned.max()!] : returned,
+            isAfterFinalBill: all.contains(where: \.isAfterFinalBill))
+        return answer
+    }
+
+    /// A permit's rest goes back to its credits first, to its windows that are not final, and to the rate. Nil if it
+    /// has used more than it has reserved.
+    private mutating func settle(_ id: Int, actual: Int) -> Settled? {
+        let reservation: Reservation = reservations.removeValue(forKey: id)!
         let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
         self[name].bucket.giveBack(rest, ofReservation: id)
         func isFinal(_ counter: Period.Counter) -> Bool { now >= reservation.finalAt[counter] ?? .infinity }
@@ -175,22 +210,38 @@ extension Model {
             self[name].windows[counter]?.giveBack(
                 rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }
-        guard actual <= reservation.permit.cost else { return Answer(.neverPasses) }
+        guard actual <= reservation.permit.cost else { return nil }
         // Its answer speaks of the quotas of the plan that has admitted it.
         let quotas: [Quota] =
             rules[name.rule].map { $0.limits(of: name.key, plan: $0.known(reservation.plan), terms: self[name].terms) }?
             .quotas ?? []
         let areFinal: [Bool] = quotas.map(\.period.counter).filter { reservation.windows[$0] != nil }
             .map { rest > 0 && isFinal($0) }
-        var answer = Answer(.ok)
-        answer.settled = Settled(
-            returned: Set(areFinal) == [true] ? credits : rest, isAfterFinalBill: areFinal.contains(true))
-        return answer
+        return Settled(returned: Set(areFinal) == [true] ? credits : rest, isAfterFinalBill: areFinal.contains(true))
     }
 
-    /// Counts tokens that were used without asking.
-    mutating func charge(_ permit: Permit) -> Answer {
-        guard let limits = limits(of: permit.name, plan: permit.plan) else { return Answer(.invalid) }
+    /// Counts tokens that were used without asking, for all permits or for none. It answers with the longest debt.
+    mutating func charge(_ permits: [Permit]) -> Answer {
+        for permit in permits {
+            guard limits(of: permit.name, plan: permit.plan) != nil else { return Answer(.invalid) }
+            guard !rules[permit.rule]!.rejects(charge: permit) else { return Answer(.refused) }
+        }
+        var charged: Model = self
+        let answers: [Answer] = permits.map { charged.charge(one: $0) }
+        guard answers.allSatisfy({ $0.status == .ok }) else {
+            // A permit puts its plan's rate in force even if its call is refused.
+            for permit in permits {
+                let limits: Limits = limits(of: permit.name, plan: permit.plan)!
+                if limits.rate?.canOwe(permit.cost) == true { self[permit.name].bucket.follow(limits) }
+            }
+            return Answer(.refused)
+        }
+        self = charged
+        return answers.max { $0.dueIn ?? -1 < $1.dueIn ?? -1 }!
+    }
+
+    private mutating func charge(one permit: Permit) -> Answer {
+        let limits: Limits = limits(of: permit.name, plan: permit.plan)!
         var answer = Answer(.ok)
         if let rate = limits.rate {
             var refusal = Answer(.refused)
@@ -202,6 +253,7 @@ extension Model {
             self[permit.name].bucket.take(permit.cost, reserving: nil)
         }
         count(permit.cost, for: permit.name, limits)
+        review(permit.name, plan: permit.plan)
         return answer
     }
 

@@ -6,7 +6,10 @@ extension Model {
         /// For a sliding quota, the tokens by the time at which they were taken.
         private(set) var taken: [Double: Int]?
         var granted: Int = 0
-        private(set) var previousUsed: Int = 0
+        /// The plan that was stored for its key at its last count or change.
+        var plan: String?
+        /// The windows that have ended, by when they were opened.
+        private var ended: [Double: PastUsage.Row] = [:]
         /// When it and the one before it were opened, which names them.
         private(set) var opened: Double
         private var previousOpened: Double?
@@ -32,6 +35,8 @@ extension Model {
             let whole: Range<Double> = period.window(at: now)
             (opened, end) = (now, whole.upperBound)
             guard let last else { return }
+            ended = last.ended
+            if last.used > 0 { ended[last.opened] = last.row }
             // The last one can be billed until the next one ends, which a sliver has joined. Under another calendar,
             // that may be over before anybody has used it, so the bill stays for a period.
             let next: Range<Double> = period.window(at: last.end)
@@ -40,8 +45,7 @@ extension Model {
                 now < (isSliver ? period.window(at: next.upperBound) : next).upperBound
                     || next.lowerBound < last.end && now < last.end + period.length
             else { return }
-            (previousUsed, previousOpened) =
-                now < last.end ? (last.previousUsed, last.previousOpened) : (last.used, last.opened)
+            previousOpened = now < last.end ? last.previousOpened : last.opened
             // It does not begin before the last one has ended, and has tokens in proportion to its length.
             guard !last.isReset, whole.lowerBound < last.end else { return }
             (length, wholeLength) = (Int(end - last.end), Int(end - whole.lowerBound))
@@ -49,6 +53,13 @@ extension Model {
                 (end, length) = (period.window(at: end).upperBound, wholeLength)
             }
         }
+
+        var previousUsed: Int { previousOpened.flatMap { ended[$0]?.used } ?? 0 }
+
+        private var row: PastUsage.Row { PastUsage.Row(end: end, used: used, fromCredits: fromCredits, plan: plan) }
+
+        /// Its own row and those before it, if they have any usage.
+        var rows: [PastUsage.Row] { (ended.values + [row]).filter { $0.used > 0 }.sorted { $0.end < $1.end } }
 
         func limit(_ tokens: Int) -> Int { tokens * length / wholeLength + granted }
 
@@ -62,7 +73,8 @@ extension Model {
         mutating func giveBack(_ tokens: Int, credits: Int, toWindowOpened time: Double) {
             taken?[time]? -= tokens
             if time == opened { (used, fromCredits) = (used - tokens, fromCredits - credits) }
-            if time == previousOpened { previousUsed -= tokens }
+            ended[time]?.used -= tokens
+            ended[time]?.fromCredits -= credits
         }
 
         /// What was reserved before does not come back to it.
@@ -79,12 +91,20 @@ extension Model {
             return (time ?? opened) + quota.period.length
         }
 
-        /// A reset leaves no window open. What the one before has used stays, for its bill.
+        /// The whole window that follows if this one ends now.
+        func cut(_ period: Period, at now: Double) -> Window {
+            var next = Window(after: nil, period, tokens: nil, at: now)
+            (next.ended, next.previousOpened) = (ended, opened)
+            if used > 0 { next.ended[opened] = PastUsage.Row(end: now, used: used, fromCredits: fromCredits, plan: plan) }
+            return next
+        }
+
+        /// A reset leaves no window open. What those before have used stays, for their bills.
         func afterReset(at now: Double) -> Window? {
             var window: Window = self
             window.set(used: 0, at: now)
             (window.fromCredits, window.granted, window.isReset) = (0, 0, true)
-            return previousUsed > 0 ? window : nil
+            return ended.isEmpty ? nil : window
         }
     }
 }

@@ -13,6 +13,7 @@ package struct Model {
     /// All that is known of a key. It outlasts its rule, so deleting a rule and adding it again refills nothing.
     struct Key: Equatable {
         var storedPlan: String?
+        var planEnd: PlanEnd?
         var terms = Terms()
         var credits: Int = 0
         /// The calls that have succeeded, by their idempotency keys.
@@ -21,8 +22,12 @@ package struct Model {
         var bucket = Bucket()
         /// The latest window of each period.
         var windows: [Period.Counter: Window] = [:]
+        var notices: [Notice] = []
+        /// The last notice of each period, unless an operator has begun a new window since.
+        var told: [Period.Counter: Notice] = [:]
     }
 
+    /// One permit of a reservation.
     struct Reservation: Equatable {
         var permit: Permit
         var takenAt: Double
@@ -41,6 +46,8 @@ package struct Model {
 
     private(set) var rules: [String: Rule] = [:]
     var keys: [Name: Key] = [:]
+    /// For each rule and period, until when earlier versions of the rule have let windows go.
+    var forgottenUntil: [String: [Period.Counter: Double]] = [:]
     /// A call that may wait is here too, under a number below 0. Its caller cancels that by giving up.
     var reservations: [Int: Reservation] = [:]
     var lastTurn: Int = 0
@@ -52,6 +59,7 @@ package struct Model {
         advance(to: time)
         switch call {
         case .put(let rule):
+            noteForgottenWindows(before: rule)
             rules[rule.name] = rule
             for name in keys.keys where name.rule == rule.name {
                 putRateInForce(of: name, plan: keys[name]!.bucket.plan)
@@ -59,11 +67,14 @@ package struct Model {
             return Answer(.ok)
         case .delete(let name): return Answer(rules.removeValue(forKey: name) == nil ? .invalid : .ok)
         case .acquire(let permits, let isCritical): return take(permits, isCritical: isCritical, reserving: nil)
-        case .reserve(let id, let permit, let life): return take([permit], isCritical: false, reserving: (id, life))
+        case .reserve(let id, let permits, let life): return take(permits, isCritical: false, reserving: (id, life))
         case .commit(let id, let actual): return commit(id, actual: actual)
         case .once(let id, let call): return apply(call, once: id)
         case .usage(let rule, let key): return export(Name(rule: rule, key: key))
-        case .charge(let permit): return charge(permit)
+        case .pastUsage(let rule, let key, let per, let seconds):
+            return export(Name(rule: rule, key: key), per: per, since: now - seconds)
+        case .notices(let rule): return notices(of: rule)
+        case .charge(let permits): return charge(permits)
         case .key(let rule, let key, let plan, let change):
             return make(change, to: Name(rule: rule, key: key), plan: plan)
         case .throttle(let key, let rate, let cost): return throttle(Name(rule: "", key: key), rate, cost: cost)
@@ -72,13 +83,22 @@ package struct Model {
         }
     }
 
-    mutating func advance(to time: Double) {
-        for name in keys.keys {
-            keys[name]!.bucket.drain(for: time - now)
-            keys[name]!.ids = keys[name]!.ids.filter { $0.value.until > time }
+    /// Lets time pass, in which reservations expire and plans end.
+    mutating func advance(to end: Double) {
+        let events: [Double] = reservations.values.map(\.deadline) + keys.values.compactMap(\.planEnd?.until)
+        for time in events.filter({ $0 < end }).sorted() + [end] {
+            let expired: [Name] = reservations.filter { $0 > 0 && $1.deadline <= time }.map(\.value.permit.name)
+            for name in keys.keys {
+                keys[name]!.bucket.drain(for: time - now)
+                keys[name]!.ids = keys[name]!.ids.filter { $0.value.until > time }
+            }
+            (reservations, now) = (reservations.filter { $0.value.deadline > time }, time)
+            for (name, key) in keys {
+                let ended: PlanEnd? = key.planEnd.flatMap { $0.until <= time ? $0 : nil }
+                if let ended { store(plan: ended.then, for: name) }
+                if ended != nil || expired.contains(name) { review(name, nextCall: end) }
+            }
         }
-        reservations = reservations.filter { $0.value.deadline > time }
-        now = time
     }
 
     subscript(name: Name) -> Key {
@@ -96,8 +116,8 @@ package struct Model {
     }
 
     /// Usage drains at the rate in force. While a key has none, it drains as before.
-    private mutating func putRateInForce(of name: Name, plan: String?) {
-        let rule: Rule = rules[name.rule]!
+    mutating func putRateInForce(of name: Name, plan: String?) {
+        guard let rule = rules[name.rule] else { return }
         self[name].bucket.follow(rule.limits(of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(plan)))
     }
 
@@ -105,42 +125,7 @@ package struct Model {
         Window(after: self[name].windows[period.counter], period, tokens: tokens, at: now)
     }
 
-    /// Makes an operator's change, and answers with the key's state.
-    private mutating func make(_ change: Change, to name: Name, plan: String?) -> Answer {
-        guard let rule = rules[name.rule], let limits = limits(of: name, plan: plan) else { return Answer(.invalid) }
-        switch change {
-        case .look: break
-        case .block(let seconds): self[name].blockedUntil = seconds.map { now + $0 } ?? 0
-        case .plan(let new):
-            guard rule.known(new) == new else { return Answer(.invalid) }
-            self[name].storedPlan = new
-            putRateInForce(of: name, plan: rule.plan(ofAddress: name.key))
-            self[name].bucket.plan = new ?? rule.plan(ofAddress: name.key)
-        case .grant(let tokens):
-            guard !limits.fixedQuotas.isEmpty else { return Answer(.invalid) }
-            for quota in limits.fixedQuotas {
-                self[name].windows[quota.period.counter] = window(of: name, quota.period, tokens: quota.tokens)
-                self[name].windows[quota.period.counter]!.granted += tokens
-            }
-        case .credit, .setCredits, .startDay, .timeZone, .quota, .used:
-            guard setTerms(change, of: name, limits) else { return Answer(.invalid) }
-        case .reset:
-            self[name].blockedUntil = 0
-            if rule.hasRates { self[name].bucket.reset() }
-            // Envoy's requests may bring a month of their own, so a reset reaches that under any rule.
-            if !limits.periods.contains(where: { $0.period.counter == .calendar(.month) }) {
-                self[name].windows[.calendar(.month)] = nil
-            }
-            for (period, tokens) in limits.periods {
-                let window: Window = window(of: name, period, tokens: tokens)
-                unbillReservations(of: name, in: window, period)
-                self[name].windows[period.counter] = window.afterReset(at: now)
-            }
-        }
-        return Answer(.ok, state: state(of: name, self.limits(of: name, plan: plan)!))
-    }
-
-    private func state(of name: Name, _ limits: Limits) -> State {
+    func state(of name: Name, _ limits: Limits) -> State {
         let quotas: [State.Quota] = limits.quotas.map { quota in
             let window: Window = window(of: name, quota.period, tokens: quota.tokens)
             let isOpen: Bool =
@@ -155,7 +140,7 @@ package struct Model {
             plan: limits.plan, blockedUntil: self[name].blockedUntil > now ? self[name].blockedUntil : nil,
             rateRemaining: limits.rate.map { self[name].bucket.left(of: $0.burst) },
             quotas: quotas)
-        state.credits = self[name].credits
+        (state.credits, state.planEnd) = (self[name].credits, self[name].planEnd)
         return state
     }
 }

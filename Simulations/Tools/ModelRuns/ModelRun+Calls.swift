@@ -22,13 +22,17 @@ extension ModelRun {
             }
         case .delete(let rule): return [change([.delete(rule)], at: node)]
         case .key(let rule, let key, let plan, let change):
-            var request = KeyRequest(rule: rule, key: Array(key.utf8), action: KeyRequest.Action(change), plan: plan)
+            let items: [KeyRequest.Item] = change.actions.map { KeyRequest.Item(key: Array(key.utf8), action: $0) }
+            var request = KeyRequest(rule: rule, items: items, plan: plan)
             if case .once(let id, _) = call { request.idempotencyKey = IdempotencyKey(id) }
-            return [Model.Answer(cluster.answer(to: request, at: node))]
+            return [Model.Answer(cluster.answer(to: request, at: node), hasState: change != .erase)]
         case .usage(let rule, let key):
             var query = KeyQuery()
             (query.prefix, query.usage) = (Array(key.utf8), .current)
             return [Model.Answer(cluster.answer(to: KeyRequest(rule: rule, listing: query), at: node))]
+        case .pastUsage(let rule, let key, let per, let seconds):
+            return [pastUsage(of: key, rule: rule, per: per, since: now - seconds, at: node)]
+        case .notices(let rule): return [notices(of: rule, at: node)]
         default:
             do throws(Rejection) {
                 let request: Call = try request(for: call, in: directory)
@@ -97,12 +101,18 @@ extension ModelRun {
             }
             return Call(taking: permits)
         case .reserve(let id, let asked, let life):
-            return Call(reserving: [try permit(asked, .normal)], id: UInt64(id), life: Int64(life * 1e9))
-        case .commit(let id, let actual): return Call(ending: UInt64(id), actual: Int64(actual))
+            let permits = try asked.map { one throws(Rejection) in try permit(one, .normal) }
+            return Call(reserving: permits, id: UInt64(id), life: Int64(life * 1e9))
+        case .commit(let id, let actual):
+            return Call(ending: UInt64(id), actual: actual.count == 1 ? .all(Int64(actual[0])) : .each(actual.map(Int64.init)))
         case .charge(let asked):
-            let look = try permit(Model.Permit(asked.rule, asked.key, cost: 0, plan: asked.plan), .critical)
-            guard !look.bucket.rejects(charge: Int64(asked.cost)) else { throw Rejection(status: .refused) }
-            return Call(charging: Int64(asked.cost), to: look.bucket, key: look.key)
+            let permits = try asked.map { one throws(Rejection) in
+                let look = try permit(Model.Permit(one.rule, one.key, cost: 0, plan: one.plan), .critical)
+                guard !look.bucket.rejects(charge: Int64(one.cost)) else { throw Rejection(status: .refused) }
+                return JointCall.Permit(bucket: look.bucket, key: look.key, cost: Int64(one.cost))
+            }
+            guard permits.count == 1 else { return Call(charging: permits) }
+            return Call(charging: permits[0].cost, to: permits[0].bucket, key: permits[0].key)
         case .throttle(let name, let rate, let cost):
             let key: [UInt8] = Array(name.utf8)
             let limit = try! Limit(
@@ -118,7 +128,7 @@ extension ModelRun {
                 guard let recalling = try? request(for: call, in: directory, isForRepeats: true) else { throw error }
                 return recalling.idempotent(by: IdempotencyKey(id))
             }
-        case .put, .delete, .key, .usage: preconditionFailure("\(call) asks for no tokens")
+        case .put, .delete, .key, .usage, .pastUsage, .notices: preconditionFailure("\(call) asks for no tokens")
         }
     }
 
@@ -134,79 +144,5 @@ extension ModelRun {
         bucket.isForRepeats = isForRepeats
         guard !bucket.rejects(Int64(asked.cost)) else { throw Rejection(status: .neverPasses) }
         return JointCall.Permit(bucket: bucket, key: key, cost: Int64(asked.cost))
-    }
-}
-
-extension KeyRequest.Action {
-    fileprivate init(_ change: Model.Change) {
-        switch change {
-        case .look: self = .show
-        case .reset: self = .reset
-        case .plan(let name): self = .plan(name)
-        case .block(let seconds): self = .block(seconds.map { Int64($0 * 1e9) })
-        case .grant(let tokens): self = .grant(Int64(tokens))
-        case .credit(let tokens): self = .credit(Int64(tokens))
-        case .setCredits(let tokens): self = .setCredits(Int64(tokens))
-        case .startDay(let day): self = .startDay(day)
-        case .timeZone(let name): self = .timeZone(name.flatMap(TimeZoneRules.named))
-        case .quota(let own):
-            self = .quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])
-        case .used(let tokens, let period): self = .used(Int64(tokens), per: period.map(Period.init))
-        }
-    }
-}
-
-extension Period {
-    fileprivate init(_ period: Model.Period) { self = QuotaText.parse(period: period.text[...])! }
-}
-
-extension Model.Answer {
-    init(_ decision: Decision, _ joint: JointAnswer?, isOfCharge: Bool) {
-        switch (decision.outcome, joint?.reservation == nil ? joint?.end : nil) {
-        case _ where decision.isIsolated || joint?.decisions.contains(where: \.isIsolated) == true, (.unavailable, _):
-            self.init(.unavailable)
-        case _ where decision.isConflict: self.init(.neverPasses)
-        case (_, .notOpen?): self.init(.invalid)
-        case (_, .exceeded?): self.init(.neverPasses)
-        case (.allowed, _):
-            self.init(.ok)
-            dueIn = Double(decision.dueIn) / 1e9
-            remaining = (joint?.decisions ?? [decision]).map { Int($0.remaining) }
-            if let joint, case .returned(let tokens)? = joint.end {
-                settled = Model.Settled(returned: Int(tokens), isAfterFinalBill: joint.isAfterFinalBill)
-            }
-        case (.limited, _) where isOfCharge: self.init(.refused)
-        case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
-        case (.limited, _):
-            self.init(.refused, retryAfter: Double(decision.retryAfter) / 1e9)
-            blocked = (joint?.decisions ?? [decision]).map { $0.account?.blockedUntil != nil }
-        }
-        isReplayed = decision.isReplayed
-    }
-
-    fileprivate init(_ answer: KeyAnswer) {
-        switch answer {
-        case .noSuchRule, .refused: self.init(.invalid)
-        case .unavailable, .unknown, .done(nil): self.init(.unavailable)
-        case .conflict: self.init(.neverPasses)
-        case .refunded: self.init(.ok)
-        case .replayed(let state):
-            self.init(KeyAnswer.done(state))
-            isReplayed = true
-        case .listed(let page):
-            self.init(.ok)
-            lines = Set(page.keys.flatMap(\.usage).filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits)] })
-        case .done(let state?):
-            let quotas: [Model.State.Quota] = state.limits.filter { $0.kind == .quota }.map {
-                Model.State.Quota(
-                    limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
-                    end: $0.endsAt.map { Double($0) / 1e9 })
-            }
-            var shown = Model.State(
-                plan: state.plan, blockedUntil: state.blockedUntil.map { Double($0) / 1e9 },
-                rateRemaining: state.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
-            shown.credits = Int(state.terms.credits)
-            self.init(.ok, state: shown)
-        }
     }
 }

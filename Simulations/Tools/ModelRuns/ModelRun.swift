@@ -149,6 +149,8 @@ package final class ModelRun {
 
     private func judged(_ call: Model.Call, at node: Int, times: Int) -> [Model.Answer] {
         if node == ScriptStep.client { _ = connectClient() }
+        // A notice may follow its cause by as long as a loan lives, or the log's clock stands still.
+        if case .notices = call { cluster.run(for: 2 * ModelRun.second) }
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)

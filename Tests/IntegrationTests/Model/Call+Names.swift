@@ -16,11 +16,14 @@ extension Model.Call {
             return .put(rule)
         case .delete(let rule): return .delete(rule: own(rule))
         case .acquire(let permits, let isCritical): return .acquire(permits.map(own), isCritical: isCritical)
-        case .reserve(let id, let permit, let life): return .reserve(id: own(id), own(permit), life: life)
+        case .reserve(let id, let permits, let life): return .reserve(id: own(id), permits.map(own), life: life)
         case .commit(let id, let actual): return .commit(id: own(id), actual: actual)
-        case .charge(let permit): return .charge(own(permit))
+        case .charge(let permits): return .charge(permits.map(own))
         case .key(let rule, let key, let plan, let change): return .key(rule: own(rule), key: key, plan: plan, change)
         case .usage(let rule, let key): return .usage(rule: own(rule), key: key)
+        case .pastUsage(let rule, let key, let per, let seconds):
+            return .pastUsage(rule: own(rule), key: key, per: per, seconds: seconds)
+        case .notices(let rule): return .notices(rule: own(rule))
         case .once(let id, let call): return .once(id: id, call.renamed(for: seed))
         case .throttle(let key, let rate, let cost): return .throttle(key: own(key), rate, cost: cost)
         case .count(let key, let tokens, let seconds, let cost):

@@ -23,13 +23,13 @@ final class GRPCInterface: ModelInterface {
         switch call {
         case .acquire(_, isCritical: false), .reserve:
             call.permits.count == 1 && call.permits[0].plan == nil && call.permits[0].cost > 0
-        case .commit(let id, _): reservations.withLock { $0[id] != nil }
+        case .commit(let id, let actual): actual.count == 1 && reservations.withLock { $0[id] != nil }
         default: false
         }
     }
 
     func answer(to call: Model.Call, at node: Int) throws -> Model.Answer {
-        if case .commit(let id, let actual) = call { return try commit(id, actual: actual, at: node) }
+        if case .commit(let id, let actual) = call { return try commit(id, actual: actual[0], at: node) }
         let permit: Model.Permit = call.permits[0]
         let path: [String] = permit.rule.split(separator: ".").map(String.init)
         var descriptor = RateLimitDescriptor()

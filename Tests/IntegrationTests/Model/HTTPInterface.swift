@@ -13,7 +13,7 @@ final class HTTPInterface: ModelInterface {
 
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
-        case .put, .delete, .acquire, .reserve, .charge, .key, .usage: true
+        case .put, .delete, .acquire, .reserve, .charge, .key, .usage, .pastUsage, .notices: true
         case .once(_, let call): canMake(call)
         case .commit(let id, _): reservations.withLock { $0[id] != nil }
         case .throttle, .count: false
@@ -33,6 +33,15 @@ final class HTTPInterface: ModelInterface {
         let json: [String: Any] = reply.json
         let problem: Substring? = (json["type"] as? String)?.split(separator: ":").last
         switch (reply.status, call) {
+        case (200, .key(_, _, _, .erase)): return Model.Answer(.ok)
+        case (200, .commit), (200, .key(_, _, _, .refund)):
+            var answer = Model.Answer(.ok)
+            answer.settled = Model.Settled(
+                returned: json["returned"] as? [Int] ?? [json["returned"] as? Int ?? -1],
+                isAfterFinalBill: json["afterFinalBill"] as? Bool ?? false)
+            return answer
+        case (200, .pastUsage): return try Model.Answer(pastUsage: json)
+        case (200, .notices): return try Model.Answer(notices: json)
         case (200, .key):
             let status = try JSONDecoder().decode(KeyStatus.self, from: Data(reply.body.utf8))
             return Model.Answer(.ok, state: try Model.State(status))
@@ -47,20 +56,23 @@ final class HTTPInterface: ModelInterface {
             let name: String? = json["id"] as? String
             reservations.withLock { $0[id] = name }
             return Model.Answer(.ok)
-        case (200, .commit):
-            var answer = Model.Answer(.ok)
-            answer.settled = Model.Settled(
-                returned: json["returned"] as? Int ?? -1, isAfterFinalBill: json["afterFinalBill"] as? Bool ?? false)
-            return answer
         case (200, _): return Model.Answer(.ok)
         case (429, .charge): return Model.Answer(.refused)
         case (422, .charge) where problem != "unknown-plan": return Model.Answer(.refused)
         case (429, _):
             var answer = Model.Answer(.refused, retryAfter: Double(json["retryAfterMs"] as? Int ?? 0) / 1_000)
             if call.permits.count == 1 { answer.blocked = [json["blocked"] as? Bool ?? false] }
+            answer.refusedBy =
+                switch json["refusedBy"] as? String {
+                case "rate": [.rate]
+                case "block": [.block]
+                case "quota": [.quota(per: json["per"] as? String ?? "")]
+                default: []
+                }
             return answer
         case (422, _) where problem == "cost-above-burst" || problem == "actual-above-reserved":
             return Model.Answer(.neverPasses)
+        case (400, .commit) where problem == "actual-of-wrong-length": return Model.Answer(.invalid)
         case (404, _), (422, _): return Model.Answer(.invalid)
         default: throw HarnessError("\(reply)")
         }
@@ -72,10 +84,13 @@ final class HTTPInterface: ModelInterface {
             let files: Data = try JSONEncoder().encode(["files": [["name": "script.yaml", "text": rule.file]]])
             return ("PUT /v1/rules", String(decoding: files, as: UTF8.self))
         case .usage(let rule, let key): return ("GET /v1/rules/\(rule)/usage?prefix=\(key)", nil)
-        case .reserve(_, let permit, let life):
-            return ("POST /v1/reserve", #"{\#(permit.fields),"ttlMs":\#(Int(life * 1_000))}"#)
+        case .pastUsage(let rule, let key, let per, let seconds):
+            let since: String = max(Date() - seconds, Date(timeIntervalSince1970: 0)).formatted(.iso8601)
+            return ("GET /v1/rules/\(rule)/keys/\(key)/usage?per=\(per.text)&since=\(since)", nil)
+        case .reserve(_, let permits, let life):
+            return ("POST /v1/reserve", #"{\#(permits.fields),"ttlMs":\#(Int(life * 1_000))}"#)
         case .commit(let id, let actual):
-            return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/commit", #"{"actual":\#(actual)}"#)
+            return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/commit", #"{"actual":\#(actual.json)}"#)
         default:
             // The text of the others is their request.
             let words: [String] = call.description.split(separator: " ", maxSplits: 2).map(String.init)
@@ -84,10 +99,28 @@ final class HTTPInterface: ModelInterface {
     }
 }
 
+/// Times are rounded up to a second.
+private func time(_ text: String) throws -> Double { try Date(text, strategy: .iso8601).timeIntervalSince1970 - 0.5 }
+
+extension Model.Answer {
+    fileprivate init(pastUsage json: [String: Any]) throws {
+        self.init(.ok)
+        let rows: [UsageRow] = try JSONDecoder().decode([UsageRow].self, from: JSONSerialization.data(withJSONObject: json["usage"] ?? []))
+        past = Model.PastUsage(
+            rows: try rows.map { .init(end: try time($0.end), used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan) },
+            missingUntil: try (json["missingUntil"] as? String).map(time))
+    }
+
+    fileprivate init(notices json: [String: Any]) throws {
+        self.init(.ok)
+        notices = try (json["notices"] as? [[String: Any]] ?? []).map {
+            Model.Notice(key: $0["key"] as? String ?? "", per: $0["per"] as? String ?? "", end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0)
+        }
+    }
+}
+
 extension Model.State {
     fileprivate init(_ status: KeyStatus) throws {
-        // Times are rounded up to a second.
-        func time(_ text: String) throws -> Double { try Date(text, strategy: .iso8601).timeIntervalSince1970 - 0.5 }
         let quotas: [Quota] = try status.limits.filter { $0.kind == .quota }.map {
             Quota(
                 limit: Int($0.limit - ($0.credits ?? 0) - ($0.fromCredits ?? 0)), used: Int($0.used),
@@ -97,5 +130,6 @@ extension Model.State {
             plan: status.plan, blockedUntil: try status.blockedUntil.map(time),
             rateRemaining: status.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
         credits = Int(status.credits ?? 0)
+        planEnd = try status.until.map { Model.PlanEnd(until: try time($0), then: status.then) }
     }
 }

@@ -1,0 +1,39 @@
+// Compares exports and notices with the model's. Times may differ by `seconds`.
+
+extension Model.PastUsage {
+    /// An export has only rows of the model. It lacks one only if it says so, and if the rule need not keep it.
+    func agrees(with expected: Model.PastUsage, within seconds: Double) -> Bool {
+        func isSame(_ row: Row, _ other: Row) -> Bool {
+            (row.used, row.fromCredits) == (other.used, other.fromCredits) && abs(row.end - other.end) <= seconds
+                && row.plan == other.plan ?? row.plan
+        }
+        return missingUntil ?? 0 <= expected.missingUntil! + seconds
+            && rows.allSatisfy { $0.end > expected.since - seconds }
+            && rows.isSubsequence(of: expected.rows, by: isSame) { $0.end <= max(missingUntil ?? 0, expected.since) + seconds }
+    }
+}
+
+extension [Model.Notice] {
+    /// Each key has the model's notices for each period, once and in their order.
+    func agree(with expected: [Model.Notice], within seconds: Double) -> Bool {
+        Set((self + expected).map { [$0.key, $0.per] }).allSatisfy { quota in
+            filter { [$0.key, $0.per] == quota }.isSubsequence(
+                of: expected.filter { [$0.key, $0.per] == quota },
+                by: { $0.percent == $1.percent && abs($0.end - $1.end) <= seconds }, mayLack: { !$0.isCertain })
+        }
+    }
+}
+
+extension Array {
+    fileprivate func isSubsequence(of all: Self, by isSame: (Element, Element) -> Bool, mayLack: (Element) -> Bool) -> Bool {
+        var rest: ArraySlice<Element> = self[...]
+        for element in all.reversed() {
+            if let last = rest.last, isSame(last, element) {
+                rest.removeLast()
+            } else if !mayLack(element) {
+                return false
+            }
+        }
+        return rest.isEmpty
+    }
+}

@@ -1,0 +1,127 @@
+// What an operator does to one key.
+
+extension Model {
+    /// Makes a change whole or not at all. Most changes answer with the key's state.
+    mutating func make(_ change: Change, to name: Name, plan: String?) -> Answer {
+        var (changed, answer): (Model, Answer) = (self, Answer(.ok))
+        guard changed.perform(change, on: name, plan: plan, &answer) else { return Answer(.invalid) }
+        self = changed
+        if change != .look { review(name, plan: plan) }
+        if change.showsKey { answer.state = state(of: name, limits(of: name, plan: plan)!) }
+        return answer
+    }
+
+    /// Returns false if the key's rule lacks the plan or the period that the change needs.
+    private mutating func perform(_ change: Change, on name: Name, plan: String?, _ answer: inout Answer) -> Bool {
+        guard let rule = rules[name.rule], let limits = limits(of: name, plan: plan) else { return false }
+        let periods: [Period.Counter] = limits.periods.map(\.period.counter)
+        let hasWindows: Bool = periods.contains { !$0.slides }
+        switch change {
+        case .look: break
+        case .all(let changes): return changes.allSatisfy { perform($0, on: name, plan: plan, &answer) }
+        case .block(let seconds): self[name].blockedUntil = seconds.map { now + $0 } ?? 0
+        case .plan(let new) where rule.known(new) == new: store(plan: new, for: name)
+        case .until(nil, _): self[name].planEnd = nil
+        case .until(.after(let seconds), let then) where rule.known(then) == then:
+            self[name].planEnd = PlanEnd(until: now + seconds, then: then)
+        case .until(.windowEnd, let then) where rule.known(then) == then:
+            guard let quota = limits.quotas.first(where: { $0.period == limits.longest }) else { return false }
+            self[name].planEnd = PlanEnd(until: window(of: name, quota.period, tokens: quota.tokens).end, then: then)
+        case .grant(let tokens) where !limits.fixedQuotas.isEmpty:
+            for quota in limits.fixedQuotas {
+                self[name].windows[quota.period.counter] = window(of: name, quota.period, tokens: quota.tokens)
+                self[name].windows[quota.period.counter]!.granted += tokens
+            }
+        case .credit(let tokens) where hasWindows: self[name].credits = max(0, self[name].credits + tokens)
+        case .setCredits(let tokens) where hasWindows: self[name].credits = tokens
+        case .startDay(let day) where day == nil || periods.contains(.calendar(.month)): self[name].terms.startDay = day
+        case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
+            self[name].terms.zone = zone
+        case .quota(let quota) where quota == nil || periods.contains(quota!.period): self[name].terms.quota = quota
+        case .used(let used, let per):
+            let only: Period? = limits.fixedQuotas.count == 1 ? limits.longest : nil
+            guard let (period, tokens) = limits.periods.first(where: { $0.period.counter == per ?? only?.counter })
+            else { return false }
+            var window: Window = window(of: name, period, tokens: tokens)
+            unbillReservations(of: name, in: window, period)
+            window.set(used: used, at: now)
+            self[name].windows[period.counter] = window
+        case .newWindow where hasWindows: beginWindows(of: name, limits)
+        case .refund(let tokens) where hasWindows: answer.settled = Settled(returned: refund(tokens, to: name, limits))
+        case .reset: reset(name, rule, limits)
+        case .erase: erase(name)
+        default: return false
+        }
+        return true
+    }
+
+    /// A new plan replaces a planned end.
+    mutating func store(plan: String?, for name: Name) {
+        let ofAddress: String? = rules[name.rule]?.plan(ofAddress: name.key)
+        (self[name].storedPlan, self[name].planEnd) = (plan, nil)
+        putRateInForce(of: name, plan: ofAddress)
+        self[name].bucket.plan = plan ?? ofAddress
+    }
+
+    /// Ends the open windows now, and begins whole ones. Reservations stay with the windows that have counted them.
+    private mutating func beginWindows(of name: Name, _ limits: Limits) {
+        for (period, tokens) in limits.periods where !period.slides {
+            let old: Window = window(of: name, period, tokens: tokens)
+            for id in held(of: name, in: old, period).keys { reservations[id]!.finalAt[period.counter]? -= old.end - now }
+            (self[name].windows[period.counter], self[name].told[period.counter]) = (old.cut(period, at: now), nil)
+        }
+    }
+
+    /// Takes spent tokens off the open windows, credits first. Returns the most that any window gave.
+    private mutating func refund(_ cost: Int, to name: Name, _ limits: Limits) -> Int {
+        var most: (tokens: Int, credits: Int) = (0, 0)
+        for (period, tokens) in limits.periods where !period.slides {
+            var window: Window = window(of: name, period, tokens: tokens)
+            let open: [Reservation] = held(of: name, in: window, period).filter { $0 > 0 || $1.dueAt > now }.map(\.value)
+            let back: Int = min(cost, open.reduce(window.used) { $0 - $1.permit.cost })
+            guard back > 0 else { continue }
+            let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }
+            window.giveBack(back, credits: min(back, paid), toWindowOpened: window.opened)
+            self[name].windows[period.counter] = window
+            most = (max(most.tokens, back), most.credits + min(back, paid))
+        }
+        self[name].credits += most.credits
+        return most.tokens
+    }
+
+    private mutating func reset(_ name: Name, _ rule: Rule, _ limits: Limits) {
+        self[name].blockedUntil = 0
+        if rule.hasRates { self[name].bucket.reset() }
+        // Envoy's requests may bring a month of their own, so a reset reaches that under any rule.
+        if !limits.periods.contains(where: { $0.period.counter == .calendar(.month) }) {
+            self[name].windows[.calendar(.month)] = nil
+        }
+        for (period, tokens) in limits.periods {
+            let window: Window = window(of: name, period, tokens: tokens)
+            unbillReservations(of: name, in: window, period)
+            self[name].windows[period.counter] = window.afterReset(at: now)
+        }
+    }
+
+    /// Only the ids of the key's calls stay. Its reservations can still be ended, and bring nothing back.
+    private mutating func erase(_ name: Name) {
+        self[name] = Key(ids: self[name].ids, bucket: self[name].bucket)
+        self[name].bucket.reset()
+        store(plan: nil, for: name)
+        for (id, held) in reservations where held.permit.name == name {
+            (reservations[id]!.windows, reservations[id]!.finalAt, reservations[id]!.credits) = ([:], [:], 0)
+        }
+    }
+
+    /// The reservations and turns that a window has counted.
+    func held(of name: Name, in window: Window, _ period: Period) -> [Int: Reservation] {
+        reservations.filter { $1.permit.name == name && (period.slides || $1.windows[period.counter] == window.opened) }
+    }
+
+    /// Once a window's usage is replaced, no bill has the reservations that it had counted.
+    private mutating func unbillReservations(of name: Name, in window: Window, _ period: Period) {
+        for id in held(of: name, in: window, period).keys where id > 0 {
+            (reservations[id]!.windows[period.counter], reservations[id]!.finalAt[period.counter]) = (nil, nil)
+        }
+    }
+}

@@ -1,0 +1,106 @@
+import MillraceLimiterCore
+import MillraceLimiterModel
+import MillraceRuleFiles
+
+// The model's changes as the product's, and the product's answers as the model's.
+
+extension Model.Change {
+    var actions: [KeyRequest.Action] {
+        switch self {
+        case .look: [.show]
+        case .reset: [.reset]
+        case .plan(let name): [.plan(name)]
+        case .block(let seconds): [.block(seconds.map { Int64($0 * 1e9) })]
+        case .grant(let tokens): [.grant(Int64(tokens))]
+        case .credit(let tokens): [.credit(Int64(tokens))]
+        case .setCredits(let tokens): [.setCredits(Int64(tokens))]
+        case .startDay(let day): [.startDay(day)]
+        case .timeZone(let name): [.timeZone(name.flatMap(TimeZoneRules.named))]
+        case .quota(let own): [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
+        case .used(let tokens, let period): [.used(Int64(tokens), per: period.map(Period.init))]
+        case .until(nil, _): [.until(nil, then: nil)]
+        case .until(.after(let seconds), let then): [.until(.after(Int64(seconds * 1e9)), then: then)]
+        case .until(.windowEnd, let then): [.until(.windowEnd, then: then)]
+        case .until(.longAgo, let then): [.until(.at(1_577_836_800 * ModelRun.second), then: then)]
+        case .newWindow: [.newWindow]
+        case .refund(let tokens): [.refund(Int64(tokens))]
+        case .erase: [.erase]
+        case .all(let changes): changes.flatMap(\.actions)
+        }
+    }
+}
+
+extension Model.Limit {
+    fileprivate init(_ limit: RefusingLimit) {
+        switch limit {
+        case .rate: self = .rate
+        case .block: self = .block
+        case .quota(let quota): self = .quota(per: quota.period!.modelText)
+        }
+    }
+}
+
+extension Period {
+    init(_ period: Model.Period) { self = QuotaText.parse(period: period.text[...])! }
+
+    var modelText: String {
+        if case .calendar(let unit, _, _) = self { unit.name } else { Double(length / ModelRun.second).text }
+    }
+}
+
+extension Model.Answer {
+    init(_ decision: Decision, _ joint: JointAnswer?, isOfCharge: Bool) {
+        switch (decision.outcome, joint?.reservation == nil ? joint?.end : nil) {
+        case _ where decision.isIsolated || joint?.decisions.contains(where: \.isIsolated) == true, (.unavailable, _):
+            self.init(.unavailable)
+        case _ where decision.isConflict: self.init(.neverPasses)
+        case (_, .notOpen?), (_, .wrongLength?): self.init(.invalid)
+        case (_, .exceeded?): self.init(.neverPasses)
+        case (.allowed, _):
+            self.init(.ok)
+            dueIn = Double(decision.dueIn) / 1e9
+            remaining = (joint?.decisions ?? [decision]).map { Int($0.remaining) }
+            if let joint, case .returned(let tokens)? = joint.end {
+                let returned: [Int64] = joint.returned.isEmpty ? [tokens] : joint.returned
+                settled = Model.Settled(returned: returned.map(Int.init), isAfterFinalBill: joint.isAfterFinalBill)
+            }
+        case (.limited, _) where isOfCharge: self.init(.refused)
+        case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
+        case (.limited, _):
+            self.init(.refused, retryAfter: Double(decision.retryAfter) / 1e9)
+            blocked = (joint?.decisions ?? [decision]).map { $0.account?.blockedUntil != nil }
+            refusedBy = Set(decision.refusedBy.map { [Model.Limit($0)] } ?? [])
+        }
+        isReplayed = decision.isReplayed
+    }
+
+    init(_ answer: KeyAnswer, hasState: Bool = true) {
+        switch answer {
+        case .done(nil) where !hasState: self.init(.ok)
+        case .noSuchRule, .refused: self.init(.invalid)
+        case .unavailable, .unknown, .done(nil): self.init(.unavailable)
+        case .conflict: self.init(.neverPasses)
+        case .refunded(let tokens, let isReplayed):
+            self.init(.ok)
+            (settled, self.isReplayed) = (Model.Settled(returned: Int(tokens)), isReplayed)
+        case .replayed(let state):
+            self.init(KeyAnswer.done(state), hasState: hasState)
+            isReplayed = true
+        case .listed(let page):
+            self.init(.ok)
+            lines = Set(page.keys.flatMap(\.usage).filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits)] })
+        case .done(let state?):
+            let quotas: [Model.State.Quota] = state.limits.filter { $0.kind == .quota }.map {
+                Model.State.Quota(
+                    limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
+                    end: $0.endsAt.map { Double($0) / 1e9 })
+            }
+            var shown = Model.State(
+                plan: state.plan, blockedUntil: state.blockedUntil.map { Double($0) / 1e9 },
+                rateRemaining: state.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
+            shown.credits = Int(state.terms.credits)
+            shown.planEnd = state.planEnd.map { Model.PlanEnd(until: Double($0.until) / 1e9, then: $0.then) }
+            self.init(.ok, state: shown)
+        }
+    }
+}
