@@ -1,0 +1,159 @@
+import Foundation
+import MillraceAdminAPI
+import TestSupport
+import Testing
+
+extension SystemTests {
+    /// A small business from January to April 2027, on real processes whose clocks jump from day to day.
+    @Suite(.timeLimit(.minutes(10)))
+    struct FourMonthsTests {
+        private let days: [String] = [
+            "01-04", "01-11", "01-17", "01-19", "01-31", "02-01", "02-10", "02-19", "02-20", "02-28", "03-02", "03-10",
+            "03-19", "03-21", "03-31", "04-01", "04-09", "04-16", "04-22", "04-30",
+        ]
+
+        @Test("The invoices, the days and the notices equal the shop's own count")
+        func fromTheTrialToTheLastInvoice() throws {
+            let clock = try FakeWallClock()
+            try clock.set(toNoonOf: days[0])
+            try ClusterHarness.run(nodes: 3, prepare: { $0.environment = clock.environment }) { cluster in
+                try cluster.apply(Shop.rules)
+                let shop = Shop(ports: cluster.nodes.map(\.httpPort))
+                for day in days {
+                    try go(to: day, shop, clock)
+                    try changeTerms(on: day, shop)
+                    try work(on: day, shop, cluster)
+                    try shop.readNotices()
+                    if day == "03-02" { try compareInvoices(of: shop, finalUntil: "02-01") }
+                    if day == "03-19" { try erase("daniela", shop, cluster) }
+                }
+                // The last period has ended on 20 May, and is final half a period later at the latest.
+                try go(to: "06-10", shop, clock)
+                try compareInvoices(of: shop, finalUntil: "05-20")
+                try compareTheRest(of: shop)
+                try expectNoTrace(of: "daniela", shop, cluster)
+            }
+        }
+
+        private func changeTerms(on day: String, _ shop: Shop) throws {
+            func put(_ name: String, _ body: String) throws { try shop.send("PUT /v1/rules/api/keys/\(name)", body) }
+            func grant(_ tokens: Int, to name: String) throws {
+                try shop.send("POST /v1/rules/api/keys/\(name)/grant", #"{"tokens":\#(tokens),"lasting":true}"#)
+                shop.customers[name]!.credits = max(0, shop.customers[name]!.credits + tokens)
+            }
+            switch day {
+            case "01-04":
+                try shop.signUp("ann", plan: "trial", appetite: 13)
+                try put("ann", #"{"until":"14d","then":"free"}"#)
+                shop.customers["ann"]!.next = ("free", "01-18")
+                try shop.signUp("bob", plan: "pro", appetite: 75)
+                for name in ["cy", "daniela", "eve", "fay"] { try shop.signUp(name, plan: "free", appetite: 12) }
+            case "01-11": try grant(400, to: "eve")
+            case "02-01": shop.customers["fay"]!.isSilent = true
+            case "02-20":
+                try put("cy", #"{"plan":"pro","startDay":20,"newWindow":true}"#)
+                shop.customers["cy"]!.upgrade(to: "pro", on: day)
+            case "03-10":
+                try put("bob", #"{"until":"windowEnd","then":"free"}"#)
+                shop.customers["bob"]!.next = ("free", "04-01")
+                try grant(-60, to: "eve")
+            default: break
+            }
+        }
+
+        /// On some days, nodes are killed while the customers call.
+        private func work(on day: String, _ shop: Shop, _ cluster: ClusterHarness) throws {
+            if ["01-17", "02-20", "03-31"].contains(day) {
+                cluster.endAll(with: SIGKILL)
+                try cluster.startAll()
+            }
+            guard ["01-19", "02-10", "03-10", "04-16"].contains(day) else { return try shop.work(on: day) }
+            let leader: ClusterHarness.Node = try cluster.leader()
+            let process: pid_t = try #require(leader.process?.pid)
+            DispatchQueue.global().asyncAfter(deadline: .now() + 0.03) { kill(process, SIGKILL) }
+            try shop.work(on: day)
+            try #require(leader.process?.wait(upTo: 30) == .signalled(SIGKILL))
+            try cluster.startAll()
+        }
+
+        private func go(to day: String, _ shop: Shop, _ clock: FakeWallClock) throws {
+            try clock.set(toNoonOf: day)
+            let hasArrived: Bool = try eventually(within: 60, every: 0.1) {
+                let time: Int? = try shop.send("POST /v1/clock/sync").json["timeMs"] as? Int
+                return abs(try #require(time) / 1_000 - clock.now) < 60
+            }
+            try #require(hasArrived, "the cluster's clock has not reached \(day)")
+            for name in shop.customers.keys { shop.customers[name]!.wake(on: day) }
+        }
+
+        private func erase(_ name: String, _ shop: Shop, _ cluster: ClusterHarness) throws {
+            #expect(try traces(shop, cluster).allSatisfy { $0.contains(name) })
+            try shop.send("DELETE /v1/rules/api/keys/\(name)")
+            shop.customers[name] = nil
+            try expectNoTrace(of: name, shop, cluster)
+        }
+
+        private func expectNoTrace(of name: String, _ shop: Shop, _ cluster: ClusterHarness) throws {
+            #expect(try traces(shop, cluster).map { $0.contains(name) } == [false, false, false, false, false])
+        }
+
+        /// The list of keys, the export, the history, the notices and a new backup.
+        private func traces(_ shop: Shop, _ cluster: ClusterHarness) throws -> [String] {
+            let file: String = cluster.folder.file("backup-\(UUID())")
+            let backup: Binary.Result = try Binary.run("backup", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
+            try #require(backup.code == 0, "\(backup)")
+            let paths: [String] = ["rules/api/keys", "rules/api/usage?since=2027-01-01", "keys/history", "notices"]
+            return try paths.map { try shop.send("GET /v1/" + $0).body }
+                + [String(decoding: Data(contentsOf: URL(fileURLWithPath: file)), as: UTF8.self)]
+        }
+
+        private func compareInvoices(of shop: Shop, finalUntil last: String) throws {
+            let rows: [String: [UsageRow]] = try export(per: "month", shop)
+            #expect(Set(rows.keys) == Set(shop.customers.keys))
+            for (name, rows) in rows {
+                let invoices: [ShopCustomer.Invoice] = rows.map {
+                    .init(end: Shop.day(of: $0.end), plan: $0.plan ?? "none", used: Int($0.used), fromCredits: Int($0.fromCredits))
+                }
+                #expect(invoices == shop.customers[name]?.invoices.filter { $0.used > 0 }, "\(name)")
+                #expect(zip(rows, rows.dropFirst()).allSatisfy { $0.end <= $1.start }, "\(rows)")
+                #expect(rows.allSatisfy { $0.final || Shop.day(of: $0.end) > last }, "\(rows)")
+            }
+        }
+
+        private func compareTheRest(of shop: Shop) throws {
+            let days: [String: [UsageRow]] = try export(per: "day", shop)
+            try shop.readNotices()
+            for (name, customer) in shop.customers {
+                let used: [(String, Int)] = (days[name] ?? []).map { (Shop.day(of: $0.start), Int($0.used)) }
+                #expect(Dictionary(used, uniquingKeysWith: +) == customer.usedByDay.filter { $0.value > 0 }, "\(name)")
+                #expect(shop.mails[name] ?? [] == customer.mails, "\(name)")
+                #expect(try shop.send("GET /v1/rules/api/keys/\(name)").json["credits"] as? Int ?? 0 == customer.credits)
+            }
+            let calls = try shop.send("GET /v1/rules/calls/keys/all").json["limits"] as? [[String: Any]]
+            #expect(calls?.first?["used"] as? Int == shop.served)
+
+            // The story has taken the turns that it is about.
+            func plans(_ name: String) -> [String] { shop.customers[name]!.invoices.filter { $0.used > 0 }.map(\.plan) }
+            #expect(plans("ann") == ["free", "free", "free", "free"] && shop.customers["ann"]!.invoices[0].used > 100)
+            #expect(plans("bob") == ["pro", "pro", "pro", "free"] && plans("fay") == ["free"])
+            #expect(plans("cy") == ["free", "free", "pro", "pro", "pro"])
+            #expect(shop.customers["eve"]!.invoices.contains { $0.fromCredits > 0 })
+            #expect(shop.refused > 20 && shop.refunds > 20 && shop.mails.values.joined().count > 20)
+        }
+
+        /// All rows of the year, by key.
+        private func export(per: String, _ shop: Shop) throws -> [String: [UsageRow]] {
+            let answer: HTTPAnswer = try shop.send("GET /v1/rules/api/usage?since=2027-01-01&per=\(per)")
+            let page: KeyList = try JSONDecoder().decode(KeyList.self, from: Data(answer.body.utf8))
+            #expect(page.next == nil && answer.json["missingUntil"] == nil, "\(answer.json["missingUntil"] ?? "more")")
+            return Dictionary(grouping: page.usage ?? [], by: \.key)
+        }
+    }
+}
+
+extension FakeWallClock {
+    fileprivate func set(toNoonOf day: String) throws {
+        let noon: Date = try Date("2027-\(day)T12:00:00Z", strategy: .iso8601)
+        try set(error: error + Int(noon.timeIntervalSince1970) - now)
+    }
+}
