@@ -43,7 +43,7 @@ extension SystemTests {
             }
             switch day {
             case "01-04":
-                try shop.signUp("ann", plan: "trial", appetite: 13)
+                try shop.signUp("ann", plan: "trial", appetite: 20)
                 try put("ann", #"{"until":"14d","then":"free"}"#)
                 shop.customers["ann"]!.next = ("free", "01-18")
                 try shop.signUp("bob", plan: "pro", appetite: 75)
@@ -69,10 +69,10 @@ extension SystemTests {
             }
             guard ["01-19", "02-10", "03-10", "04-16"].contains(day) else { return try shop.work(on: day) }
             let leader: ClusterHarness.Node = try cluster.leader()
-            let process: pid_t = try #require(leader.process?.pid)
-            DispatchQueue.global().asyncAfter(deadline: .now() + 0.03) { kill(process, SIGKILL) }
+            let process: ChildProcess = try #require(leader.process)
+            DispatchQueue.global().asyncAfter(deadline: .now() + 0.03) { process.send(SIGKILL) }
             try shop.work(on: day)
-            try #require(leader.process?.wait(upTo: 30) == .signalled(SIGKILL))
+            try #require(process.wait(upTo: 30) == .signalled(SIGKILL))
             try cluster.startAll()
         }
 
