@@ -100,7 +100,8 @@ extension SystemTests {
         /// The list of keys, the export, the history, the notices and a new backup.
         private func traces(_ shop: Shop, _ cluster: ClusterHarness) throws -> [String] {
             let file: String = cluster.folder.file("backup-\(UUID())")
-            let backup: Binary.Result = try Binary.run("backup", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
+            let backup: Binary.Result = try Binary.run(
+                "backup", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
             try #require(backup.code == 0, "\(backup)")
             let paths: [String] = ["rules/api/keys", "rules/api/usage?since=2027-01-01", "keys/history", "notices"]
             return try paths.map { try shop.send("GET /v1/" + $0).body }
@@ -112,7 +113,9 @@ extension SystemTests {
             #expect(Set(rows.keys) == Set(shop.customers.keys))
             for (name, rows) in rows {
                 let invoices: [ShopCustomer.Invoice] = rows.map {
-                    .init(end: Shop.day(of: $0.end), plan: $0.plan ?? "none", used: Int($0.used), fromCredits: Int($0.fromCredits))
+                    .init(
+                        end: Shop.day(of: $0.end), plan: $0.plan ?? "none", used: Int($0.used),
+                        fromCredits: Int($0.fromCredits))
                 }
                 #expect(invoices == shop.customers[name]?.invoices.filter { $0.used > 0 }, "\(name)")
                 #expect(zip(rows, rows.dropFirst()).allSatisfy { $0.end <= $1.start }, "\(rows)")
@@ -127,7 +130,8 @@ extension SystemTests {
                 let used: [(String, Int)] = (days[name] ?? []).map { (Shop.day(of: $0.start), Int($0.used)) }
                 #expect(Dictionary(used, uniquingKeysWith: +) == customer.usedByDay.filter { $0.value > 0 }, "\(name)")
                 #expect(shop.mails[name] ?? [] == customer.mails, "\(name)")
-                #expect(try shop.send("GET /v1/rules/api/keys/\(name)").json["credits"] as? Int ?? 0 == customer.credits)
+                #expect(
+                    try shop.send("GET /v1/rules/api/keys/\(name)").json["credits"] as? Int ?? 0 == customer.credits)
             }
             let calls = try shop.send("GET /v1/rules/calls/keys/all").json["limits"] as? [[String: Any]]
             #expect(calls?.first?["used"] as? Int == shop.served)

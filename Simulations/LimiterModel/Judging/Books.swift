@@ -9,7 +9,9 @@ extension Model.PastUsage {
         }
         return missingUntil ?? 0 <= expected.missingUntil! + seconds
             && rows.allSatisfy { $0.end > expected.since - seconds }
-            && rows.isSubsequence(of: expected.rows, by: isSame) { $0.end <= max(missingUntil ?? 0, expected.since) + seconds }
+            && rows.isSubsequence(of: expected.rows, by: isSame) {
+                $0.end <= max(missingUntil ?? 0, expected.since) + seconds
+            }
     }
 }
 
@@ -25,7 +27,9 @@ extension [Model.Notice] {
 }
 
 extension Array {
-    fileprivate func isSubsequence(of all: Self, by isSame: (Element, Element) -> Bool, mayLack: (Element) -> Bool) -> Bool {
+    fileprivate func isSubsequence(of all: Self, by isSame: (Element, Element) -> Bool, mayLack: (Element) -> Bool)
+        -> Bool
+    {
         var rest: ArraySlice<Element> = self[...]
         for element in all.reversed() {
             if let last = rest.last, isSame(last, element) {

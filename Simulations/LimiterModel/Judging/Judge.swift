@@ -260,7 +260,8 @@ extension Model.Answer {
         if self == .bareRefusal, expected.status == .neverPasses { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
             zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }), settled == nil || settled == expected.settled,
-            past?.agrees(with: expected.past!, within: seconds) ?? true, notices.agree(with: expected.notices, within: seconds)
+            past?.agrees(with: expected.past!, within: seconds) ?? true,
+            notices.agree(with: expected.notices, within: seconds)
         else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
         return state.plan == other.plan && state.credits == other.credits

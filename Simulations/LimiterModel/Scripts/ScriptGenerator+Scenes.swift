@@ -23,7 +23,9 @@ extension ScriptGenerator {
     mutating func customer() -> [ScriptStep] {
         func quotas(_ tokens: Int) -> [Model.Quota] { [Model.Quota(tokens, per: .calendar(unit))] }
         var rule = Model.Rule("shop", rate: chance(30) ? rate() : nil, quotas: quotas(20))
-        rule.plans = ["a": Model.Plan(quotas: quotas(40)), "b": Model.Plan(rate: chance(30) ? rate() : nil, quotas: quotas(100))]
+        rule.plans = [
+            "a": Model.Plan(quotas: quotas(40)), "b": Model.Plan(rate: chance(30) ? rate() : nil, quotas: quotas(100)),
+        ]
         (rule.keepWindows, rule.countsDays, rule.notifyAt) = (pick([nil, 2, 12]), chance(50), [10, 50, 80, 100])
         rules[rule.name] = rule
         func make(_ change: Model.Change) -> Model.Call { .key(rule: "shop", key: "k", change) }
@@ -31,13 +33,18 @@ extension ScriptGenerator {
         for _ in 0..<8 {
             let asked = Model.Permit("shop", "k", cost: pick([3, 8, 15]))
             let changes: [Model.Change] = [
-                planEnd(), planEnd(), upgrade(), .refund(5), .refund(20), .credit(10), pick([.erase, .reset, .grant(9)]),
+                planEnd(), planEnd(), upgrade(), .refund(5), .refund(20), .credit(10),
+                pick([.erase, .reset, .grant(9)]),
             ]
-            let calls: [Model.Call] = [pick([.acquire([asked]), .charge(asked)]), reservation(of: asked), make(pick(changes))]
+            let calls: [Model.Call] = [
+                pick([.acquire([asked]), .charge(asked)]), reservation(of: asked), make(pick(changes)),
+            ]
             steps += calls.map { .call($0, node: pick([0, 1, 2])) } + [step(pick([.longWait, .longWait, .shortWait]))]
             if chance(10) { steps.append(step(pick([.crash, .restart]))) }
         }
-        let reads: [Model.Call] = [pastUsage(of: "shop", key: "k"), pastUsage(of: "shop", key: "k"), .notices(rule: "shop"), make(.look)]
+        let reads: [Model.Call] = [
+            pastUsage(of: "shop", key: "k"), pastUsage(of: "shop", key: "k"), .notices(rule: "shop"), make(.look),
+        ]
         return steps + reads.map { .call($0, node: pick([0, 1, 2])) }
     }
 

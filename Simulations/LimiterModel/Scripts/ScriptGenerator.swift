@@ -37,7 +37,9 @@ package struct ScriptGenerator {
                 !staysAtOwners || !step.calls.contains(where: \.needsLog)
             }
         }
-        let books: [ScriptStep] = ["r", "s"].flatMap { [.call(pastUsage(of: $0, key: "k")), .call(.notices(rule: $0))] }
+        let books: [ScriptStep] = ["r", "s"].flatMap {
+            [.call(pastUsage(of: $0, key: "k")), .call(.notices(rule: $0))]
+        }
         guard !isInRealTime else { return first + middle + looks + books }
         let start: [ScriptStep] = first + middle + looks + books + (chance(30) ? customer() : [])
         guard chance(50) else {
@@ -147,7 +149,8 @@ package struct ScriptGenerator {
             return call(.once(id: id, .reserve(id: lastReservation, permits, life: life)))
         case .once, .again:
             let calls: [Model.Call] = [
-                .acquire([asked]), .acquire([asked]), .acquire([permit("r"), permit("s")]), .charge(perhapsMore(than: asked)),
+                .acquire([asked]), .acquire([asked]), .acquire([permit("r"), permit("s")]),
+                .charge(perhapsMore(than: asked)),
             ]
             let changes: [Model.Change] = [.reset, .grant(5), .credit(5), .credit(-3), .refund(2), .newWindow, .erase]
             let change = Model.Call.key(rule: asked.rule, key: asked.key, pick(changes))
@@ -197,7 +200,8 @@ package struct ScriptGenerator {
 
     mutating func pastUsage(of rule: String, key: String) -> Model.Call {
         let periods: [Model.Period] = rules[rule]!.limits(of: key, plan: nil).periods.map(\.period.counter)
-        let per: Model.Period = pick(chance(95) && periods.contains { !$0.slides } ? periods.filter { !$0.slides } : [.calendar(.day)])
+        let per: Model.Period = pick(
+            chance(95) && periods.contains { !$0.slides } ? periods.filter { !$0.slides } : [.calendar(.day)])
         return .pastUsage(rule: rule, key: key, per: per, seconds: per.length * pick([0.5, 1, 3, 40]))
     }
 

@@ -31,7 +31,8 @@ extension ScriptStep {
                 .call(.acquire([$0], isCritical: isCritical), node: node, times: times)
             }
                 + (times > 1 ? [.call(.acquire(permits, isCritical: isCritical), node: node)] : [])
-        case .call(.charge(let permits), let node, 1) where permits.count > 1: permits.map { .call(.charge($0), node: node) }
+        case .call(.charge(let permits), let node, 1) where permits.count > 1:
+            permits.map { .call(.charge($0), node: node) }
         case .call(.key(let rule, let key, let plan, .all(let changes)), let node, _):
             changes.map { .call(.key(rule: rule, key: key, plan: plan, $0), node: node) }
         case .call(.once(_, let call), let node, 1): [.call(call, node: node)]

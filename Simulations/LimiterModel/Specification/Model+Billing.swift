@@ -23,7 +23,10 @@ extension Model {
 
     /// A rule that keeps more windows, or another period, cannot bring back what was not kept before.
     mutating func noteForgottenWindows(before new: Rule) {
-        guard rules[new.name] != nil || forgottenUntil[new.name] != nil else { return forgottenUntil[new.name] = [:] }
+        guard rules[new.name] != nil || forgottenUntil[new.name] != nil else {
+            forgottenUntil[new.name] = [:]
+            return
+        }
         for per in new.limits(of: "", plan: nil).periods.map(\.period.counter) {
             let until: Double = now - (rules[new.name]?.keptTime(of: per) ?? 0)
             forgottenUntil[new.name]![per] = max(forgottenUntil[new.name]![per] ?? 0, until)

@@ -67,7 +67,9 @@ extension Model {
     private mutating func beginWindows(of name: Name, _ limits: Limits) {
         for (period, tokens) in limits.periods where !period.slides {
             let old: Window = window(of: name, period, tokens: tokens)
-            for id in held(of: name, in: old, period).keys { reservations[id]!.finalAt[period.counter]? -= old.end - now }
+            for id in held(of: name, in: old, period).keys {
+                reservations[id]!.finalAt[period.counter]? -= old.end - now
+            }
             (self[name].windows[period.counter], self[name].told[period.counter]) = (old.cut(period, at: now), nil)
         }
     }
@@ -77,7 +79,8 @@ extension Model {
         var most: (tokens: Int, credits: Int) = (0, 0)
         for (period, tokens) in limits.periods where !period.slides {
             var window: Window = window(of: name, period, tokens: tokens)
-            let open: [Reservation] = held(of: name, in: window, period).filter { $0 > 0 || $1.dueAt > now }.map(\.value)
+            let open: [Reservation] = held(of: name, in: window, period).filter { $0 > 0 || $1.dueAt > now }.map(
+                \.value)
             let back: Int = min(cost, open.reduce(window.used) { $0 - $1.permit.cost })
             guard back > 0 else { continue }
             let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }

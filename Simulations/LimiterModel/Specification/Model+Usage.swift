@@ -95,7 +95,9 @@ extension Model {
         func cut(_ period: Period, at now: Double) -> Window {
             var next = Window(after: nil, period, tokens: nil, at: now)
             (next.ended, next.previousOpened) = (ended, opened)
-            if used > 0 { next.ended[opened] = PastUsage.Row(end: now, used: used, fromCredits: fromCredits, plan: plan) }
+            if used > 0 {
+                next.ended[opened] = PastUsage.Row(end: now, used: used, fromCredits: fromCredits, plan: plan)
+            }
             return next
         }
 

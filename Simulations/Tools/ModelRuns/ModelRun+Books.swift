@@ -12,7 +12,8 @@ extension ModelRun {
         let reply: KeyAnswer = cluster.answer(to: KeyRequest(rule: rule, listing: query), at: node)
         guard case .listed(let page) = reply else { return Model.Answer(reply) }
         let rows: [Model.PastUsage.Row] = page.keys.flatMap(\.usage).map {
-            Model.PastUsage.Row(end: Double($0.end) / 1e9, used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan)
+            Model.PastUsage.Row(
+                end: Double($0.end) / 1e9, used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan)
         }
         var answer = Model.Answer(.ok)
         answer.past = Model.PastUsage(rows: rows, missingUntil: page.missingUntil.map { Double($0) / 1e9 })
@@ -27,7 +28,9 @@ extension ModelRun {
         {
             guard !page.notices.isEmpty else { return answer }
             answer.notices += page.notices.map(\.notice).map {
-                Model.Notice(key: String(decoding: $0.key, as: UTF8.self), per: $0.period.modelText, end: Double($0.end) / 1e9, percent: $0.percent)
+                Model.Notice(
+                    key: String(decoding: $0.key, as: UTF8.self), per: $0.period.modelText, end: Double($0.end) / 1e9,
+                    percent: $0.percent)
             }
             cursor = page.next
         }

@@ -104,7 +104,8 @@ extension ModelRun {
             let permits = try asked.map { one throws(Rejection) in try permit(one, .normal) }
             return Call(reserving: permits, id: UInt64(id), life: Int64(life * 1e9))
         case .commit(let id, let actual):
-            return Call(ending: UInt64(id), actual: actual.count == 1 ? .all(Int64(actual[0])) : .each(actual.map(Int64.init)))
+            return Call(
+                ending: UInt64(id), actual: actual.count == 1 ? .all(Int64(actual[0])) : .each(actual.map(Int64.init)))
         case .charge(let asked):
             let permits = try asked.map { one throws(Rejection) in
                 let look = try permit(Model.Permit(one.rule, one.key, cost: 0, plan: one.plan), .critical)

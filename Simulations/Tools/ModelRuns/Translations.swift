@@ -16,7 +16,8 @@ extension Model.Change {
         case .setCredits(let tokens): [.setCredits(Int64(tokens))]
         case .startDay(let day): [.startDay(day)]
         case .timeZone(let name): [.timeZone(name.flatMap(TimeZoneRules.named))]
-        case .quota(let own): [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
+        case .quota(let own):
+            [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
         case .used(let tokens, let period): [.used(Int64(tokens), per: period.map(Period.init))]
         case .until(nil, _): [.until(nil, then: nil)]
         case .until(.after(let seconds), let then): [.until(.after(Int64(seconds * 1e9)), then: then)]
@@ -35,7 +36,7 @@ extension Model.Limit {
         switch limit {
         case .rate: self = .rate
         case .block: self = .block
-        case .quota(let quota): self = .quota(per: quota.period!.modelText)
+        case .quota(let quota): self = .quota(per: quota.unit?.name ?? Double(quota.window / ModelRun.second).text)
         }
     }
 }
@@ -44,7 +45,7 @@ extension Period {
     init(_ period: Model.Period) { self = QuotaText.parse(period: period.text[...])! }
 
     var modelText: String {
-        if case .calendar(let unit, _, _) = self { unit.name } else { Double(length / ModelRun.second).text }
+        unit?.name ?? Double(length / ModelRun.second).text
     }
 }
 

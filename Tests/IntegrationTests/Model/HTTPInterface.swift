@@ -105,16 +105,21 @@ private func time(_ text: String) throws -> Double { try Date(text, strategy: .i
 extension Model.Answer {
     fileprivate init(pastUsage json: [String: Any]) throws {
         self.init(.ok)
-        let rows: [UsageRow] = try JSONDecoder().decode([UsageRow].self, from: JSONSerialization.data(withJSONObject: json["usage"] ?? []))
+        let rows: [UsageRow] = try JSONDecoder().decode(
+            [UsageRow].self, from: JSONSerialization.data(withJSONObject: json["usage"] ?? []))
         past = Model.PastUsage(
-            rows: try rows.map { .init(end: try time($0.end), used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan) },
+            rows: try rows.map {
+                .init(end: try time($0.end), used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan)
+            },
             missingUntil: try (json["missingUntil"] as? String).map(time))
     }
 
     fileprivate init(notices json: [String: Any]) throws {
         self.init(.ok)
         notices = try (json["notices"] as? [[String: Any]] ?? []).map {
-            Model.Notice(key: $0["key"] as? String ?? "", per: $0["per"] as? String ?? "", end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0)
+            Model.Notice(
+                key: $0["key"] as? String ?? "", per: $0["per"] as? String ?? "",
+                end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0)
         }
     }
 }

@@ -40,7 +40,8 @@ final class Shop {
                 customers[name]!.use(cost, on: day)
                 served += 1
                 guard served.isMultiple(of: 7) else { continue }
-                let answer: HTTPAnswer = try send("POST /v1/refund", #"{"rule":"api","key":"\#(name)","cost":\#(cost)}"#)
+                let answer: HTTPAnswer = try send(
+                    "POST /v1/refund", #"{"rule":"api","key":"\#(name)","cost":\#(cost)}"#)
                 try #require(answer.json["returned"] as? Int == cost, "\(name) on \(day): \(answer)")
                 customers[name]!.refund(cost, on: day)
                 refunds += 1
@@ -53,12 +54,15 @@ final class Shop {
         let (asked, calls): (Int, Int) = reserving ? (cost + 5, 2) : (cost, 1)
         let permits: String =
             #"[{"rule":"api","key":"\#(name)","cost":\#(asked)},{"rule":"calls","key":"all","cost":\#(calls)}]"#
-        let (line, mayUse): (String, Bool) = ("POST /v1/" + (reserving ? "reserve" : "acquire"), customers[name]!.mayUse(asked))
+        let (line, mayUse): (String, Bool) = (
+            "POST /v1/" + (reserving ? "reserve" : "acquire"), customers[name]!.mayUse(asked)
+        )
         let answer: HTTPAnswer = try send(line, #"{"permits":\#(permits)}"#, expecting: mayUse ? 200 : 429)
         if !mayUse {
             #expect(["refusedBy", "per", "rule"].map { answer.json[$0] as? String } == ["quota", "month", "api"])
         } else if reserving {
-            let commit: HTTPAnswer = try send("POST /v1/reserve/\(answer.json["id"] ?? "none")/commit", #"{"actual":[\#(cost),1]}"#)
+            let commit: HTTPAnswer = try send(
+                "POST /v1/reserve/\(answer.json["id"] ?? "none")/commit", #"{"actual":[\#(cost),1]}"#)
             #expect(commit.json["returned"] as? [Int] == [5, 1])
         }
         return mayUse
