@@ -94,7 +94,7 @@ extension Model {
         /// The whole window that follows if this one ends now.
         func cut(_ period: Period, at now: Double) -> Window {
             var next = Window(after: nil, period, tokens: nil, at: now)
-            (next.ended, next.previousOpened) = (ended, opened)
+            (next.ended, next.previousOpened) = (ended, used > 0 ? opened : previousOpened)
             if used > 0 {
                 next.ended[opened] = PastUsage.Row(end: now, used: used, fromCredits: fromCredits, plan: plan)
             }

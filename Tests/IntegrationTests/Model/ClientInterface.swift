@@ -24,11 +24,14 @@ final class ClientInterface: ModelInterface {
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
         case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used): false
-        case .key(_, _, _, .setCredits): false
+        case .key(_, _, _, .setCredits), .key(_, _, _, .all), .key(_, _, _, .until(.longAgo, _)): false
         // Its other results do not say whether they are replays.
         case .once(_, .acquire(_, isCritical: false)), .key(_, _, _, .credit): true
         case .acquire, .reserve, .charge, .key(_, _, nil, _), .key(_, _, _, .look), .key(_, _, _, .grant): true
-        case .commit(let id, _): reservations.withLock { $0[id] != nil }
+        case .key(_, _, _, .refund), .key(_, _, _, .until): true
+        // It keeps a list of the wrong length from the cluster.
+        case .commit(let id, let actual):
+            reservations.withLock { $0[id].map { [1, $0.costs.count].contains(actual.count) } ?? false }
         default: false
         }
     }
@@ -47,36 +50,28 @@ final class ClientInterface: ModelInterface {
     }
 
     private func make(_ call: Model.Call) async throws -> Model.Answer {
+        let all: [MillraceClient.Permit] = call.permits.map { .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost) }
         switch call {
         case .acquire(let permits, let isCritical):
             let priority: MillraceClient.Priority = isCritical ? .critical : .normal
             guard permits.count > 1 else { return Model.Answer(try await acquire(permits[0], priority)) }
-            let all: [MillraceClient.Permit] = permits.map { .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost) }
-            var answer = Model.Answer(try await client.acquireAll(all, priority: priority))
-            answer.blocked = []
-            return answer
-        case .once(let id, let call):
-            let all: [MillraceClient.Permit] = call.permits.map {
-                .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost)
-            }
-            var answer = Model.Answer(
+            return Model.Answer(try await client.acquireAll(all, priority: priority))
+        case .once(let id, _):
+            return Model.Answer(
                 try await all.count > 1
                     ? client.acquireAll(all, idempotencyKey: id)
                     : client.tryAcquire(
                         all[0].rule, key: all[0].key, plan: all[0].plan, cost: all[0].cost, idempotencyKey: id))
-            if all.count > 1 { answer.blocked = [] }
-            return answer
-        case .reserve(let id, let one, let life):
-            switch try await client.reserve(one.rule, key: one.key, plan: one.plan, cost: one.cost, for: .seconds(life))
-            {
+        case .reserve(let id, _, let life):
+            switch try await client.reserveAll(all, for: .seconds(life)) {
             case .reserved(let reservation): reservations.withLock { $0[id] = reservation }
             case .refused(let decision): return Model.Answer(decision)
             }
-        case .commit(let id, let actual): try reservations.withLock { $0[id]! }.commit(actual)
-        case .charge(let one):
-            if case .refused(let decision) = try await client.charge(
-                one.rule, key: one.key, plan: one.plan, cost: one.cost)
-            {
+        case .commit(let id, let actual):
+            let reservation: MillraceClient.Reservation = reservations.withLock { $0[id]! }
+            try actual.count == 1 ? reservation.commit(actual[0]) : reservation.commit(actual)
+        case .charge:
+            if case .refused(let decision) = try await client.chargeAll(all) {
                 return Model.Answer(Model.Answer(decision).status == .unavailable ? .unavailable : .refused)
             }
         case .key(let rule, let key, let plan, let change):
@@ -88,11 +83,23 @@ final class ClientInterface: ModelInterface {
             case .block(nil): try await client.unblock(rule, key: key)
             case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
             case .credit(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens, lasting: true)
-            case .setCredits, .startDay, .timeZone, .quota, .used:
+            case .until(let end, let then):
+                let until: MillraceClient.PlanEnd? = end.map { if case .after(let time) = $0 { .after(.seconds(time)) } else { .windowEnd } }
+                try await client.setPlanEnd(rule, key: key, plan: plan, until: until, then: end == nil ? nil : then)
+            case .newWindow: try await client.beginNewWindow(rule, key: key)
+            case .refund(let cost):
+                var answer = Model.Answer(.ok)
+                answer.settled = Model.Settled(returned: try await client.refund(rule, key: key, plan: plan, cost: cost))
+                return answer
+            case .erase:
+                try await client.deleteKey(rule, key: key)
+                return Model.Answer(.ok)
+            case .setCredits, .startDay, .timeZone, .quota, .used, .all:
                 preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
-        case .put, .delete, .throttle, .count, .usage: preconditionFailure("the client has no call for \(call)")
+        case .put, .delete, .throttle, .count, .usage, .pastUsage, .notices:
+ preconditionFailure("the client has no call for \(call)")
         }
         return Model.Answer(.ok)
     }
@@ -111,7 +118,7 @@ extension Model.Answer {
             self.init(.unavailable)
         } else if let wait = decision.retryAfter {
             self.init(.refused, retryAfter: wait / .seconds(1))
-            blocked = [decision.isBlocked]
+            if decision.permit == nil { blocked = [decision.isBlocked] }
         } else {
             self.init(decision.isAllowed ? .ok : .neverPasses)
         }
@@ -131,5 +138,6 @@ extension Model.State {
             plan: state.plan, blockedUntil: state.blockedFor.map(time),
             rateRemaining: state.limits.first { $0.kind == .rate }?.remaining, quotas: quotas)
         credits = state.credits
+        planEnd = state.planEndsIn.map { Model.PlanEnd(until: time($0), then: state.nextPlan) }
     }
 }
