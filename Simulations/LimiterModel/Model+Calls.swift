@@ -165,7 +165,7 @@ extension Model {
         package var per: String
         package var end: Double
         package var percent: Int
-        /// False if it came due without a call, and its window had ended by the next call.
+        /// False if it came due without a call, and its window or its plan had ended by the next call.
         var isCertain: Bool = true
 
         package init(key: String, per: String, end: Double, percent: Int) {

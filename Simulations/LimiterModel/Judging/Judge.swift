@@ -224,7 +224,7 @@ package struct Judge {
         where next > model.now {
             var before: Model = model
             doubts.advance(to: next, since: model)
-            model.advance(to: next)
+            model.advance(to: next, nextCall: time)
             guard before.keys.contains(where: { $1.planEnd != model[$0].planEnd }) else { continue }
             for name in before.keys.keys { before[name].planEnd = nil }
             before.advance(to: next)

@@ -53,7 +53,7 @@ extension Model {
             let told: Int = self[name].told[per].map { $0.end == window.end ? $0.percent : 0 } ?? 0
             for percent in rule.notifyAt where percent > told && 100 * spent >= percent * limit {
                 var notice = Notice(key: name.key, per: per.text, end: window.end, percent: percent)
-                notice.isCertain = window.end > nextCall
+                notice.isCertain = min(window.end, self[name].planEnd?.until ?? .infinity) > nextCall
                 self[name].notices.append(notice)
                 self[name].told[per] = notice
             }

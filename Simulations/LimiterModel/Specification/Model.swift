@@ -84,7 +84,7 @@ package struct Model {
     }
 
     /// Lets time pass, in which reservations expire and plans end.
-    mutating func advance(to end: Double) {
+    mutating func advance(to end: Double, nextCall: Double? = nil) {
         let events: [Double] = reservations.values.map(\.deadline) + keys.values.compactMap(\.planEnd?.until)
         for time in events.filter({ $0 < end }).sorted() + [end] {
             let expired: [Name] = reservations.filter { $0 > 0 && $1.deadline <= time }.map(\.value.permit.name)
@@ -96,7 +96,7 @@ package struct Model {
             for (name, key) in keys {
                 let ended: PlanEnd? = key.planEnd.flatMap { $0.until <= time ? $0 : nil }
                 if let ended { store(plan: ended.then, for: name) }
-                if ended != nil || expired.contains(name) { review(name, nextCall: end) }
+                if ended != nil || expired.contains(name) { review(name, nextCall: nextCall ?? end) }
             }
         }
     }

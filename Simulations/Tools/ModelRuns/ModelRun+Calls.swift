@@ -77,7 +77,9 @@ extension ModelRun {
     /// What a front end makes of the runtime's answer.
     func answer(_ decided: Call.Answer, to call: Model.Call, in directory: RuleDirectory) -> Model.Answer {
         let isCharge: Bool = if case .charge = call.plain { true } else { false }
-        let answer = Model.Answer(decided.decision, decided.joint, isOfCharge: isCharge)
+        var answer = Model.Answer(decided.decision, decided.joint, isOfCharge: isCharge)
+        // Redis' commands name no limit.
+        if call.permits.isEmpty { answer.refusedBy = nil }
         guard !answer.isReplayed, answer.status != .unavailable else { return answer }
         do throws(Rejection) { _ = try request(for: call.plain, in: directory) } catch {
             return Model.Answer(error.status)

@@ -59,7 +59,7 @@ extension Model.Answer {
         case (_, .exceeded?): self.init(.neverPasses)
         case (.allowed, _):
             self.init(.ok)
-            dueIn = Double(decision.dueIn) / 1e9
+            dueIn = Double((isOfCharge ? joint?.decisions.map(\.dueIn).max() : nil) ?? decision.dueIn) / 1e9
             remaining = (joint?.decisions ?? [decision]).map { Int($0.remaining) }
             if let joint, case .returned(let tokens)? = joint.end {
                 let returned: [Int64] = joint.returned.isEmpty ? [tokens] : joint.returned

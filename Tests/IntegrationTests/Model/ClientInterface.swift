@@ -50,7 +50,9 @@ final class ClientInterface: ModelInterface {
     }
 
     private func make(_ call: Model.Call) async throws -> Model.Answer {
-        let all: [MillraceClient.Permit] = call.permits.map { .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost) }
+        let all: [MillraceClient.Permit] = call.permits.map {
+            .init($0.rule, key: $0.key, plan: $0.plan, cost: $0.cost)
+        }
         switch call {
         case .acquire(let permits, let isCritical):
             let priority: MillraceClient.Priority = isCritical ? .critical : .normal
@@ -84,12 +86,15 @@ final class ClientInterface: ModelInterface {
             case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
             case .credit(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens, lasting: true)
             case .until(let end, let then):
-                let until: MillraceClient.PlanEnd? = end.map { if case .after(let time) = $0 { .after(.seconds(time)) } else { .windowEnd } }
+                let until: MillraceClient.PlanEnd? = end.map {
+                    if case .after(let time) = $0 { .after(.seconds(time)) } else { .windowEnd }
+                }
                 try await client.setPlanEnd(rule, key: key, plan: plan, until: until, then: end == nil ? nil : then)
             case .newWindow: try await client.beginNewWindow(rule, key: key)
             case .refund(let cost):
                 var answer = Model.Answer(.ok)
-                answer.settled = Model.Settled(returned: try await client.refund(rule, key: key, plan: plan, cost: cost))
+                answer.settled = Model.Settled(
+                    returned: try await client.refund(rule, key: key, plan: plan, cost: cost))
                 return answer
             case .erase:
                 try await client.deleteKey(rule, key: key)
@@ -99,7 +104,7 @@ final class ClientInterface: ModelInterface {
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
         case .put, .delete, .throttle, .count, .usage, .pastUsage, .notices:
- preconditionFailure("the client has no call for \(call)")
+            preconditionFailure("the client has no call for \(call)")
         }
         return Model.Answer(.ok)
     }
