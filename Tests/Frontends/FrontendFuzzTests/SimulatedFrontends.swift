@@ -86,32 +86,31 @@ final class SimulatedFrontends {
         case .decided(let decision, let answer): _ = answer.response(decision, to: Self.head)
         case .undecided(let request, let answer):
             if let number = cluster.request(node, request) { waiting.append((number, .body(answer))) }
-        case .permits(let requests):
-            let permits = requests.map {
-                ($0.answer.rule, String(decoding: $0.permit.key, as: UTF8.self), $0.permit.cost)
-            }
-            cluster.gather(node: node, permits, .spend)
+        case .permits(let call): cluster.gather(node: node, call.parts.map(Self.demand), .spend)
         }
     }
 
     /// Hands the body of a reservation to the node, and later that of its commit.
     func reserve(_ bytes: [UInt8], commit: [UInt8]) {
         learnRules()
-        guard let (request, _) = try? Reserver(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
-        // A caller whose commit is refused cancels.
-        let actual = (try? AcquireScanner.scanActual(commit.span)) ?? 0
-        let key = String(decoding: request.permit.key, as: UTF8.self)
-        cluster.gather(
-            node: node, [(request.answer.rule, key, request.permit.cost)], .reserve(actual: actual, after: 50_000_000))
+        guard let (call, _) = try? Reserver(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
+        // A caller whose commit is refused cancels. The simulated caller commits one number for all permits.
+        let actual: ActualCosts = (try? AcquireScanner.scanActual(commit.span)) ?? .all(0)
+        cluster.gather(node: node, call.parts.map(Self.demand), .reserve(actual: actual[0], after: 50_000_000))
     }
 
     /// Hands the body of a charge to the node.
     func charge(_ bytes: [UInt8]) {
         learnRules()
-        guard let (request, body) = try? Charger(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
-        guard body.cost > 0, !request.permit.bucket.rejects(charge: body.cost) else { return }
-        let key = String(decoding: request.permit.key, as: UTF8.self)
-        cluster.charge(node: node, rule: request.answer.rule, key: key, cost: body.cost)
+        guard let call = try? Charger(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
+        for part in call.parts where part.permit.cost > 0 && !part.permit.bucket.rejects(charge: part.permit.cost) {
+            let (rule, key, cost) = Self.demand(part)
+            cluster.charge(node: node, rule: rule, key: key, cost: cost)
+        }
+    }
+
+    private static func demand(_ part: ResolvedCall.Part) -> (rule: String, key: String, cost: Int64) {
+        (part.answer.rule, String(decoding: part.permit.key, as: UTF8.self), part.permit.cost)
     }
 
     /// Gives the decisions that were made meanwhile to those who wait for them, and returns their number.

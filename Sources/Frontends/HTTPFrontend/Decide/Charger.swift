@@ -39,7 +39,7 @@ struct Charger: Sendable {
     }
 
     /// Checks the body of a charge, and finds its buckets.
-    private func resolve(_ body: ByteBuffer) throws(Problem) -> ResolvedCall {
+    func resolve(_ body: ByteBuffer) throws(Problem) -> ResolvedCall {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }

@@ -29,7 +29,7 @@ struct Reserver: Sendable {
     }
 
     /// Checks the body of a reservation, and finds its buckets.
-    private func resolve(_ body: ByteBuffer) throws(Problem) -> (ResolvedCall, ttl: Int64) {
+    func resolve(_ body: ByteBuffer) throws(Problem) -> (ResolvedCall, ttl: Int64) {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
