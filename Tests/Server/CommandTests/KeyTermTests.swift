@@ -27,6 +27,24 @@ struct KeyTermTests {
         }
     }
 
+    @Test func aDryRunSaysThatPastUsageIsLost() throws {
+        let rules: [[Rule]] = try ["keepWindows: 12, usageBy: day", "keepWindows: 3", "notifyAt: 80%"].map {
+            try RuleFile.parse("rules: [{name: a, quota: 5/month, \($0)}]", file: "r")
+        }
+        #expect(
+            RuleLosses(current: rules[0], new: rules[2]).periods(remedy: "x") == [
+                "a: fewer windows are kept, so older usage leaves the export: x", "a: the usage per day leaves the export: x",
+            ])
+        #expect(rules.allSatisfy { RuleLosses(current: rules[1], new: $0).periods(remedy: "").isEmpty })
+    }
+
+    @Test func theDaysOfAnExportAreLoadedIfTheRuleCountsThem() {
+        let (day, plans): ([KeyRequest.Action], [PlanList.Entry]) = (
+            [.used(3, per: .calendar(.day))], [PlanList.Entry(name: nil, periods: ["month"])]
+        )
+        #expect(KeyTerm.fault(of: day, under: plans) != nil && KeyTerm.fault(of: day, under: plans, usageBy: "day") == nil)
+    }
+
     @Test func anExportComesBackOnlyWhileItsWindowsAreOpen() throws {
         let rows: [UsageRow] = [("day", "02", 3), ("month", "31", 40)].map {
             UsageRow(key: "a", per: $0, start: "1970-01-01T00:00:00Z", end: "1970-01-\($1)T00:00:00Z", used: $2)

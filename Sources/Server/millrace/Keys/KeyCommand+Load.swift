@@ -127,16 +127,16 @@ extension KeyCommand {
                 }
             }
             guard !table.columns.terms.isEmpty || newWindow else { return }
-            guard let plans = try await client.plans(ofRule: rule) else {
+            guard let list = try await client.planList(ofRule: rule) else {
                 throw StartFailure(
                     .failed, "this node's release stores only plans: upgrade it, or omit the other columns")
             }
             var idle = RowWarning()
             for row in table.rows {
-                if let fault = KeyTerm.fault(of: row.actions, under: plans) {
+                if let fault = KeyTerm.fault(of: row.actions, under: list.plans, usageBy: list.usageBy) {
                     throw StartFailure(.failed, "\(name):\(row.line): \(fault)")
                 }
-                if KeyTerm.leaveCreditsIdle(row.actions, under: plans) {
+                if KeyTerm.leaveCreditsIdle(row.actions, under: list.plans) {
                     idle.add(line: row.line, KeyWarnings.idleCredits)
                 }
             }

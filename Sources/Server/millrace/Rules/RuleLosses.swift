@@ -7,15 +7,22 @@ struct RuleLosses {
     let current: [Rule]
     let new: [Rule]
 
-    /// A warning for each period that a rule would no longer count. `remedy` says how to export its usage.
+    /// A warning for each period that a rule would no longer count, and one if it would keep fewer windows. `remedy`
+    /// says how to export the usage.
     func periods(remedy: String) -> [String] {
         func periods(_ rule: Rule) -> [Period] {
             (rule.quotas + rule.plans.flatMap { $0.quotas ?? [] }).map(\.period)
+                + (rule.bookkeeping.usageBy.map { [.calendar($0)] } ?? [])
         }
         return current.flatMap { old -> [String] in
             guard let next = new.first(where: { $0.name == old.name }) else { return [] }
             var seen = Set(periods(next).map(\.counter))
-            return periods(old).filter { seen.insert($0.counter).inserted }.compactMap { lost in
+            let keepsFewer: Bool = periods(old).contains {
+                !$0.isSliding && seen.contains($0.counter) && next.bookkeeping.span(of: $0) < old.bookkeeping.span(of: $0)
+            }
+            let fewer: [String] =
+                keepsFewer ? ["\(old.name): fewer windows are kept, so older usage leaves the export: \(remedy)"] : []
+            return fewer + periods(old).filter { seen.insert($0.counter).inserted }.compactMap { lost in
                 let usage: String = "\(old.name): the usage per \(QuotaText.render(lost))"
                 let isReplaced: Bool = periods(next).contains { $0.length == lost.length }
                 guard !lost.isSliding else { return isReplaced ? "\(usage) starts from zero" : nil }
