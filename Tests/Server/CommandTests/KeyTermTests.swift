@@ -33,7 +33,8 @@ struct KeyTermTests {
         }
         #expect(
             RuleLosses(current: rules[0], new: rules[2]).periods(remedy: "x") == [
-                "a: fewer windows are kept, so older usage leaves the export: x", "a: the usage per day leaves the export: x",
+                "a: fewer windows are kept, so older usage leaves the export: x",
+                "a: the usage per day leaves the export: x",
             ])
         #expect(rules.allSatisfy { RuleLosses(current: rules[1], new: $0).periods(remedy: "").isEmpty })
     }
@@ -42,7 +43,8 @@ struct KeyTermTests {
         let (day, plans): ([KeyRequest.Action], [PlanList.Entry]) = (
             [.used(3, per: .calendar(.day))], [PlanList.Entry(name: nil, periods: ["month"])]
         )
-        #expect(KeyTerm.fault(of: day, under: plans) != nil && KeyTerm.fault(of: day, under: plans, usageBy: "day") == nil)
+        #expect(
+            KeyTerm.fault(of: day, under: plans) != nil && KeyTerm.fault(of: day, under: plans, usageBy: "day") == nil)
     }
 
     @Test func anExportComesBackOnlyWhileItsWindowsAreOpen() throws {

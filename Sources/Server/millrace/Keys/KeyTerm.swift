@@ -69,7 +69,8 @@ enum KeyTerm: String, CaseIterable {
 
     /// Why a rule with these plans would refuse one key's actions; nil if nothing speaks against them. `usageBy` is
     /// the rule's.
-    static func fault(of actions: [KeyRequest.Action], under plans: [PlanList.Entry], usageBy: String? = nil) -> String? {
+    static func fault(of actions: [KeyRequest.Action], under plans: [PlanList.Entry], usageBy: String? = nil) -> String?
+    {
         func lack(_ period: Period, maySlide: Bool = false) -> String? {
             let (name, length): (String, String) = (QuotaText.render(period), DurationText.render(period.length))
             if plans.contains(where: { $0.periods.contains(name) || maySlide && $0.slidingPeriods.contains(length) }) {
@@ -92,7 +93,8 @@ enum KeyTerm: String, CaseIterable {
                 return "the rule has no quota with windows for credits to follow: omit the credits"
             case .newWindow where plans.allSatisfy(\.periods.isEmpty):
                 return "the rule has no quota with windows: omit --new-window"
-            case .used(_, let period?) where QuotaText.render(period) != usageBy: if let fault = lack(period) { return fault }
+            case .used(_, let period?) where QuotaText.render(period) != usageBy:
+                if let fault = lack(period) { return fault }
             case .used(let tokens, nil) where possible.isEmpty || possible.contains { $0.count != 1 }:
                 return "the key may have several quotas, or none: name the period of its usage, as in \(tokens)/month"
             default: continue

@@ -18,16 +18,18 @@ struct RuleLosses {
             guard let next = new.first(where: { $0.name == old.name }) else { return [] }
             var seen = Set(periods(next).map(\.counter))
             let keepsFewer: Bool = periods(old).contains {
-                !$0.isSliding && seen.contains($0.counter) && next.bookkeeping.span(of: $0) < old.bookkeeping.span(of: $0)
+                !$0.isSliding && seen.contains($0.counter)
+                    && next.bookkeeping.span(of: $0) < old.bookkeeping.span(of: $0)
             }
             let fewer: [String] =
                 keepsFewer ? ["\(old.name): fewer windows are kept, so older usage leaves the export: \(remedy)"] : []
-            return fewer + periods(old).filter { seen.insert($0.counter).inserted }.compactMap { lost in
-                let usage: String = "\(old.name): the usage per \(QuotaText.render(lost))"
-                let isReplaced: Bool = periods(next).contains { $0.length == lost.length }
-                guard !lost.isSliding else { return isReplaced ? "\(usage) starts from zero" : nil }
-                return "\(usage) \(isReplaced ? "starts from zero, and " : "")leaves the export: \(remedy)"
-            }
+            return fewer
+                + periods(old).filter { seen.insert($0.counter).inserted }.compactMap { lost in
+                    let usage: String = "\(old.name): the usage per \(QuotaText.render(lost))"
+                    let isReplaced: Bool = periods(next).contains { $0.length == lost.length }
+                    guard !lost.isSliding else { return isReplaced ? "\(usage) starts from zero" : nil }
+                    return "\(usage) \(isReplaced ? "starts from zero, and " : "")leaves the export: \(remedy)"
+                }
         }
     }
 
