@@ -6,7 +6,7 @@ extension Model {
         var (changed, answer): (Model, Answer) = (self, Answer(.ok))
         guard changed.perform(change, on: name, plan: plan, &answer) else { return Answer(.invalid) }
         self = changed
-        if change != .look { review(name, plan: plan) }
+        if change != .look { review(name) }
         if change.showsKey { answer.state = state(of: name, limits(of: name, plan: plan)!) }
         return answer
     }
@@ -84,9 +84,10 @@ extension Model {
             let back: Int = min(cost, open.reduce(window.used) { $0 - $1.permit.cost })
             guard back > 0 else { continue }
             let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }
-            window.giveBack(back, credits: min(back, paid), toWindowOpened: window.opened)
+            let credits: Int = min(back, paid, cost - most.credits)
+            window.giveBack(back, credits: credits, toWindowOpened: window.opened)
             self[name].windows[period.counter] = window
-            most = (max(most.tokens, back), most.credits + min(back, paid))
+            most = (max(most.tokens, back), most.credits + credits)
         }
         self[name].credits += most.credits
         return most.tokens

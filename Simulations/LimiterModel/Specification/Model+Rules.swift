@@ -88,6 +88,7 @@ extension Model {
     /// The limits of one key.
     struct Limits {
         var plan: String?
+        var askedPlan: String?
         var rate: Rate?
         var quotas: [Quota] = []
         /// The periods of all plans, with the tokens of those that this one has.

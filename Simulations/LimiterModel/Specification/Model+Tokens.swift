@@ -52,7 +52,7 @@ extension Model {
         for (i, waits) in all.enumerated() {
             admit(waits, keepingAs: mayWait ? (lastTurn, delay + 60) : reserving.map { (part(i, of: $0.id), $0.life) })
         }
-        for waits in all where waits.longest == 0 { review(waits.name, plan: waits.permit.plan) }
+        for waits in all where waits.longest == 0 && !waits.limits.quotas.isEmpty { review(waits.name) }
         var answer = Answer(.ok)
         answer.dueIn = enforced.first?.turn ?? 0
         answer.remaining = permits.map { remaining(for: $0, isCritical: isCritical) }
@@ -156,7 +156,7 @@ extension Model {
         }
         for (name, last) in Dictionary(over.map { ($0.name, $0) }, uniquingKeysWith: { $1 }) {
             count(last.quotaCost, for: name, last.limits)
-            review(name, plan: last.permit.plan)
+            review(name)
         }
     }
 
@@ -169,7 +169,7 @@ extension Model {
             let credits: Int =
                 period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
             window.take(cost, paying: credits)
-            self[name].credits -= credits
+            (self[name].credits, self[name].askedPlan) = (self[name].credits - credits, limits.askedPlan)
             (self[name].windows[period.counter], counted[period.counter]) = (window, window)
         }
         return counted
@@ -186,7 +186,7 @@ extension Model {
         guard !parts.isEmpty, actual.count == 1 || actual.count == parts.count else { return Answer(.invalid) }
         let permits: [Permit] = parts.map { reservations[$0]!.permit }
         let all: [Settled] = parts.enumerated().compactMap { settle($1, actual: actual[$0 % actual.count]) }
-        for permit in permits where id > 0 { review(permit.name, plan: permit.plan) }
+        for permit in permits where id > 0 { review(permit.name) }
         guard all.count == parts.count else { return Answer(.neverPasses) }
         let returned: [Int] = all.flatMap(\.returned)
         var answer = Answer(.ok)
@@ -237,6 +237,7 @@ extension Model {
             return Answer(.refused)
         }
         self = charged
+        for permit in permits where !limits(of: permit.name, plan: permit.plan)!.quotas.isEmpty { review(permit.name) }
         return answers.max { $0.dueIn ?? -1 < $1.dueIn ?? -1 }!
     }
 
@@ -253,7 +254,6 @@ extension Model {
             self[permit.name].bucket.take(permit.cost, reserving: nil)
         }
         count(permit.cost, for: permit.name, limits)
-        review(permit.name, plan: permit.plan)
         return answer
     }
 

@@ -14,6 +14,8 @@ package struct Model {
     struct Key: Equatable {
         var storedPlan: String?
         var planEnd: PlanEnd?
+        /// The plan that its last counted call has named. Notices go by it, unless a plan is stored.
+        var askedPlan: String?
         var terms = Terms()
         var credits: Int = 0
         /// The calls that have succeeded, by their idempotency keys.
@@ -110,9 +112,11 @@ package struct Model {
     /// if there is no such rule, or no plan of that name.
     func limits(of name: Name, plan: String?) -> Limits? {
         guard let rule = rules[name.rule], plan == nil || rule.plans[plan!] != nil else { return nil }
-        return rule.limits(
+        var limits: Limits = rule.limits(
             of: name.key, plan: rule.known(self[name].storedPlan) ?? plan ?? rule.plan(ofAddress: name.key),
             terms: self[name].terms)
+        limits.askedPlan = plan
+        return limits
     }
 
     /// Usage drains at the rate in force. While a key has none, it drains as before.
