@@ -30,14 +30,10 @@ extension Array {
     fileprivate func isSubsequence(of all: Self, by isSame: (Element, Element) -> Bool, mayLack: (Element) -> Bool)
         -> Bool
     {
-        var rest: ArraySlice<Element> = self[...]
-        for element in all.reversed() {
-            if let last = rest.last, isSame(last, element) {
-                rest.removeLast()
-            } else if !mayLack(element) {
-                return false
-            }
-        }
-        return rest.isEmpty
+        // How many of its elements can be among those of `all` so far.
+        all.reduce([0] as Set<Int>) { counts, element in
+            Set(counts.filter { $0 < count && isSame(self[$0], element) }.map { $0 + 1 })
+                .union(mayLack(element) ? counts : [])
+        }.contains(count)
     }
 }

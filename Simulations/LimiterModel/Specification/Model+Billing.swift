@@ -42,7 +42,9 @@ extension Model {
     /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
     /// of each share above the last one that the key has spent. Reserved tokens are not spent yet.
     mutating func review(_ name: Name, nextCall: Double = 0) {
-        guard let rule = rules[name.rule], let limits = limits(of: name, plan: rule.known(self[name].askedPlan)) else { return }
+        guard let rule = rules[name.rule], let limits = limits(of: name, plan: rule.known(self[name].askedPlan)) else {
+            return
+        }
         for (period, tokens) in limits.periods where !period.slides {
             let (per, window): (Period.Counter, Window) = (period.counter, window(of: name, period, tokens: tokens))
             if self[name].windows[per] == window { self[name].windows[per]!.plan = rule.known(self[name].storedPlan) }

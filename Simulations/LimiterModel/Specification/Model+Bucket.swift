@@ -7,6 +7,7 @@ extension Model {
             var tokens: Int
             var burst: Int
             var dueIn: Double
+            var age: Double = 0
             /// Whether its caller has left while a later turn waits.
             var isDead: Bool = false
         }
@@ -42,7 +43,9 @@ extension Model {
         mutating func drain(for seconds: Double) {
             let drained: Double = seconds * perSecond
             (used, ends) = (max(0, used - drained), ends.mapValues { max(0, $0 - drained) })
-            for i in turns.indices { turns[i].dueIn -= seconds }
+            for i in turns.indices {
+                (turns[i].dueIn, turns[i].age) = (turns[i].dueIn - seconds, turns[i].age + seconds)
+            }
             turns.removeAll { $0.dueIn <= 0 }
         }
 

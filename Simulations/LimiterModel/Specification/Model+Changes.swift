@@ -67,6 +67,8 @@ extension Model {
     private mutating func beginWindows(of name: Name, _ limits: Limits) {
         for (period, tokens) in limits.periods where !period.slides {
             let old: Window = window(of: name, period, tokens: tokens)
+            // Only a call opens the window of a period that the key's plan lacks.
+            guard tokens != nil || self[name].windows[period.counter] == old else { continue }
             for id in held(of: name, in: old, period).keys {
                 reservations[id]!.finalAt[period.counter]? -= old.end - now
             }
@@ -81,7 +83,11 @@ extension Model {
             var window: Window = window(of: name, period, tokens: tokens)
             let open: [Reservation] = held(of: name, in: window, period).filter { $0 > 0 || $1.dueAt > now }.map(
                 \.value)
-            let back: Int = min(cost, open.reduce(window.used) { $0 - $1.permit.cost })
+            // A call with an id cannot be undone, and so has no reservation, but it may wait all the same.
+            let waiting: [Bucket.Turn] = self[name].bucket.turns.filter {
+                !$0.isDead && reservations[$0.id ?? 0] == nil && now - $0.age > window.opened - 0.001
+            }
+            let back: Int = min(cost, window.used - (open.map(\.permit.cost) + waiting.map(\.tokens)).reduce(0, +))
             guard back > 0 else { continue }
             let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }
             let credits: Int = min(back, paid, cost - most.credits)

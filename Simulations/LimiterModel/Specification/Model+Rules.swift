@@ -164,8 +164,9 @@ extension Model {
             if plan?.isUnlimited != true {
                 (limits.rate, limits.quotas) = (overrides[key] ?? plan?.rate ?? rate, plan?.quotas ?? quotas)
             }
+            let counted: [Quota] = allQuotas + (countsDays ? [Quota(0, per: .calendar(.day, zone: longest!.zone))] : [])
             if let own = terms.quota,
-                let like = (limits.quotas + allQuotas).first(where: { $0.period.counter == own.period.counter })
+                let like = (limits.quotas + counted).first(where: { $0.period.counter == own.period.counter })
             {
                 limits.quotas = [
                     Quota(
@@ -174,8 +175,7 @@ extension Model {
             }
             for i in limits.quotas.indices { limits.quotas[i].period = terms.adjusted(limits.quotas[i].period) }
             limits.periods = limits.quotas.map { ($0.period, $0.tokens) }
-            let days: [Period] = countsDays ? [.calendar(.day, zone: longest!.zone)] : []
-            for period in allQuotas.map(\.period) + days
+            for period in counted.map(\.period)
             where !limits.periods.contains(where: { $0.period.counter == period.counter }) {
                 limits.periods.append((terms.adjusted(period), nil))
             }

@@ -178,9 +178,11 @@ extension AccountAnswer {
     /// Whether the log has judged the request, and did not just say why it cannot.
     fileprivate var isDecision: Bool { refusal == .quota || refusal == .blocked || refusal == .noRoom }
 
-    /// Takes the figures of a later look at its key.
+    /// Takes the figures of a later look at its key. A look has no debt, so a charge keeps its own.
     fileprivate mutating func show(_ look: AccountAnswer) {
         guard admitted > 0 else { return }
+        let debt: Int64 = rate?.dueIn ?? 0
         (windows, particulars, rate, isAfterCall) = (look.windows, look.particulars, look.rate, true)
+        rate?.dueIn = debt
     }
 }

@@ -60,6 +60,13 @@ struct CustomerTests {
         #expect(run.disagreement == nil)
     }
 
+    @Test func aChargeNamesItsDebtAlthoughALaterPermitOfTheKeyHasNone() {
+        let wide = Model.Plan(rate: Model.Rate(1, per: 100, burst: 50))
+        let run = ModelRun(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 3), plans: ["pro": wide]))
+        let answer = run.call(.charge([Model.Permit("r", "k", cost: 5), Model.Permit("r", "k", plan: "pro")]))
+        #expect(answer.dueIn?.rounded() == 200 && run.disagreement == nil)
+    }
+
     @Test func anErasedKeyGetsNothingBackFromItsReservation() {
         let run = ModelRun(rule)
         run.change(.credit(20))
