@@ -108,18 +108,19 @@ def test_a_reader_gets_each_notice_once_while_nodes_are_killed_and_paused(nodes,
     def cause_a_notice(key):
         assert writer.acquire("noticed", key, 80)
         expected.append((key, 80))
-        eventually(lambda: any(r.done() and r.result() for r in readers) or read == dict.fromkeys(KINDS, expected), 120)
+        eventually(lambda: read == dict.fromkeys(KINDS, expected), within=120)
 
-    with ThreadPoolExecutor(len(KINDS)) as threads:
-        readers = [threads.submit(follow, kind) for kind in KINDS]
-        cause_a_notice("first")
-        for node in range(3):  # Each reader waits at one of them.
-            nodes.kill(node)
-            cause_a_notice(f"without-{node}")
-            nodes.start(node)
-            nodes.wait_until_ready()
-        nodes.processes[0].send_signal(signal.SIGSTOP)
-        cause_a_notice("paused")
+    # A reader that lacks a notice waits for ever, so nothing may wait for its thread.
+    for kind in KINDS:
+        threading.Thread(target=follow, args=[kind], daemon=True).start()
+    cause_a_notice("first")
+    for node in range(3):  # Each reader waits at one of them.
+        nodes.kill(node)
+        cause_a_notice(f"without-{node}")
+        nodes.start(node)
+        nodes.wait_until_ready()
+    nodes.processes[0].send_signal(signal.SIGSTOP)
+    cause_a_notice("paused")
 
 
 @pytest.fixture
