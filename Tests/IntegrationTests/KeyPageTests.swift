@@ -125,7 +125,7 @@ extension SystemTests {
                     #expect(state["quota"] as? [String] == ["50000/month"] && state["credits"] as? Int == 970)
 
                     try browser.click("#reset")
-                    try browser.wait(for: "1,234 of", in: "#editor-about")
+                    try browser.wait(for: "It has used 1,234", in: "#editor-about")
                     #expect(try desk.state(of: path)["blockedUntil"] is String)
                     try browser.submit(expecting: "Its usage is reset")
                     try browser.wait(for: "Reset the usage. It was ", in: "#changes")

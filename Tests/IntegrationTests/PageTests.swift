@@ -146,7 +146,7 @@ extension SystemTests {
                 }
                 #expect(isApplied)
                 try machine.delayNextSync()
-                try machine.setClockBack()
+                try machine.setClock(aheadBy: -2)
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
                     // Another node gets the traffic.
                     let client = try cluster.nodes[1].client()

@@ -9,13 +9,17 @@ struct FaultyMachine {
     init() throws {
         let folder = try TemporaryFolder()
         let source = """
+            #include <stdlib.h>
             #include <sys/syscall.h>
             #include <time.h>
             #include <unistd.h>
 
             int clock_gettime(clockid_t clock, struct timespec *time) {
                 int result = syscall(SYS_clock_gettime, clock, time);
-                if (clock == CLOCK_REALTIME && access("\(folder.file("jump"))", F_OK) == 0) time->tv_sec -= 2;
+                char seconds[24] = {0};
+                if (clock == CLOCK_REALTIME && readlink("\(folder.file("jump"))", seconds, 23) > 0) {
+                    time->tv_sec += atol(seconds);
+                }
                 return result;
             }
 
@@ -34,8 +38,11 @@ struct FaultyMachine {
         try FileManager.default.setAttributes([.posixPermissions: 0o755], ofItemAtPath: program)
     }
 
-    /// Sets the wall clock back by two seconds.
-    func setClockBack() throws { _ = try folder.write("jump", "") }
+    /// Sets the wall clock. A negative number sets it back. The number is the target of a link, which changes at once.
+    func setClock(aheadBy seconds: Int) throws {
+        try FileManager.default.createSymbolicLink(atPath: folder.file("next"), withDestinationPath: "\(seconds)")
+        guard rename(folder.file("next"), folder.file("jump")) == 0 else { throw HarnessError("the clock was not set") }
+    }
 
     /// The next sync takes 0.8 seconds.
     func delayNextSync() throws { _ = try folder.write("slow", "") }

@@ -3,15 +3,23 @@ import TestSupport
 import Testing
 
 /// One node whose days a test can skip, and what support staff do on its page. It begins at noon on 15 June 2027.
-struct SupportDesk {
+final class SupportDesk {
     let node: ClusterHarness.Node
-    private let clock: FakeWallClock
+    /// ``FakeWallClock`` would not do: under libfaketime, the node's timer for the page's events never fires.
+    private let machine: FaultyMachine
+    private var secondsAhead: Int
+
+    private init(node: ClusterHarness.Node, machine: FaultyMachine, secondsAhead: Int) {
+        (self.node, self.machine, self.secondsAhead) = (node, machine, secondsAhead)
+    }
 
     static func run(rules: String, _ body: (SupportDesk) throws -> Void) throws {
-        let clock = try FakeWallClock()
-        try ClusterHarness.run(nodes: 1, prepare: { $0.environment = clock.environment }) { cluster in
+        let machine = try FaultyMachine()
+        let secondsAhead: Int = 1_813_060_800 - Int(Date().timeIntervalSince1970)
+        try machine.setClock(aheadBy: secondsAhead)
+        try ClusterHarness.run(nodes: 1, prepare: { $0.program = machine.program }) { cluster in
             try cluster.apply(rules)
-            try body(SupportDesk(node: cluster.nodes[0], clock: clock))
+            try body(SupportDesk(node: cluster.nodes[0], machine: machine, secondsAhead: secondsAhead))
         }
     }
 
@@ -39,9 +47,11 @@ struct SupportDesk {
     /// The cluster follows wall clocks that jump by up to two days, so this moves them one day at a time.
     func skip(days: Int) throws {
         for _ in 0..<days {
-            try clock.set(error: clock.error + 86_400)
+            secondsAhead += 86_400
+            try machine.setClock(aheadBy: secondsAhead)
+            let now: Int = Int(Date().timeIntervalSince1970) + secondsAhead
             let isFollowed: Bool = try eventually(within: 30, every: 0.05) {
-                (try node.get("/v1/clock").json["timeMs"] as? Int ?? 0) / 1_000 > clock.now - 60
+                (try node.get("/v1/clock").json["timeMs"] as? Int ?? 0) / 1_000 > now - 60
             }
             try #require(isFollowed, "the cluster's clock has not followed the wall clock")
         }

@@ -73,7 +73,7 @@ function drawBars(box, bars) {
   for (const bar of drawn.toReversed()) {
     const [start, end] = [x(bar.start), x(bar.end)], gap = 0.15 * (end - start), middle = (start + end) / 2;
     const column = (low, high, tone) => add('rect', {class: `stack ${tone}${bar.isOpen ? ' open' : ''}`,
-      x: start + gap, width: Math.max(1, end - start - 2 * gap), y: y(high), height: y(low) - y(high)});
+      x: start + gap, width: Math.max(2, end - start - 2 * gap), y: y(high), height: y(low) - y(high)});
     column(0, bar.value - bar.part, 'allowed');
     if (bar.part > 0) column(bar.value - bar.part, bar.value, 'credits');
     if (bar.limit > 0 && y(bar.limit) >= top) add('path', {class: 'quota', d: `M${start},${y(bar.limit)}H${end}`});

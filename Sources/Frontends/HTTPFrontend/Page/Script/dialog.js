@@ -105,15 +105,16 @@ async function sendChange(subject, {method = 'PUT', suffix = '', path = pathOf(s
 
 async function showOutcome(subject, {done, leavesTo}, answer) {
   subject.edits++;
-  subject.result = [typeof done === 'function' ? done(answer) : done, 'done'];
+  const text = typeof done === 'function' ? done(answer) : done;
   if (leavesTo && subject === followed) {
     subject.elsewhere?.delete(subject.rule);
     history.replaceState(null, '', leavesTo);
     route();
-    put('outcome', subject.result[0]);
+    put('outcome', text);
     return scrollTo(0, 0);
   }
   if (answer.limits) takeStatus(subject, answer); else await loadStatus(subject);
+  subject.result = [text, 'done'];
   loadPast(subject);
 }
 

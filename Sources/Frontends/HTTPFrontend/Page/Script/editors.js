@@ -163,11 +163,11 @@ const unblockEditor = status => ({
 });
 
 function resetEditor(status) {
-  const usage = status.limits.map(limit => `${exact(limit.used)} of ${exact(limit.limit)}`).join(' and ');
+  const usage = quotasOf(status).map(({used, per}) => `${plural(used, 'token')} ${inWindowOf(per)}`).join(' and ');
   return {
     title: 'Reset the usage?', submit: 'Reset', isDangerous: true,
-    about: (usage ? `It has used ${usage} tokens. ` : '') + 'A reset drops the usage and the grants of the current '
-      + 'windows, and ends a block. That usage is never billed, but the list of changes keeps the number.',
+    about: (usage ? `It has used ${usage}. ` : '') + 'A reset drops the usage and the grants of the current windows, '
+      + 'refills the rate and ends a block. That usage is never billed, but the list of changes keeps the number.',
     change: () => ({method: 'POST', suffix: '/reset', done: 'Its usage is reset, and it is not blocked.'}),
   };
 }

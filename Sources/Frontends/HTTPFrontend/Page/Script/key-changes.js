@@ -17,7 +17,7 @@ function describeChange({action, tokens, plan, per, until, ...change}, zone) {
     case 'newWindow': return 'Began a new window';
     case 'startDay': return change.startDay ? 'Set the billing day to ' + change.startDay : 'Removed its billing day';
     case 'timeZone': return change.timeZone ? 'Set the time zone to ' + change.timeZone : 'Removed its time zone';
-    case 'quota': return change.quota ? 'Set its own ' + inWords(limitsUnder({}, null, change.quota))
+    case 'quota': return change.quota ? 'Gave it its own ' + inWords(limitsUnder({}, null, change.quota))
       : 'Removed its own quota';
     case 'used': return `Set the usage to ${exact(tokens)}${per ? ' per ' + period(per) : ''}${was}`;
     case 'grant': return 'Granted ' + plural(tokens, 'token');

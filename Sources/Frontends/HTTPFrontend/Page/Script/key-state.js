@@ -77,7 +77,11 @@ async function loadStatus(subject) {
     statusReason = error.message;
   }
   // The answer to a change that was made meanwhile is newer.
-  if (edits === subject.edits) takeStatus(subject, status, statusReason);
+  if (edits !== subject.edits) return;
+  // The result of the last change no longer holds once the plan or the block has changed by another cause.
+  const terms = ({plan, blockedUntil}) => [plan, Boolean(blockedUntil)].join();
+  if (status && subject.status && terms(status) !== terms(subject.status)) subject.result = undefined;
+  takeStatus(subject, status, statusReason);
   show();
 }
 

@@ -46,7 +46,7 @@ function showUsage() {
     make('td', 'n', row.limit === null ? '–' : exact(row.limit), make('span', 'note', row.plan ?? ''))));
   put('usage-note', reason ? `The usage could not be read: ${shown(reason)}.`
     : (rows.length === 0 ? 'No usage is kept for this key. ' : '')
-      + (missingUntil ? `Windows that ended before ${dayAndClock(missingUntil, zone)} may be missing.` : ''));
+      + (missingUntil ? `Usage is kept back to ${dayAndClock(missingUntil, zone)}.` : ''));
 }
 
 on('periods', 'click', ({target}) => followed.period = target.value ?? followed.period);

@@ -77,7 +77,8 @@ function showStanding(status) {
   const isUnlimited = status?.limits.length === 0, spent = quotas.find(quota => quota.remaining === 0);
   put('h-standing', quota ? nameOfQuota(quota) : left && !isUnlimited ? 'Rate' : 'Limits');
   put('followed-alarm', status?.blockedUntil ? 'Blocked until ' + dayAndClock(status.blockedUntil, followedZone())
-    : spent ? `Its requests are refused: the quota per ${period(spent.per)} is used up.` : '');
+    : !spent || followedRule()?.shadow ? ''
+    : `Its requests are refused: the quota per ${period(spent.per)} is used up.`);
   if (quota?.tokens === 0) put('followed-tokens', plural(quota.credits ?? 0, 'credit') + ' left', '');
   else if (quota) put('followed-tokens', `${exact(quota.used)} of ${exact(quota.tokens)} used`, '');
   else if (isUnlimited) put('followed-tokens', 'Unlimited', '');
