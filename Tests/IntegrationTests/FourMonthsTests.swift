@@ -44,7 +44,8 @@ extension SystemTests {
             switch day {
             case "01-04":
                 try shop.signUp("ann", plan: "trial", appetite: 20)
-                try put("ann", #"{"until":"14d","then":"free"}"#)
+                // A duration would keep its remaining time when the cluster's clock is set.
+                try put("ann", #"{"until":"2027-01-18","then":"free"}"#)
                 shop.customers["ann"]!.next = ("free", "01-18")
                 try shop.signUp("bob", plan: "pro", appetite: 75)
                 for name in ["cy", "daniela", "eve", "fay"] { try shop.signUp(name, plan: "free", appetite: 12) }

@@ -41,7 +41,7 @@ final class HTTPInterface: ModelInterface {
                 isAfterFinalBill: json["afterFinalBill"] as? Bool ?? false)
             return answer
         case (200, .pastUsage): return try Model.Answer(pastUsage: json)
-        case (200, .notices): return try Model.Answer(notices: json)
+        case (200, .notices(let rule)): return try Model.Answer(notices: json, of: rule)
         case (200, .key):
             let status = try JSONDecoder().decode(KeyStatus.self, from: Data(reply.body.utf8))
             return Model.Answer(.ok, state: try Model.State(status))
@@ -87,6 +87,8 @@ final class HTTPInterface: ModelInterface {
         case .pastUsage(let rule, let key, let per, let seconds):
             let since: String = max(Date() - seconds, Date(timeIntervalSince1970: 0)).formatted(.iso8601)
             return ("GET /v1/rules/\(rule)/keys/\(key)/usage?per=\(per.text)&since=\(since)", nil)
+        // The notices of a deleted rule stay, but a request cannot name that rule.
+        case .notices: return ("GET /v1/notices", nil)
         case .reserve(_, let permits, let life):
             return ("POST /v1/reserve", #"{\#(permits.fields),"ttlMs":\#(Int(life * 1_000))}"#)
         case .commit(let id, let actual):
@@ -114,9 +116,9 @@ extension Model.Answer {
             missingUntil: try (json["missingUntil"] as? String).map(time))
     }
 
-    fileprivate init(notices json: [String: Any]) throws {
+    fileprivate init(notices json: [String: Any], of rule: String) throws {
         self.init(.ok)
-        notices = try (json["notices"] as? [[String: Any]] ?? []).map {
+        notices = try (json["notices"] as? [[String: Any]] ?? []).filter { $0["rule"] as? String == rule }.map {
             Model.Notice(
                 key: $0["key"] as? String ?? "", per: $0["per"] as? String ?? "",
                 end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0)
