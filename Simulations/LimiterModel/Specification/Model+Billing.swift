@@ -16,7 +16,9 @@ extension Model {
         else { return Answer(.invalid) }
         let missing: Double = max(now - rules[name.rule]!.keptTime(of: per)!, forgottenUntil[name.rule]?[per] ?? 0)
         var answer = Answer(.ok)
-        answer.past = PastUsage(rows: window(of: name, period, tokens: tokens).rows, missingUntil: missing)
+        var window: Window = window(of: name, period, tokens: tokens)
+        window.plan = rules[name.rule]!.known(self[name].storedPlan)
+        answer.past = PastUsage(rows: window.rows, missingUntil: missing)
         answer.past!.since = since
         return answer
     }
@@ -42,9 +44,10 @@ extension Model {
     /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
     /// of each share above the last one that the key has spent. Reserved tokens are not spent yet.
     mutating func review(_ name: Name, nextCall: Double = 0) {
-        guard let rule = rules[name.rule], let limits = limits(of: name, plan: rule.known(self[name].askedPlan)) else {
-            return
-        }
+        guard let rule = rules[name.rule] else { return }
+        let asked: String? = self[name].askedPlan ?? rule.plan(ofAddress: name.key)
+        let limits: Limits = rule.limits(
+            of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(asked), terms: self[name].terms)
         for (period, tokens) in limits.periods where !period.slides {
             let (per, window): (Period.Counter, Window) = (period.counter, window(of: name, period, tokens: tokens))
             if self[name].windows[per] == window { self[name].windows[per]!.plan = rule.known(self[name].storedPlan) }

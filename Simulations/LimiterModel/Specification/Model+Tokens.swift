@@ -31,7 +31,8 @@ extension Model {
         let delay: Double = permits.count == 1 && reserving == nil ? rule.delay ?? 0 : 0
         var all: [Waits] = []
         for permit in permits where permit.cost > 0 {
-            let earlier: [Waits] = all.filter { $0.name == permit.name }
+            // A shadow rule counts only the permits that it would have admitted.
+            let earlier: [Waits] = all.filter { $0.name == permit.name && (!$0.rule.isShadow || $0.longest == 0) }
             all.append(waits(of: permit, after: earlier, isCritical: isCritical, delay: delay))
         }
         // A permit puts its plan's rate in force even if its call is refused.
@@ -123,7 +124,8 @@ extension Model {
             all[counted.key] = counted.value.end + min(id < 0 ? 3_660 : .infinity, counted.key.length / 2)
         }
         reservations[id] = Reservation(
-            permit: waits.permit, takenAt: now, deadline: now + life, windows: windows.mapValues(\.opened),
+            permit: waits.permit, isCounted: waits.longest == 0, takenAt: now, deadline: now + life,
+            windows: windows.mapValues(\.opened),
             credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, plan: waits.limits.plan,
             dueAt: now + waits.turn, finalAt: finalAt)
     }
@@ -134,6 +136,7 @@ extension Model {
         for waits in enforced where waits.block == 0 && waits.longest > 0 {
             guard let time = waits.rule.blockFor else { continue }
             (self[waits.name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
+            self[waits.name].askedPlan = .some(waits.limits.askedPlan)
         }
         answer.blocked = permits.map { self[$0.name].blockedUntil > now }
         // It speaks of the permit with the longest wait. A quota comes before a rate, since slowing down would not help.
@@ -169,7 +172,7 @@ extension Model {
             let credits: Int =
                 period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
             window.take(cost, paying: credits)
-            (self[name].credits, self[name].askedPlan) = (self[name].credits - credits, limits.askedPlan)
+            (self[name].credits, self[name].askedPlan) = (self[name].credits - credits, .some(limits.askedPlan))
             (self[name].windows[period.counter], counted[period.counter]) = (window, window)
         }
         return counted
@@ -184,11 +187,15 @@ extension Model {
     mutating func commit(_ id: Int, actual: [Int]) -> Answer {
         let parts: [Int] = parts(of: id)
         guard !parts.isEmpty, actual.count == 1 || actual.count == parts.count else { return Answer(.invalid) }
-        let permits: [Permit] = parts.map { reservations[$0]!.permit }
-        let all: [Settled] = parts.enumerated().compactMap { settle($1, actual: actual[$0 % actual.count]) }
-        for permit in permits where id > 0 { review(permit.name) }
-        guard all.count == parts.count else { return Answer(.neverPasses) }
-        let returned: [Int] = all.flatMap(\.returned)
+        let held: [Reservation] = parts.map { reservations[$0]! }
+        let used: [Int] = parts.indices.map { actual[$0 % actual.count] }
+        let all: [Settled] = zip(parts, used).map { settle($0, actual: $1) }
+        for part in held where id > 0 { review(part.permit.name) }
+        // A permit that a shadow rule has not counted has no rest of its own, and cannot use too much.
+        guard zip(held, used).allSatisfy({ !$0.isCounted || $1 <= $0.permit.cost }),
+            actual.count > 1 || held.contains(where: { actual[0] <= $0.permit.cost })
+        else { return Answer(.neverPasses) }
+        let returned: [Int] = zip(held, all).map { $0.isCounted || actual.count == 1 ? $1.returned[0] : 0 }
         var answer = Answer(.ok)
         answer.settled = Settled(
             returned: actual.count == 1 ? [returned.max()!] : returned,
@@ -196,9 +203,8 @@ extension Model {
         return answer
     }
 
-    /// A permit's rest goes back to its credits first, to its windows that are not final, and to the rate. Nil if it
-    /// has used more than it has reserved.
-    private mutating func settle(_ id: Int, actual: Int) -> Settled? {
+    /// A permit's rest goes back to its credits first, to its windows that are not final, and to the rate.
+    private mutating func settle(_ id: Int, actual: Int) -> Settled {
         let reservation: Reservation = reservations.removeValue(forKey: id)!
         let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
         self[name].bucket.giveBack(rest, ofReservation: id)
@@ -210,7 +216,6 @@ extension Model {
             self[name].windows[counter]?.giveBack(
                 rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
         }
-        guard actual <= reservation.permit.cost else { return nil }
         // Its answer speaks of the quotas of the plan that has admitted it.
         let quotas: [Quota] =
             rules[name.rule].map { $0.limits(of: name.key, plan: $0.known(reservation.plan), terms: self[name].terms) }?
@@ -229,10 +234,12 @@ extension Model {
         var charged: Model = self
         let answers: [Answer] = permits.map { charged.charge(one: $0) }
         guard answers.allSatisfy({ $0.status == .ok }) else {
-            // A permit puts its plan's rate in force even if its call is refused.
+            // A permit puts its plan's rate in force even if its call is refused. One of several must fit the burst.
             for permit in permits {
                 let limits: Limits = limits(of: permit.name, plan: permit.plan)!
-                if limits.rate?.canOwe(permit.cost) == true { self[permit.name].bucket.follow(limits) }
+                guard let rate = limits.rate, permits.count == 1 ? rate.canOwe(permit.cost) : permit.cost <= rate.burst
+                else { continue }
+                self[permit.name].bucket.follow(limits)
             }
             return Answer(.refused)
         }

@@ -14,8 +14,9 @@ package struct Model {
     struct Key: Equatable {
         var storedPlan: String?
         var planEnd: PlanEnd?
-        /// The plan that its last counted call has named. Notices go by it, unless a plan is stored.
-        var askedPlan: String?
+        /// The plan that its last counted or blocking call has named, or had by its address. Notices go by it, unless a
+        /// plan is stored. Nil before the first such call.
+        var askedPlan: String??
         var terms = Terms()
         var credits: Int = 0
         /// The calls that have succeeded, by their idempotency keys.
@@ -32,6 +33,8 @@ package struct Model {
     /// One permit of a reservation.
     struct Reservation: Equatable {
         var permit: Permit
+        /// False if a shadow rule would have refused it.
+        var isCounted: Bool
         var takenAt: Double
         var deadline: Double
         /// When each window that has counted it was opened.
@@ -115,7 +118,7 @@ package struct Model {
         var limits: Limits = rule.limits(
             of: name.key, plan: rule.known(self[name].storedPlan) ?? plan ?? rule.plan(ofAddress: name.key),
             terms: self[name].terms)
-        limits.askedPlan = plan
+        limits.askedPlan = plan ?? rule.plan(ofAddress: name.key)
         return limits
     }
 

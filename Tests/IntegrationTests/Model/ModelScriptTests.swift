@@ -28,7 +28,7 @@ extension SystemTests {
         private static func play(_ seeds: [UInt64], attempts: Int = 3) throws -> (
             disagreements: [String], judged: [String]
         ) {
-            let players: [ScriptPlayer] = seeds.map { ScriptPlayer(seed: $0, steps: Tier.isLong ? 40 : 8) }
+            let players: [ScriptPlayer] = seeds.map { ScriptPlayer(seed: $0, steps: Tier.isLong ? 40 : 12) }
             try ScriptedCluster.play(players)
             let void: [ScriptPlayer] = players.filter { attempts > 1 && $0.isDisturbed && $0.disagreement != nil }
             for player in void { print("  disturbed, and played again: \(player.disagreement!)") }

@@ -26,6 +26,11 @@ final class ScriptPlayer {
     init(seed: UInt64, steps: Int) {
         var generator = ScriptGenerator(seed: seed, isInRealTime: true)
         (self.seed, self.steps, random) = (seed, generator.script(steps: steps)[...], SplitMix64(seed: ~seed))
+        // Its rules replace those of a domain of Envoy, so they have no windows from before that.
+        for name in ["r", "s"] {
+            let earlier: Model.Call = .put(Model.Rule(name, rate: Model.Rate(1, per: 86_400)))
+            _ = judge.check(earlier.renamed(for: seed), [Model.Answer(.ok)], at: now)
+        }
     }
 
     /// Whether its keys are quiet, and the model can say what a call must get now.
@@ -40,7 +45,9 @@ final class ScriptPlayer {
         let able: [any ModelInterface] = interfaces.filter { $0.canMake(call) && suits($0, call, times: times) }
         // A reservation that was refused has no id to commit.
         guard !able.isEmpty else { return nil }
-        let interface: any ModelInterface = able[Int(random.next(below: UInt64(able.count)))]
+        // gRPC has the fewest calls, so it gets more of them.
+        let choices: [any ModelInterface] = able.flatMap { $0 is GRPCInterface ? [$0, $0, $0] : [$0] }
+        let interface: any ModelInterface = choices[Int(random.next(below: UInt64(choices.count)))]
         transcript.append(
             "@\(String(format: "%.2f", now)) \(interface.name), \(ScriptStep.call(call, node: node, times: times))")
         if let reason = make(call, at: node, times: times, over: interface) {
