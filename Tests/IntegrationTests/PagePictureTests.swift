@@ -57,8 +57,10 @@ extension SystemTests {
 
         @Test("A customer who has grown for half a year")
         func customer() throws {
+            // A rate does not refill while days are skipped, so the rates come later.
+            let quotas: String = Self.api.replacing(#/"rate":"\w+/s","burst":\d+,/#, with: "")
             let rules: String = """
-                {"rules":[\(Self.api),{"name":"exports","quota":"20/day"},{"name":"llm","quota":"0/month"}]}
+                {"rules":[\(quotas),{"name":"exports","quota":"20/day"},{"name":"llm","quota":"0/month"}]}
                 """
             let key: String = "/v1/rules/api/keys/acme"
             try SupportDesk.run(rules: rules) { desk in
@@ -77,6 +79,7 @@ extension SystemTests {
                     }
                     try desk.skip(days: 1)
                 }
+                try desk.send("PUT /v1/rules/api", Self.api)
                 try desk.spend(7, of: "acme", in: "exports")
                 try desk.send("POST /v1/rules/llm/keys/acme/grant", #"{"tokens":250000,"lasting":true}"#)
                 let stream = Stream(name: "acme", tokens: 1, period: 1, burst: 1, perSecond: 12, rule: "api")

@@ -52,21 +52,21 @@ function drawChart(box, chart) {
 }
 
 // Draws `bars` into `box`, oldest first. Each is {start, end, value, part, limit, isOpen, label, tip}. `part` is the
-// top of the value, in another colour. The axis is the time, so a window without usage leaves a gap.
-function drawBars(box, bars) {
-  box.redraw = () => drawBars(box, bars);
+// top of the value, in another colour. The axis is the time up to `now`, so a window without usage leaves a gap.
+function drawBars(box, bars, now) {
+  box.redraw = () => drawBars(box, bars, now);
   const svg = box.firstElementChild, last = bars.at(-1), add = penOf(svg);
   svg.replaceChildren();
   if (!last || box.clientWidth === 0) return;
   // Older bars are left out if all would be thinner than four pixels.
   const length = Math.max(...bars.map(bar => bar.end - bar.start));
   const drawn = bars.filter(bar => bar.end > last.end - length * (box.clientWidth - 50) / 4);
-  const from = Math.min(drawn[0].start, last.end - 4 * length);
+  const to = Math.max(last.end, now), from = Math.min(drawn[0].start, to - 4 * length);
   // A limit far above the usage would flatten the bars.
   const most = Math.max(4, ...drawn.map(bar => bar.value));
   const levels = roundLevels(Math.max(most, ...drawn.map(bar => bar.limit <= 5 * most ? bar.limit : 0)));
   const left = widthOfLevels(levels), right = box.clientWidth - 2, top = 8, bottom = box.clientHeight - 22;
-  const x = at => left + (right - left) * (at - from) / (last.end - from);
+  const x = at => left + (right - left) * (at - from) / (to - from);
   const y = value => bottom - (bottom - top) * value / levels.at(-1);
   drawLevels(add, levels, y, left, right);
   let labelled = Infinity;

@@ -34,9 +34,9 @@ function showUsage() {
   const {usage: rows = [], missingUntil, reason} = answers[periods.indexOf(chosen)];
   list($('periods'), periods, per => per, per => Object.assign(make('button', '', 'By ' + period(per)), {value: per}),
     (button, per) => button.ariaPressed = String(per === chosen));
-  const bars = rows.map(row => barOf(row, zone, clusterTime(status)));
+  const now = clusterTime(status), bars = rows.map(row => barOf(row, zone, now));
   $('usage-figures').hidden = rows.length === 0;
-  drawBars($('usage-chart'), bars);
+  drawBars($('usage-chart'), bars, now);
   $('legend-credits').hidden = !$('usage-chart').querySelector('.credits');
   $('legend-quota').hidden = !$('usage-chart').querySelector('.quota');
   $('legend-open').hidden = !$('usage-chart').querySelector('.open');
