@@ -21,17 +21,17 @@ extension MillraceClient {
         public let costs: [Int]
         private let client: MillraceClient
         private let id: UInt64
-        private let buckets: [RequestedBucket]
+        private let permits: [Permit]
         private let deadline: ClockTime
         private let isOpen: Atomic<Bool>
 
         init(
-            _ id: UInt64, of permits: [JointCall.Permit], until deadline: ClockTime, _ decision: Decision,
+            _ id: UInt64, of permits: [Permit], until deadline: ClockTime, _ decision: Decision,
             isOpen: Bool, client: MillraceClient
         ) {
             self.isOpen = Atomic(isOpen)
             (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
-            (buckets, costs) = (permits.map(\.bucket), permits.map { Int($0.cost) })
+            (self.permits, costs) = (permits, permits.map(\.cost))
         }
 
         deinit {
@@ -94,8 +94,10 @@ extension MillraceClient {
                 )
             }
             let actual: ActualCosts = used.count == 1 ? .all(Int64(used[0])) : .each(used.map { Int64($0) })
-            let refilled: [RequestedBucket] = used.indices.filter { used[$0] < costs[$0] }.map { buckets[$0] }
-            guard client.driver.submit(end: Call(ending: id, actual: actual, of: refilled)) || refilled.isEmpty else {
+            let unspent: [Permit] = zip(permits, used).filter { $1 < $0.cost }.map(\.0)
+            // The buckets are found anew, because the reservation may have moved its rules to the log.
+            let refilled: [RequestedBucket] = unspent.compactMap { client.lookup.bucket(rule: $0.rule, key: $0.key)?.0 }
+            guard client.driver.submit(end: Call(ending: id, actual: actual, of: refilled)) || unspent.isEmpty else {
                 throw .stopped
             }
         }
@@ -181,7 +183,7 @@ extension MillraceClient {
         isMade = true
         return .reserved(
             Reservation(
-                answer.joint?.reservation ?? id, of: wanted, until: deadline, decision,
+                answer.joint?.reservation ?? id, of: permits, until: deadline, decision,
                 isOpen: answer.joint?.end != .notOpen, client: self))
     }
 }

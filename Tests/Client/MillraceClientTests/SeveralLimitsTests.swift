@@ -58,7 +58,8 @@ extension SystemTests {
             #expect(await code { try held.commit([1, 2, -3]) } == .invalidCost)
             #expect(try await remaining(at: client) == [60, 20, 6])
             #expect(await code { try held.commit([12, 31, 1]) } == .actualAboveReserved)
-            #expect(try await remaining(at: client) == [88, 20, 9])
+            let afterCommit: [Int] = try await remaining(at: client)
+            #expect(afterCommit == [88, 20, 9])
 
             var repeats: [MillraceClient.Reservation] = []
             for _ in 0..<2 {

@@ -237,7 +237,7 @@ import Testing
     @Test func aChargeOfOneKeyHasDetailsToo() async throws {
         try await run { (bench) async throws in
             let answer: Answer = try await post(bench, "charge", #"{"rule":"team","key":"k","cost":70,"details":true}"#)
-            #expect(answer.body.contains(#""limits":[{"kind":"quota""#) && answer.body.hasSuffix(#""used":70}]}"#))
+            #expect(answer.body.contains(#""limits":[{"kind":"quota""#) && answer.body.contains(#""used":70,"#))
         }
     }
 }

@@ -17,7 +17,7 @@ extension KeyStatus {
                 kind: standing.kind == .rate ? .rate : .quota, limit: standing.limitWithCredits, used: standing.used,
                 remaining: standing.remaining, resetAfterMs: DecisionAnswer.ceiling(standing.resetAfter, 1_000_000))
             if standing.kind == .quota {
-                limit.per = standing.unit?.name ?? DurationText.render(standing.window)
+                limit.per = standing.per
                 (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(TimeText.render), standing.previousUsed)
                 limit.fromCredits = standing.fromCredits > 0 ? standing.fromCredits : nil
                 limit.credits = standing.credits > 0 ? standing.credits : nil
