@@ -28,6 +28,8 @@ extension SystemTests {
                 #expect(try cluster.take(40, of: "month"))
                 #expect(try cluster.command("key", "block", "month", "k", "1h").code == 0)
                 let before: [String] = try cluster.standing()
+                let skipped: Binary.Result = try cluster.command("clock", "skip", "--to", "2099-01-01")
+                #expect(skipped.code != 0 && "\(skipped)".contains("millrace dev --date"), "\(skipped)")
                 try cluster.move(clock, to: year, expectingOffset: -year)
                 #expect(try cluster.standing() == before)
                 let status: Binary.Result = try cluster.command("status", "--strict")

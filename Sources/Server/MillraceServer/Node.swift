@@ -105,7 +105,7 @@ public final class Node: Service {
         runtimeGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         driver = NodeDriver(
             runtime: runtime, loop: runtimeGroup.next(), wal: wal, axesFile: axesFile, facts: options.facts,
-            decisionLog: decisionLog, logger: logger, onFatal: onFatal)
+            wallClock: options.wallClock, decisionLog: decisionLog, logger: logger, onFatal: onFatal)
         diskSpace = DiskSpace(folder: options.dataFolder) { [driver] isNearlyFull in
             driver.announce { $0.diskChanged(isNearlyFull: isNearlyFull) }
         }

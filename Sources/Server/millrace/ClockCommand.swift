@@ -2,13 +2,14 @@ import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceCommandLineSupport
+import MillraceRuleFiles
 import MillraceServer
 
 /// `millrace clock`: the clock by which windows and blocks end.
 struct ClockCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "clock", abstract: "Show the cluster's clock, or set it to the wall clocks.",
-        subcommands: [Show.self, Sync.self], defaultSubcommand: Show.self)
+        subcommands: [Show.self, Sync.self, Skip.self], defaultSubcommand: Show.self)
 
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Show the cluster's clock beside the wall clocks.")
@@ -46,6 +47,37 @@ struct ClockCommand: AsyncParsableCommand {
         }
     }
 
+    struct Skip: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move the clock of 'millrace dev --date' forward, to test a month's end.",
+            discussion: "Windows, plans and blocks end on the way. Rates and reservations go by real time.")
+
+        @Option(
+            help: ArgumentHelp("A later date or time. A date means its beginning in UTC.", valueName: "2027-02-01"),
+            transform: { try PretendedTime($0) })
+        var to: PretendedTime
+
+        @OptionGroup var target: Target
+
+        func run() async throws {
+            try await withExitCodes {
+                let (client, goal): (HTTPClient, String) = (try HTTPClient(target.http), TimeText.render(to.ns))
+                var clock: ClockStatus
+                // Each call moves the clock by at most a day.
+                repeat {
+                    clock = try ClockStatus(
+                        decoding: await client.get("POST", "/v1/clock/skip?to=\(goal)"), from: target)
+                } while clock.timeMs < to.ns / 1_000_000
+                let now: String = ClockStatus.text(ofMs: clock.timeMs)
+                guard clock.timeMs < to.ns / 1_000_000 + 60_000 else {
+                    throw StartFailure(
+                        .failed, "it is \(now) already, and the clock cannot go back: start 'millrace dev' again")
+                }
+                print("It is \(now).")
+            }
+        }
+    }
+
     private static func read(at target: Target) async throws -> Data {
         guard let answer = try await HTTPClient(target.http).answerIfKnown("/v1/clock") else {
             throw StartFailure(.failed, "the node runs a release that cannot show or set its clock: upgrade all nodes")
@@ -63,6 +95,10 @@ extension ClockStatus {
 
     fileprivate var agrees: Bool { offsetMs.magnitude < 1_000 }
 
+    fileprivate static func text(ofMs ms: Int64) -> String {
+        Date(timeIntervalSince1970: Double(ms / 1_000)).ISO8601Format()
+    }
+
     var text: String {
         let near: String =
             agrees
@@ -72,9 +108,7 @@ extension ClockStatus {
             ("the cluster's clock", timeMs), ("a majority's wall clocks", wallTimeMs),
             ("the wall clock of node \(node)", nodeWallTimeMs),
         ]
-        let rows: [[String]] = clocks.map {
-            [$0.name, Date(timeIntervalSince1970: Double($0.ms / 1_000)).ISO8601Format()]
-        }
+        let rows: [[String]] = clocks.map { [$0.name, Self.text(ofMs: $0.ms)] }
         return ([Self.problem(offsetMs: offsetMs) ?? near, ""] + TextTable(rows: rows).lines).joined(separator: "\n")
     }
 }

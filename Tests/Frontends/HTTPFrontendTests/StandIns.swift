@@ -90,6 +90,8 @@ final class ScriptedControl: NodeControl {
 
     func syncClock() async throws(ControlError) -> ClockStatus { try await clock() }
 
+    func skipClock(toward time: Int64) async throws(ControlError) -> ClockStatus { try await clock() }
+
     func backup() async throws(ControlError) -> [UInt8] {
         if let failure = state.withLock({ $0.failure }) { throw failure }
         return Array("a backup".utf8)

@@ -63,10 +63,11 @@ import Testing
         var status = KeyStatus(limits: [
             .init(kind: .rate, limit: 10, used: 1, remaining: 9, resetAfterMs: 100), month,
         ])
-        (status.plan, status.planStored, status.blockedUntil) = ("pro", true, "1970-01-01T01:00:00Z")
+        (status.plan, status.planStored, status.blockedUntil) = ("pro", true, "2026-12-27T10:59:30Z")
+        // The answer's own time counts, however far this machine's clock is from it.
         #expect(
             KeyStatusText.lines(status, now: Date(timeIntervalSince1970: 30)) == [
-                "  plan       pro, stored", "  blocked    until 1970-01-01 01:00:00 UTC (in 59m 30s)",
+                "  plan       pro, stored", "  blocked    until 2026-12-27 10:59:30 UTC (in 59m 30s)",
                 "  rate       9 of 10 left, full in 1s",
                 "  per month  999,997 of 1,000,000 left until 2027-01-01 00:00:00 UTC (in 4d 14h)",
                 "             3 used, 12,005 in the window before",

@@ -81,6 +81,9 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// Sets the cluster's clock to the wall clocks, and returns it.
     func syncClock() async throws(ControlError) -> ClockStatus
 
+    /// Moves the wall clock of `millrace dev --date` toward a time, by at most a day. Returns the cluster's clock.
+    func skipClock(toward time: Int64) async throws(ControlError) -> ClockStatus
+
     /// A file with the cluster's rules and what was spent, for `millrace restore`.
     func backup() async throws(ControlError) -> [UInt8]
 

@@ -32,6 +32,7 @@ enum Route: String, CaseIterable {
     case leader = "/v1/leader"
     case clock = "/v1/clock"
     case clockSync = "/v1/clock/sync"
+    case clockSkip = "/v1/clock/skip"
     case backup = "/v1/backup"
     case cluster = "/v1/cluster"
     case keys = "/v1/keys"
@@ -52,7 +53,7 @@ enum Route: String, CaseIterable {
     var methods: [HTTPRequest.Method] {
         switch self {
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
-            .refund, .clockSync:
+            .refund, .clockSync, .clockSkip:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]

@@ -105,7 +105,7 @@ struct Router: Sendable {
         case .slot:
             try caller.need(.decide)
             return try await method == .put ? slots.renew(parameter) : slots.giveBack(parameter)
-        case .member, .backup, .leader, .record, .clockSync: try caller.need(.admin)
+        case .member, .backup, .leader, .record, .clockSync, .clockSkip: try caller.need(.admin)
         default: try caller.need(.read)
         }
         return switch route {
@@ -115,6 +115,7 @@ struct Router: Sendable {
         case .leader: try await admin.transferLeadership(target.query)
         case .clock: try await admin.clock()
         case .clockSync: try await admin.syncClock()
+        case .clockSkip: try await admin.skipClock(target.query)
         case .domains: try await admin.listDomains(for: caller)
         case .history: try await admin.history(target.query, for: caller)
         case .members: await admin.members()

@@ -42,6 +42,7 @@ final class NodeDriver: @unchecked Sendable {
     private let wal: WriteAheadLog
     private let axesFile: AxesFile
     private let logger: Logger
+    private let wallClock: WallClock
     private let inbox = Mutex(Inbox())
     private let waker: LoopWaker
     private let decisionLog: DecisionLog?
@@ -107,13 +108,15 @@ final class NodeDriver: @unchecked Sendable {
 
     init(
         runtime: consuming NodeRuntime<SharedAllowances>, loop: any EventLoop, wal: WriteAheadLog, axesFile: AxesFile,
-        facts: NodeFacts, decisionLog: DecisionLog?, logger: Logger, onFatal: @escaping @Sendable (StartFailure) -> Void
+        facts: NodeFacts, wallClock: WallClock, decisionLog: DecisionLog?, logger: Logger,
+        onFatal: @escaping @Sendable (StartFailure) -> Void
     ) {
         self.loop = loop
         waker = LoopWaker(loop: loop)
         path = runtime.store
         self.wal = wal
         self.axesFile = axesFile
+        self.wallClock = wallClock
         self.logger = logger
         self.decisionLog = decisionLog
         self.onFatal = onFatal
@@ -226,15 +229,14 @@ final class NodeDriver: @unchecked Sendable {
             readInbox()
         }
         let now = SystemClock.now()
-        let wall = SystemClock.wall()
-        if let step = clockJump.step(now: now, wall: wall) {
+        if let step = clockJump.step(now: now, wall: SystemClock.wall()) {
             logger.warning(
                 "the wall clock and the monotonic clock have drifted apart suddenly: giving up all ranges and allowances",
                 metadata: ["step_ms": "\(step / 1_000_000)"])
             observer.clockJumped(by: step, transport: transport)
             runtime.distrustClock(now: now)
         }
-        runtime.setWallClock(wall, now: now)
+        runtime.setWallClock(wallClock.now, now: now)
         watchDisk(now)
         if axesFile.hasFailed { runtime.couldNotSaveAxes() }
         watchForCluster()
@@ -618,7 +620,7 @@ final class NodeDriver: @unchecked Sendable {
     /// Changes all these rules or none. Returns when the change is in force here or was refused. If the task is
     /// cancelled, the result is unknown.
     func change(_ rules: [RuleChange], by author: String) async -> Completion.Result {
-        let origin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
+        let origin = ChangeOrigin(author: author, wallTimeMs: wallClock.now / 1_000_000)
         return await change { $0.change(rules: rules, by: origin) }
     }
 
@@ -684,7 +686,7 @@ extension NodeDriver: SlotHandler {
 
 extension NodeDriver: KeyHandler {
     func submit(_ request: KeyRequest, by author: String, reply: @escaping @Sendable (KeyAnswer) -> Void) {
-        let origin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
+        let origin = ChangeOrigin(author: author, wallTimeMs: wallClock.now / 1_000_000)
         schedule { $0.keyRequests.append((request, origin, reply)) }
     }
 
@@ -761,7 +763,7 @@ extension NodeDriver: PeerTransportDelegate {
         guard let credentials = transport.credentials(ofClient: client) else { return }
         switch ClientAuthority(for: request, by: credentials, access: clientAccess) {
         case .granted(let author):
-            let origin = ChangeOrigin(author: author, wallTimeMs: SystemClock.wall() / 1_000_000)
+            let origin = ChangeOrigin(author: author, wallTimeMs: wallClock.now / 1_000_000)
             runtime.receive(request, number: number, from: ClientID(client), by: origin, now: SystemClock.now())
         case .refused(let reason):
             send(.keyAnswer(number: number, .refused(reason)), to: client)

@@ -71,6 +71,7 @@ public struct NodeOptions: Sendable {
     public var maximumFiles = 65_536
     /// The memory for live keys, in bytes. The smallest value among the nodes counts for the whole cluster.
     public var keyMemory: Int = KeyMemory.standard()
+    package var wallClock: WallClock = .ofMachine
     /// Which outages refill buckets.
     package var outageRefill: OutageRefill = .always
     /// Whether a stopping node first hands its ranges over. Otherwise a stop costs as much as a crash.

@@ -9,7 +9,9 @@ enum KeyStatusText {
     static let blank: String = "no usage, plan or block is stored for this key: check its spelling"
     static let replayed: String = "done before under this id: nothing has changed"
 
-    static func lines(_ status: KeyStatus, now: Date) -> [String] {
+    static func lines(_ status: KeyStatus, now here: Date) -> [String] {
+        // Under `millrace dev --date`, the cluster's time is far from this machine's.
+        let now: Date = clusterTime(in: status).flatMap { abs($0.timeIntervalSince(here)) > 60 ? $0 : nil } ?? here
         var rows: [[String]] = [["plan", status.plan.map { $0 + (status.planStored ? ", stored" : "") } ?? "none"]]
         if let until = status.until { rows.append(["", "until \(time(until, from: now)), \(then(status.then))"]) }
         if let until = status.blockedUntil { rows.append(["blocked", "until \(time(until, from: now))"]) }
@@ -33,6 +35,14 @@ enum KeyStatusText {
             ])
         }
         return TextTable(rows: rows).lines
+    }
+
+    /// The time of an answer, to within a second; nil if the key has no open window.
+    private static func clusterTime(in status: KeyStatus) -> Date? {
+        guard let quota = status.limits.first(where: { $0.kind == .quota }), let end = quota.resetsAt else {
+            return nil
+        }
+        return try? Date(end, strategy: .iso8601) - Double(quota.resetAfterMs) / 1000
     }
 
     /// One line for each key. The columns have fixed widths, since a list comes in pages.

@@ -31,6 +31,13 @@ struct Dev: AsyncParsableCommand {
     @Flag(help: "Apply --rules whenever they change.")
     var watchRules: Bool = false
 
+    @Option(
+        help: ArgumentHelp(
+            "Pretend that it is this date or time, and let 'millrace clock skip' move it forward.",
+            valueName: "2027-01-10"),
+        transform: { try PretendedTime($0) })
+    var date: PretendedTime?
+
     @Flag(help: "Encrypt everything with TLS, with certificates for this run only.")
     var tls = false
 
@@ -67,6 +74,7 @@ struct Dev: AsyncParsableCommand {
             let secret = ClusterSecret.random()
             let certificate = try tls ? ThrowawayFiles(in: data).files : nil
             let rules: [String] = try self.rules.isEmpty && !watchRules ? [writeDemoRule(in: data)] : self.rules
+            let wallClock: WallClock = date.map { WallClock(startingAt: $0.ns) } ?? .ofMachine
             let all = try members.map { member in
                 var options = try NodeOptions(
                     node: member.id, members: members, dataFolder: data.appendingPathComponent("\(member.id)").path)
@@ -80,6 +88,7 @@ struct Dev: AsyncParsableCommand {
                     (options.rulesPaths, options.watchesRules) = (rules, watchRules)
                 }
                 options.keyMemory = KeyMemory.standard(nodes: nodes)
+                options.wallClock = wallClock
                 return options
             }
             try await checkPorts(
