@@ -23,7 +23,7 @@ package struct Judge {
 
     package init(precision: Double) { (self.precision, doubts) = (precision, Doubts(precision: precision)) }
 
-    /// Whether a window, a plan, a block, a wait or a reservation ends too near to say what a call at this time must get.
+    /// Whether a window, a plan, a block, a wait or a reservation ends too near to say what a call now must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
         let margin: Double = 4 * precision
         var ends: [Double] = model.keys.values.flatMap { key in

@@ -139,7 +139,7 @@ extension Model {
             self[waits.name].askedPlan = .some(waits.limits.askedPlan)
         }
         answer.blocked = permits.map { self[$0.name].blockedUntil > now }
-        // It speaks of the permit with the longest wait. A quota comes before a rate, since slowing down would not help.
+        // It speaks of the permit with the longest wait. A quota comes before a rate: slowing down would not help.
         let slowest: [Waits] = enforced.filter {
             max($0.longest, self[$0.name].blockedUntil - now) > answer.retryAfter - 0.001
         }

@@ -12,7 +12,7 @@ extension SimulatedCluster {
         case spend
         /// The same, but it leaves unless allowances decide at once. So its rules stay where they are.
         case spendIfLent
-        /// It reserves its only permit, and commits `actual` tokens after `after` nanoseconds.
+        /// It reserves its permits, and commits `actual` tokens of each after `after` nanoseconds.
         case reserve(actual: Int64, after: Int64)
     }
 
@@ -114,27 +114,33 @@ extension SimulatedCluster {
         gatherer.isAnswered = true
         marks.reach(.gathering)
         if case .spend = gatherer.use { trace.note(isAllowed ? "permits" : "no-permits", at: time) }
+        var held: [Held] = []
         for (i, permit) in gatherer.permits.enumerated() {
             let own: Decision = isAllowed ? decided.joint!.decisions[i] : decided.decision
             let booked: Int? = book(hear(own, about: permit), of: permit)
             guard isAllowed else { continue }
             let details: [(String, Trace.Value)] = heardFields(own, about: permit)
-            guard case .reserve(let actual, let wait) = gatherer.use else {
+            if case .reserve = gatherer.use {
+                held.append((permit, booked, details))
+            } else {
                 traceAdmission(permit, cost: permit.cost, details: details)
-                continue
-            }
-            after(wait, at: gatherer.caller) { cluster in
-                cluster.traceAdmission(permit, cost: min(actual, permit.cost), details: details)
-                cluster.commit(decided.number, actual, gatherer, booked: booked)
             }
         }
+        guard isAllowed, case .reserve(let actual, let wait) = gatherer.use else { return }
+        after(wait, at: gatherer.caller) { [held] in $0.commit(decided.number, actual, of: held, by: gatherer) }
     }
 
-    private func commit(_ id: UInt64, _ actual: Int64, _ gatherer: Gatherer, booked: Int?) {
-        let permit: Question = gatherer.permits[0]
+    /// A reserved permit, with its place among its ledger's uses, and its fields for the trace.
+    private typealias Held = (permit: Question, booked: Int?, details: [(String, Trace.Value)])
+
+    private func commit(_ id: UInt64, _ actual: Int64, of held: [Held], by gatherer: Gatherer) {
         gatherer.awaitsEnd = true
-        if let booked { books.ledgers[permit.ledger].uses[booked].rest = (max(0, permit.cost - actual), time) }
-        trace.note("commit", at: time, [("cost", .int(permit.cost)), ("actual", .int(actual))])
-        submit([Call(ending: id, actual: actual, of: permit.bucket).numbered(id).request], by: gatherer.caller)
+        for (permit, booked, details) in held {
+            traceAdmission(permit, cost: min(actual, permit.cost), details: details)
+            if let booked { books.ledgers[permit.ledger].uses[booked].rest = (max(0, permit.cost - actual), time) }
+            trace.note("commit", at: time, [("cost", .int(permit.cost)), ("actual", .int(actual))])
+        }
+        let end = Call(ending: id, actual: .all(actual), of: held.map(\.permit.bucket))
+        submit([end.numbered(id).request], by: gatherer.caller)
     }
 }

@@ -111,7 +111,7 @@ import Testing
             let twiceWrong = #"{"permits":[\#(body),{"rule":"unsold","key":"k"}]}"#
             let answer = try await bench.call("POST", "/v1/acquire", twiceWrong, headers: ["Idempotency-Key: c"])
             #expect(answer.body.contains("unknown-plan"))
-            #expect(try await bench.acquire(call(0, #","details":true"#)).body.contains(#""used":4}]"#))
+            #expect(try await bench.acquire(call(0, #","details":true"#)).body.contains(#""used":4,"#))
         }
     }
 
