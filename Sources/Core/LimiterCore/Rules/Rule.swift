@@ -37,7 +37,7 @@ public struct Rule: Hashable, Sendable {
     public var limit: Limit
     public var onLimit: OnLimit
     public var onIsolation: OnIsolation
-    /// Whether every grant is logged: then a failover loses nothing, and every grant waits for the log.
+    /// Whether a crash costs a busy key no more tokens than a quiet one. More requests then wait for the log.
     public var exact: Bool
     /// Whether requests are counted, but never refused.
     public var shadow: Bool
