@@ -110,7 +110,7 @@ def keys(call: Calls, models: ModuleType) -> None:
     assert call("keyHistory", rule="sold", key="mal").changes[0].action == "reset"
     assert {plan.name: plan.keys for plan in call("listPlans", "sold").plans}["pro"] == 1
     assert call("refund", body=models.Refund(rule="sold", key=key, cost=15), idempotency_key="refund").returned == 15
-    assert call("grantTokens", "sold", key, body=models.Grant(tokens=-5, lasting=True)).credits == 25
+    assert call("grantTokens", "sold", key, body=models.Grant(tokens=-5, lasting=True)).credits_ == 25
     assert [row.used for row in call("keyUsage", "sold", key).usage] == [95]
     assert [status.key for status in call("listKeys", "sold", above="90%").keys] == [key]
     assert call("changeKey", "sold", key, body=models.KeyChange(until="14d", then="staff")).then == "staff"

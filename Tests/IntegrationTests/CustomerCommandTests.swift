@@ -13,6 +13,13 @@ extension SystemTests {
               "plans":{"free":{},"trial":{"quota":"50/720h"},"pro":{"quota":"100/720h"}}}]}
             """
 
+        /// A list as the commands print it, with all pages in one.
+        private struct Listed: Decodable {
+            var keys: [KeyStatus]?
+            var usage: [UsageRow]?
+            var missingUntil: String?
+        }
+
         /// Runs commands against all nodes of a cluster.
         private struct Shop {
             let cluster: ClusterHarness
@@ -36,7 +43,7 @@ extension SystemTests {
 
             /// The plan and the usage of each window of a key.
             func rows(_ key: String) throws -> [String] {
-                try (read("usage api --key \(key)", as: KeyList.self).usage ?? []).map { "\($0.plan ?? "") \($0.used)" }
+                try (read("usage api --key \(key)", as: Listed.self).usage ?? []).map { "\($0.plan ?? "") \($0.used)" }
             }
 
             func spend(_ cost: Int, of key: String, at node: Int = 0) throws {
@@ -93,7 +100,7 @@ extension SystemTests {
                 let export: String = try shop.run("usage api --since 2020-01-01 --per 30d")
                 #expect(export.split(separator: "\n").count { $0.hasPrefix("ann,") } == 3, "\(export)")
                 #expect(export.contains("may be missing"), "\(export)")
-                #expect(try shop.read("usage api --since 2020-01-01", as: KeyList.self).missingUntil != nil)
+                #expect(try shop.read("usage api --since 2020-01-01", as: Listed.self).missingUntil != nil)
                 #expect(try shop.run("usage api --per week", code: 1).contains("its periods: 30d"))
             }
         }
@@ -109,7 +116,7 @@ extension SystemTests {
                 #expect(try shop.run("key refund api nobody 5").contains("fewer tokens"))
 
                 func keys(_ options: String) throws -> [String?]? {
-                    try shop.read("key list api " + options, as: KeyList.self).keys?.map(\.key)
+                    try shop.read("key list api " + options, as: Listed.self).keys?.map(\.key)
                 }
                 #expect(try keys("--above 80% --sort percent") == ["erika", "bob"])
                 #expect(try keys("--sort used --top 1") == ["erika"] && keys("--above 90") == ["erika"])

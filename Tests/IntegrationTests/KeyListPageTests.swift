@@ -25,9 +25,9 @@ extension SystemTests {
                 try desk.open("#list") { browser in
                     try expectList(["<b>z", "=eve", "k1200"], of: "The first 50 of 1,000 keys or more.", in: browser)
                     try browser.expectAccessible()
-                    try browser.type("Share", into: "#find-sort")
+                    try browser.type("Share\t", into: "#find-sort")
                     try expectList(["=eve", "k1200", "k1180"], of: "The first 50", in: browser)
-                    try browser.type("Name", into: "#find-sort")
+                    try browser.type("Name\t", into: "#find-sort")
                     try expectList(["<b>z", "=eve", "k1"], of: "The first 50", in: browser)
                     try browser.type("k1\n", into: "#find-prefix")
                     try browser.reload()

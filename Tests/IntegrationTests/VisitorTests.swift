@@ -102,7 +102,7 @@ extension SystemTests {
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
                     try browser.wait(for: "only POST at proxies", in: "#rules")
                     try browser.type("192.0.2.2\n", into: "#follow-key")
-                    try browser.wait(for: "Check its spelling", in: "#followed-hint")
+                    try browser.wait(for: "Did you mean:192.0.2.1", in: "#followed-hint")
                     #expect(try passed(node, "192.0.2.2") == 1)
                     try browser.wait(for: "Blocked until", in: "#followed-alarm")
                     try browser.edit("Block: Unblock")

@@ -48,7 +48,9 @@ import Testing
             try await twice("acquire", #"{"permits":[\#(call(1)),{"rule":"api","key":"k"}]}"#, other: call(1), id: "f")
             try await twice("acquire", call(4), other: call(1), id: String(repeating: "g", count: 255))
             let look: Answer = try await bench.acquire(call(0, #","details":true"#))
-            #expect(look.body.contains(#""limits":[{"kind":"quota""#) && look.body.contains(#""used":10,"usedPercent":100}]"#), "\(look)")
+            #expect(
+                look.body.contains(#""limits":[{"kind":"quota""#)
+                    && look.body.contains(#""used":10,"usedPercent":100}]"#), "\(look)")
         }
     }
 

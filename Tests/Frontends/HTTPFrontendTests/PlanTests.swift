@@ -148,7 +148,9 @@ import Testing
             blocked.contains(
                 #"RateLimit: "sold";r=0;t=3600;a=0;w=3600, "sold/month";r=0;t=3600;a=0;w=3600, "#
                     + #""sold/900s";r=0;t=3600;a=0;w=3600"#))
-        #expect(blocked.contains("Retry-After: 3600") && blocked.last?.hasSuffix(#","blocked":true,"refusedBy":"block"}"#) == true)
+        #expect(
+            blocked.contains("Retry-After: 3600")
+                && blocked.last?.hasSuffix(#","blocked":true,"refusedBy":"block"}"#) == true)
         let never: [String] = try lines(
             Decision(outcome: .limited, limit: 100, remaining: 100), .init(plan: "free", limits: limits(used: (0, 0))))
         #expect(never[0].contains("422") && never.last?.contains("the 100 tokens that the plan 'free' gets") == true)

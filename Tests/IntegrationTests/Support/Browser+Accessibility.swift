@@ -13,8 +13,10 @@ extension Browser {
             _ = try picture(width: width, height: nil, isDark: isDark)
             let scrollWidth: Int? = try run("return document.documentElement.scrollWidth") as? Int
             #expect(scrollWidth == width, sourceLocation: sourceLocation)
+            // This axe-core takes every link such as `#list` for a skip link, but ours choose a view.
             let found: Any = try runAndWait(
-                "axe.run().then(r => arguments[0](r.violations.map(v => v.id + ': ' + v.nodes[0].html)))")
+                "axe.run({rules: {'skip-link': {enabled: false}}})"
+                    + ".then(r => arguments[0](r.violations.map(v => v.id + ': ' + v.nodes[0].html)))")
             #expect(found as? [String] == [], sourceLocation: sourceLocation)
         }
     }
