@@ -167,6 +167,8 @@ extension Model {
         package var percent: Int
         /// False if it came due without a call, and its window or its plan had ended by the next call.
         var isCertain: Bool = true
+        /// Whether a change of the rule has made it due, and the key has had no counted call or change since.
+        var isOptional: Bool = false
 
         package init(key: String, per: String, end: Double, percent: Int) {
             (self.key, self.per, self.end, self.percent) = (key, per, end, percent)

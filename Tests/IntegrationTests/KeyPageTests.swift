@@ -85,7 +85,8 @@ extension SystemTests {
                     try browser.submit(expecting: "it gets the plan starter")
                     try browser.wait(for: "pro\nuntil Jul 15, 2027, 00:00 UTC, then the plan starter", in: "#terms")
 
-                    try browser.edit("Plan: Change", ["ends": "Never"])
+                    try browser.edit("Plan: Change")
+                    try browser.wait(for: "This cancels the planned end on Jul 15", in: "#editor-fields")
                     try browser.submit(expecting: "The plan pro is stored")
                     #expect(try desk.state(of: "ann")["until"] == nil)
 

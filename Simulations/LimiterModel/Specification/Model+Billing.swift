@@ -43,14 +43,18 @@ extension Model {
 
     /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
     /// of each share above the last one that the key has spent. Reserved tokens are not spent yet.
-    mutating func review(_ name: Name, nextCall: Double = 0) {
+    ///
+    /// A notice that a change of the rule has made due is optional until the key's next review.
+    mutating func review(_ name: Name, nextCall: Double = 0, isOptional: Bool = false) {
         guard let rule = rules[name.rule] else { return }
         let asked: String? = self[name].askedPlan ?? rule.plan(ofAddress: name.key)
         let limits: Limits = rule.limits(
             of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(asked), terms: self[name].terms)
         for (period, tokens) in limits.periods where !period.slides {
             let (per, window): (Period.Counter, Window) = (period.counter, window(of: name, period, tokens: tokens))
-            if self[name].windows[per] == window { self[name].windows[per]!.plan = rule.known(self[name].storedPlan) }
+            if !isOptional, self[name].windows[per] == window {
+                self[name].windows[per]!.plan = rule.known(self[name].storedPlan)
+            }
             guard let limit = tokens.map(window.limit), limit > 0 else { continue }
             let spent: Int = held(of: name, in: window, period).reduce(window.used) {
                 $0 - ($1.key > 0 ? $1.value.permit.cost : 0)
@@ -58,9 +62,13 @@ extension Model {
             let told: Int = self[name].told[per].map { $0.end == window.end ? $0.percent : 0 } ?? 0
             for percent in rule.notifyAt where percent > told && 100 * spent >= percent * limit {
                 var notice = Notice(key: name.key, per: per.text, end: window.end, percent: percent)
-                notice.isCertain = min(window.end, self[name].planEnd?.until ?? .infinity) > nextCall
-                self[name].notices.append(notice)
-                self[name].told[per] = notice
+                notice.isCertain = !isOptional && min(window.end, self[name].planEnd?.until ?? .infinity) > nextCall
+                notice.isOptional = isOptional
+                let same: Int? = self[name].notices.firstIndex {
+                    $0.isOptional && ($0.per, $0.end, $0.percent) == (notice.per, notice.end, percent)
+                }
+                if let same { self[name].notices[same] = notice } else { self[name].notices.append(notice) }
+                if !isOptional { self[name].told[per] = notice }
             }
         }
     }

@@ -136,7 +136,6 @@ extension Model {
         for waits in enforced where waits.block == 0 && waits.longest > 0 {
             guard let time = waits.rule.blockFor else { continue }
             (self[waits.name].blockedUntil, answer.retryAfter) = (now + time, max(answer.retryAfter, time))
-            self[waits.name].askedPlan = .some(waits.limits.askedPlan)
         }
         answer.blocked = permits.map { self[$0.name].blockedUntil > now }
         // It speaks of the permit with the longest wait. A quota comes before a rate: slowing down would not help.

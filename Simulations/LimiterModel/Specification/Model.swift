@@ -14,8 +14,8 @@ package struct Model {
     struct Key: Equatable {
         var storedPlan: String?
         var planEnd: PlanEnd?
-        /// The plan that its last counted or blocking call has named, or had by its address. Notices go by it, unless a
-        /// plan is stored. Nil before the first such call.
+        /// The plan that its last counted call has named, or had by its address. Notices go by it, unless a plan is
+        /// stored. Nil before the first such call.
         var askedPlan: String??
         var terms = Terms()
         var credits: Int = 0
@@ -68,6 +68,7 @@ package struct Model {
             rules[rule.name] = rule
             for name in keys.keys where name.rule == rule.name {
                 putRateInForce(of: name, plan: keys[name]!.bucket.plan)
+                review(name, isOptional: true)
             }
             return Answer(.ok)
         case .delete(let name): return Answer(rules.removeValue(forKey: name) == nil ? .invalid : .ok)

@@ -84,7 +84,10 @@ extension AccountTable {
             }
             forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
         case .plan(let name): setPlan(name, of: customer)
-        case .until(let time, let then): planEnd(time, then: then, of: customer, by: limits)
+        case .until(let time, let then):
+            planEnd(time, then: then, of: customer, by: limits)
+            // The key's time zone may change later, so the history has the time that a date has meant.
+            if case .date? = time { done.action = .until(.at(planEnds.time(of: account)), then: then) }
         case .block(let time):
             store(time.map { Block(until: clock.time + $0, limit: LimitNumber(.rule(rule, plan: .none))) }, as: account)
         case .grant(let tokens):

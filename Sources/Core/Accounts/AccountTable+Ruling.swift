@@ -238,7 +238,10 @@ extension AccountTable {
             request.want, max(0, room - max(0, ruling.answer.counted)) / AccountTable.lendingDivisor)
         guard let rate = ruling.rate else { return ofQuotas }
         guard rates.hasRoomForPledges else { return 0 }
-        return min(ofQuotas, rate.lendable(to: request.terms!, after: ruling.answer.admitted), Quota.maximumTokens)
+        let callsWait: Bool =
+            request.terms!.maximumWait > 0 || request.limits.rule.flatMap { policies[$0] }?.delaysCalls == true
+        let ofRate: Int64 = rate.lendable(to: request.terms!, after: ruling.answer.admitted, callsWait: callsWait)
+        return min(ofQuotas, ofRate, Quota.maximumTokens)
     }
 
     /// Whether a refusal blocks its key. One for tokens that may come back does not, nor one that can never pass.

@@ -246,8 +246,10 @@ package struct AccountTable: ~Copyable {
                 OpenLoans.Loan(time: clock.time, tokens: ruling.answer.counted, until: clock.time + request.wait),
                 to: request.account, at: clock.time)
         }
-        guard let block = ruling.block, let customer else { return }
+        guard let block = ruling.block, var customer else { return }
         store(block, as: request.account)
+        // Exports and notices go by the plan of the last request that has counted.
+        if knowsRates { customer.plan = nil }
         name(customer)
     }
 

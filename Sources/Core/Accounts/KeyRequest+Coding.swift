@@ -67,6 +67,7 @@ extension ByteWriter {
                 case .after(let length)?: (15, length)
                 case .at(let time)?: (16, time)
                 case .windowEnd?: (17, nil)
+                case .date(let date)?: (21, date)
                 }
             write(kind)
             if let number { write(varying: number) }
@@ -169,6 +170,7 @@ extension ByteReader {
         case 18: return KeyRequest.Item(key: key, action: .newWindow)
         case 19: return KeyRequest.Item(key: key, action: .refund(try readVarying()))
         case 20: return KeyRequest.Item(key: key, action: .erase)
+        case 21: return KeyRequest.Item(key: key, action: try .until(.date(readVarying()), then: readName()))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }

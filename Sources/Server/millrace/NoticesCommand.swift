@@ -43,7 +43,9 @@ struct NoticesCommand: AsyncParsableCommand {
                 count += list.notices.count
                 list = try await read(after: list.next, waitMs: follow ? Self.waitMs : 0, with: client)
             }
-            if count == 0, !json { warn("there are no such notices: a rule makes them if it has 'notifyAt'") }
+            if count == 0, after == nil, !json {
+                warn("there are no such notices: a rule makes them if it has 'notifyAt'")
+            }
         }
     }
 

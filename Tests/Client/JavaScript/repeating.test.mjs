@@ -64,6 +64,13 @@ test("every change has an id of its own", async (t) => {
   assert.equal(new Set(node.calls.map((call) => call.id).filter(Boolean)).size, 6);
 });
 
+test("a cost that can never pass names its permit", async (t) => {
+  const never = problem(422, "cost-above-burst");
+  const node = await mockNode(t, () => ({ ...never, body: { ...never.body, rule: "api", permit: 0 } }));
+  const refusal = await new Client(node.address, patient).acquireAll([{ rule: "api", key: "ann" }]);
+  assert.deepEqual([refusal.allowed, refusal.rule, refusal.permit], [false, "api", 0]);
+});
+
 test("a refusal and a wrong call are not repeated", async (t) => {
   const node = await mockNode(t, inTurn(refused, problem(422, "cost-above-burst"), problem(404, "unknown-rule")));
   const client = new Client(node.address, patient);

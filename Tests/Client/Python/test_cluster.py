@@ -44,6 +44,9 @@ def test_a_cost_that_can_never_pass_is_a_refusal_without_a_time(limiter, key):
         limiter.charge("three", key, 500),
     ):
         assert (decision.allowed, decision.retry_after, bool(decision.detail)) == (False, None, True)
+    for call in (limiter.acquire_all, lambda permits: limiter.reserve_all(permits).decision):
+        never = call([Permit("api", key, 1), Permit("three", key, 4)])
+        assert (never.rule, never.permit) == ("three", 1)
     limiter.grant("api", key, 500, lasting=True)
     assert limiter.acquire("api", key, 500)
 

@@ -16,6 +16,18 @@ struct LoggedRateTests {
         #expect(log.takeAll() == 100)
     }
 
+    @Test func aLoanDelaysATurnByAtMostASecond() {
+        #expect(log.take(1, want: 20, within: hour).lent == 10)
+        #expect(log.take(90, within: hour).rate!.dueIn <= second)
+    }
+
+    @Test func eachPermitOfOneKeyGetsItsOwnRestBack() {
+        log.call([log.permit(10), log.permit(50)], reserving: 7)
+        log.wait(2 * second)
+        log.apply([.end(reservation: 7, actual: .each([10, 20]))])
+        #expect((9...10).contains(log.used()))
+    }
+
     @Test func whatOneLimitRefusesCountsInNoOther() {
         let log = RateLog(rule(rate(), quota(150)))
         #expect(log.takeAll() == 100)

@@ -23,6 +23,14 @@ struct NoticeTests {
         #expect(log.shares == [80, 100, 80, 100])
     }
 
+    @Test func aRefusalUnderASmallerPlanCausesNone() {
+        let log = RateLog(rule(rate(), quota(100), plans: shopPlans, blockFor: second).keeping(notifyAt: [80]))
+        log.take(30)
+        #expect(log.take(1, plan: "trial").blockedUntil > 0)
+        log.wait(2 * second)
+        #expect(log.take(1).admitted == 1 && log.shares == [])
+    }
+
     @Test func aCallThatFollowsAPrecedentIsTold() {
         log.ask(log.permit(1, key: "first"))
         let follows: Bool = log.ledger.table.followPrecedent(for: log.permit(80), at: log.ledger.table.clock) != nil

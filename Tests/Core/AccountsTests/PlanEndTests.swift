@@ -25,6 +25,16 @@ struct PlanEndTests {
         #expect(log.takeAll() == 20 && log.rows().map(\.plan) == ["pro", "trial"])
     }
 
+    @Test(arguments: [-5, 0, 9] as [Int64])
+    func aDateBeginsInTheKeysTimeZone(hours: Int64) throws {
+        let zone = try TimeZoneRules(name: "Test/Zone", offset: Int32(hours * 3_600), changes: [])
+        log.edit(.plan("pro"), .timeZone(zone), .until(.date(date(1, 2)), then: "trial"))
+        log.take(500)
+        #expect(log.state?.planEnd?.until == date(1, 2) - hours * hour)
+        log.wait(until: date(2, 2))
+        #expect(log.rows().map(\.plan) == ["pro"])
+    }
+
     @Test func theRowOfASilentKeyHasThePlanOfItsEnd() {
         log.edit(.plan("trial"), .until(.at(date(15, 1)), then: "pro"))
         log.take(5)

@@ -60,7 +60,7 @@ import Testing
                     "PUT", "", #"{"then":"free","until":"1h","plan":"trial"}"#,
                     [.plan("trial"), .until(.after(Self.hour), then: "free")]
                 ),
-                ("PUT", "", #"{"until":"2027-01-01","then":null}"#, [.until(.at(Self.newYear), then: nil)]),
+                ("PUT", "", #"{"until":"2027-01-01","then":null}"#, [.until(.date(Self.newYear), then: nil)]),
                 ("PUT", "", #"{"until":null,"newWindow":false}"#, [.until(nil, then: nil)]),
                 (
                     "PUT", "", #"{"used":1,"until":"windowEnd","newWindow":true,"startDay":20}"#,

@@ -34,7 +34,9 @@ const isReplayed = (answer) => answer.headers.get("Idempotent-Replayed") === "tr
 export function decisionOf(answer) {
   if (REFUSALS.includes(answer.problem ?? "")) {
     const numbers = { limit: 0, remaining: 0, retryAfterMs: null, resetAfterMs: 0 };
-    return { allowed: false, ...numbers, detail: answer.body.detail, replayed: false, headers: {} };
+    const { detail, rule, permit } = answer.body;
+    const cause = permit === undefined ? {} : { rule, permit };
+    return { allowed: false, ...numbers, ...cause, detail, replayed: false, headers: {} };
   }
   const { id: _, ...decision } = bodyOf(answer);
   const fields = FIELDS.map((name) => [name, answer.headers.get(name)]).filter(([, value]) => value !== null);

@@ -165,7 +165,8 @@ class Notice:
 def decision_of(answer: Answer) -> Decision:
     # A customer who asks for more than the plan has is refused like any other. That is not the program's mistake.
     if answer.problem in _REFUSALS_WITHOUT_A_TIME:
-        return Decision(allowed=False, retry_after=None, detail=answer.body.get("detail"))
+        detail, rule, permit = (answer.body.get(name) for name in ("detail", "rule", "permit"))
+        return Decision(allowed=False, retry_after=None, detail=detail, rule=rule, permit=permit)
     headers = {name: answer.headers[name.lower()] for name in _LIMIT_FIELDS if name.lower() in answer.headers}
     return _decision_in(answer.checked(), _is_replayed(answer), headers)
 

@@ -40,7 +40,7 @@ def checked_count(name: str, count: Any, *, may_be_negative: bool = False) -> in
 
 
 def time_text(name: str, time: str | date | None) -> str | None:
-    """A date stands for its midnight in UTC. The node checks a text."""
+    """The node checks a text, and decides when a date begins."""
     if time is None or isinstance(time, str):
         return time
     if not isinstance(time, date) or (isinstance(time, datetime) and time.utcoffset() is None):

@@ -55,8 +55,9 @@ extension AccountTable {
     /// for each actual cost, since an entry has room for one result.
     mutating func end(reservation id: UInt64, actual: ActualCosts, as call: CallID) -> AccountOutcome {
         let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
-        let part: Reserved.Part? = reservations[id]?.parts.first
-        for scope in part.map({ [own[0], $0.account] }) ?? [own[0]] {
+        let all: [Reserved.Part] = reservations[id]?.parts ?? []
+        let parts: [Reserved.Part] = knowsRates ? all : Array(all.prefix(1))
+        for scope in [own[0]] + parts.map(\.account) {
             guard let known = recall(call, in: scope, at: clock) else { continue }
             guard known.refusal == .replayed else { return .answer(known) }
             let others: [UInt64] = own.dropFirst().map { recall(call, in: $0, at: clock)?.firstResult ?? 0 }
@@ -65,9 +66,9 @@ extension AccountTable {
         let outcome: AccountOutcome = end(reservation: id, actual: actual)
         guard case .ended(let ended?) = outcome else { return outcome }
         for (scope, result) in zip(own, ended.results) {
-            remember(call, in: scope, rule: part?.rule, result: result.firstResult)
+            remember(call, in: scope, rule: parts.first?.rule, result: result.firstResult)
         }
-        if let part { remember(call, in: part.account, rule: part.rule, result: ended.results[0].firstResult) }
+        for part in parts { remember(call, in: part.account, rule: part.rule, result: ended.results[0].firstResult) }
         return outcome
     }
 

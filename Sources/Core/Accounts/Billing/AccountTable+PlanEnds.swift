@@ -40,6 +40,10 @@ extension AccountTable {
         case nil: return planEnds.set(nil, of: customer.account)
         case .after(let length)?: (entry.end.until, entry.isDuration) = (clock.time + length, true)
         case .at(let time)?: entry.end.until = time
+        case .date(let date)?:
+            guard case .rule(_, let plan) = limits, let policy = policies[customer.rule] else { return }
+            let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]
+            entry.end.until = policy.zone(of: tier, books.terms(of: customer.account)).beginning(ofDate: date)
         case .windowEnd?:
             let quotas: [CounterTerms] = allCounters(of: customer.account, by: limits).filter(\.hasWindows)
             // A request is refused if its key would have none.
@@ -68,5 +72,14 @@ extension AccountTable {
         setPlan(entry.end.then, of: customer)
         updateBooks(of: customer)
         giveNotices(to: account)
+    }
+}
+
+extension AccountPolicy {
+    /// A key's time zone: its own, or else that of its longest quota with a calendar, or else UTC.
+    func zone(of tier: Tier, _ own: KeyTerms?) -> TimeZoneRules {
+        let calendars: [Period] = quotas(of: tier, own ?? KeyTerms()).map(\.period).filter { $0.unit != nil }
+        guard case .calendar(_, let zone, _)? = calendars.longestWithWindows else { return own?.timeZone ?? .utc }
+        return own?.timeZone ?? zone
     }
 }

@@ -7,7 +7,7 @@ extension AccountTable {
     /// would leave.
     func refusal(ofTermsIn request: KeyRequest, rule: UInt64, _ policy: AccountPolicy) -> String? {
         var drafts: [BucketID: (plan: PlanID?, terms: KeyTerms)] = [:]
-        var zones: Set<String> = []
+        var zones: [String: TimeZoneRules] = [:]
         let known: String =
             policy.periods.isEmpty
             ? "it has no quota" : "it counts by \(policy.periods.map(\.name).joined(separator: ", "))"
@@ -18,11 +18,12 @@ extension AccountTable {
             let id: BucketID = account(of: item.key.span.bytes, rule: rule)
             var (plan, terms) = drafts[id] ?? (storedPlan(of: id), books.terms(of: id) ?? KeyTerms())
             var shownKey: String { String(decoding: item.key.prefix(80), as: UTF8.self) }
-            var windowCount: Int {
-                let tier: Int? =
+            var tier: AccountPolicy.Tier {
+                let place: Int? =
                     plan.flatMap(policy.index) ?? policy.index(of: self.plan(of: item, in: request, policy))
-                return policy.quotas(of: policy.tiers[tier ?? 0], terms).count { !$0.period.isSliding }
+                return policy.tiers[place ?? 0]
             }
+            var windowCount: Int { policy.quotas(of: tier, terms).count { !$0.period.isSliding } }
             switch item.action {
             case .plan(let name): plan = name.map(PlanID.init(name:))
             case .credit where policy.periods.allSatisfy(\.isSliding),
@@ -33,7 +34,7 @@ extension AccountTable {
             case .startDay(.some) where policy.period(like: .calendar(.month)) == nil: return lacking("per month")
             case .timeZone(.some) where policy.periods.allSatisfy { $0.unit == nil }:
                 return lacking("that follows the calendar")
-            case .timeZone(let zone?) where books.zones[zone.name] == nil: zones.insert(zone.name)
+            case .timeZone(let zone?) where books.zones[zone.name] == nil: zones[zone.name] = zone
             case .quotas(let quotas):
                 if let odd = quotas.first(where: { policy.period(like: $0.period) == nil }) {
                     return lacking("per \(odd.period.name)")
@@ -48,6 +49,11 @@ extension AccountTable {
             case .newWindow where policy.periods.allSatisfy(\.isSliding): return lacking("with windows to begin")
             case .refund where policy.periods.allSatisfy(\.isSliding): return lacking("with windows to refund to")
             case .until(.at(let time)?, _) where time <= clock.time: return KeyRequest.endInThePast
+            case .until(.date(let date)?, _):
+                // A draft's zone lacks its offsets.
+                let named: TimeZoneRules? = terms.timeZone.flatMap { zones[$0.name] ?? books.zones[$0.name] }
+                let zone: TimeZoneRules = named ?? policy.zone(of: tier, terms)
+                if zone.beginning(ofDate: date) <= clock.time { return KeyRequest.endInThePast }
             case .until(.windowEnd?, _) where windowCount == 0:
                 return
                     "key '\(shownKey)' has no quota with windows: give 'until' a duration or a time"

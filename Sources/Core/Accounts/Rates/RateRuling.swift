@@ -26,6 +26,8 @@ struct RateRuling: Sendable {
 
     /// A loan is at most what is left divided by this, so that other holders do not go short.
     private static let lendingDivisor: Int64 = 4
+    /// A turn comes after all lent tokens, spent or not. So where calls wait, a loan refills in at most this time.
+    private static let longestLoanBeforeTurns: Int64 = 1_000_000_000
 
     /// Opens a key's bucket under a rate. `full` is its cell if it has used nothing.
     init(_ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at clock: RefillClock) {
@@ -71,12 +73,13 @@ struct RateRuling: Sendable {
     }
 
     /// How many tokens the key can lend after so many requests have passed.
-    func lendable(to call: CallTerms, after admitted: UInt32) -> Int64 {
+    func lendable(to call: CallTerms, after admitted: UInt32, callsWait: Bool) -> Int64 {
         guard !bucket.hasTurns, bucket.pledges.loans.count < Pledges.maximumLoans else { return 0 }
         let room: Int64 = standing.terms.room(for: .normal)
         let closed: Int64 = bucket.pledges.shares.closed(to: call.borrower, room: room)
         let left: Int64 = room - closed - standing.usage - Int64(admitted) * time
-        return standing.terms.tokens(in: left / RateRuling.lendingDivisor)
+        let longest: Int64 = callsWait ? RateRuling.longestLoanBeforeTurns : .max
+        return standing.terms.tokens(in: min(left / RateRuling.lendingDivisor, longest))
     }
 
     /// Makes the changes that follow from the answer. `keepsPlaces` says whether there is memory for pledges.

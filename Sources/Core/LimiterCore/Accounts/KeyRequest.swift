@@ -146,8 +146,10 @@ public struct KeyRequest: Hashable, Sendable {
             case .until(_, let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
             case .until(.after(let time)?, _) where !Period.lengths.contains(time):
                 return "a plan must last from 1 ms to 36 years"
-            case .until(.at(let time)?, _) where time < 0: return KeyRequest.endInThePast
-            case .until(.at(let time)?, _) where time > Period.latestTime:
+            case .until(.at(let time)?, _) where time < 0, .until(.date(let time)?, _) where time < 0:
+                return KeyRequest.endInThePast
+            case .until(.at(let time)?, _) where time > Period.latestTime,
+                .until(.date(let time)?, _) where time > Period.latestTime:
                 return "a plan must end before the year 2116: omit 'until' if it is to last"
             case .credit(let tokens) where (-Quota.maximumTokens..<0).contains(tokens): continue
             case .block(let time?) where !Rule.blockTimes.contains(time):

@@ -6,6 +6,8 @@ public struct PlanEnd: Hashable, Sendable {
         case after(Int64)
         /// In nanoseconds since 1970. It must be in the future.
         case at(Int64)
+        /// When a date begins in the key's time zone. The number is the time at which that date begins in UTC.
+        case date(Int64)
         /// When the current window of the key's longest quota ends.
         case windowEnd
     }

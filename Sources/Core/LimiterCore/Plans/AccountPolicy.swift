@@ -31,6 +31,8 @@ package final class AccountPolicy: Sendable {
     package let spans: [Int64]
     /// Whether any key can have a rate.
     package let hasRates: Bool
+    /// Whether calls over the rate wait for a turn without asking for that.
+    package let delaysCalls: Bool
     /// Whether no call may move it to the log.
     package let staysWithOwners: Bool
     private let reserveForCritical: Int
@@ -54,6 +56,7 @@ package final class AccountPolicy: Sendable {
         }
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
+        delaysCalls = rule.onLimit != .reject
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }

@@ -51,6 +51,12 @@ public struct TimeZoneRules: Hashable, Sendable {
     /// The offset in force at a time, in seconds.
     func offset(at time: Int64) -> Int64 { if case .utc = storage { 0 } else { offset(after: changesUp(to: time)) } }
 
+    /// When the date begins here that begins in UTC at `date`. Both are in nanoseconds since 1970.
+    package func beginning(ofDate date: Int64) -> Int64 {
+        let (second, local): (Int64, Int64) = (1_000_000_000, date / 1_000_000_000)
+        return firstTime(from: local - 86_400, showing: local) * second
+    }
+
     /// The first time from `time` on at which local clocks show `local` or later. They may skip `local` itself.
     func firstTime(from time: Int64, showing local: Int64) -> Int64 {
         guard case .other(_, _, let changes) = storage else { return max(time, local) }

@@ -1,6 +1,7 @@
 import HTTPTypes
 import HummingbirdCore
 import MillraceLimiterCore
+import MillraceRuleFiles
 
 /// A call whose rules and keys have been found. It names either one key, or a list of permits.
 struct ResolvedCall {
@@ -29,6 +30,8 @@ struct ResolvedCall {
     func problem(_ problem: Problem, ofPermit place: Int) -> Problem {
         guard isList, problem.status.kind == .clientError, problem != .reusedKey else { return problem }
         var named: Problem = problem
+        // A permit that cannot be resolved has no part.
+        if place < parts.count { named.members.append(("rule", RuleFile.quoted(parts[place].answer.rule))) }
         named.members.append(("permit", String(place)))
         return named
     }

@@ -66,7 +66,7 @@ package enum TermsText {
     /// When a plan ends: `14d`, a date or a time, or `windowEnd`.
     package static func planEnd(_ text: String) throws(Fault) -> PlanEnd.Time {
         if text.lowercased() == "windowend" { return .windowEnd }
-        if let time = TimeText.parse(text) { return .at(time) }
+        if let time = TimeText.parse(text) { return text.contains(":") ? .at(time) : .date(time) }
         if let length = DurationText.parse(clamping: text) { return .after(length) }
         throw fault(text, "a duration such as 14d, windowEnd, \(TimeText.shape)")
     }
@@ -75,6 +75,7 @@ package enum TermsText {
         switch end {
         case .after(let length): DurationText.render(length)
         case .at(let time): TimeText.render(time)
+        case .date(let date): String(TimeText.render(date).prefix { $0 != "T" })
         case .windowEnd: "windowEnd"
         }
     }

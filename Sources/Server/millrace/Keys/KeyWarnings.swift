@@ -20,6 +20,7 @@ struct KeyWarnings {
             case .grant: lines += ofAnyGrant
             case .credit: lines += ofAnyGrant + (hasWindows ? [] : [Self.idleCredits])
             case .setCredits(1...) where !hasWindows: lines.append(Self.idleCredits)
+            case .newWindow: lines += ofShortMonth
             default: continue
             }
         }
@@ -30,6 +31,17 @@ struct KeyWarnings {
                     + "'millrace key reset', or 'millrace key grant' for a quota")
         }
         return lines
+    }
+
+    /// A billing day that was taken from another time zone makes a month of a few hours.
+    private var ofShortMonth: [String] {
+        guard let month = after.limits.first(where: { $0.per == "month" }), month.resetAfterMs < 2 * 86_400_000,
+            let end = month.resetsAt
+        else { return [] }
+        return [
+            "the new month has a whole quota, but ends already at \(end): for a whole month, --start-day must be "
+                + "today in the key's time zone"
+        ]
     }
 
     private var ofAnyGrant: [String] {

@@ -8,7 +8,7 @@ function downgradeQuestion(after, status, rule, when) {
   if (!isLower(after, before)) return undefined;
   const spent = !when && quotasOf(status).find(({per, used}) => after.quota.some(
     quota => quota.per === per && quota.tokens <= used));
-  return {confirm: 'Downgrade', lines: ['This is a downgrade.', `So far: ${inWords(before)}.`,
+  return {confirm: 'Downgrade', lines: ['This is a downgrade.', `${when ? 'Before' : 'So far'}: ${inWords(before)}.`,
     `${when ?? 'From now on'}: ${inWords(after)}.`, spent && `It has used ${exact(spent.used)} already, so it will be `
       + `refused until the window ends${status.credits ? ', once its credits are spent' : ''}.`]};
 }
@@ -32,8 +32,9 @@ function planEditor(status, rule) {
       {name: 'begins', label: 'Begins', note: begins => beginnings[begins], options: [['Now', 'now'],
         hasWindows(rule) && ['Now, with a new window', 'newWindow'],
         beginnings.windowEnd && ['When the window ends', 'windowEnd']]},
-      {name: 'ends', label: 'Ends', when: isNow, value: status.until ? 'planned' : 'never',
-        note: ends => ends === 'planned' ? dayAndClock(status.until, zone) : '',
+      {name: 'ends', label: 'Ends', when: isNow, value: 'never',
+        note: ends => ends === 'planned' ? dayAndClock(status.until, zone)
+          : ends === 'never' && status.until ? `This cancels the planned end on ${dayAndClock(status.until, zone)}.` : '',
         options: [['Never', 'never'], status.until && ['As planned', 'planned'], ['After some days', 'days'],
           ['On a date', 'date'], hasWindows(rule) && ['When the window ends', 'windowEnd']]},
       {name: 'days', label: 'Days', value: '14', isNumber: true, isRequired: true,
@@ -65,9 +66,10 @@ function planChange({plan, begins, ends, days, date, next}, status, rule) {
     if (calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
     done += ' A new window has begun' + (body.startDay ? `, and its billing day is ${body.startDay}.` : '.');
   }
-  const ask = (name, when) => downgradeQuestion(limitsUnder(rule, name, status.quota),
-    body.newWindow ? {...status, limits: []} : status, rule, when);
-  return {body, done, isOnce: body.newWindow, question: ask(plan) ?? (body.until && ask(next, 'When the plan ends'))};
+  const ask = (name, from, when) => downgradeQuestion(limitsUnder(rule, name, status.quota), from, rule, when);
+  const question = ask(plan, body.newWindow ? {...status, limits: []} : status)
+    ?? (body.until && ask(next, {...status, plan}, 'When the plan ends'));
+  return {body, done, isOnce: body.newWindow, question};
 }
 
 function quotaEditor(status, rule) {
