@@ -57,8 +57,9 @@ extension AllowanceStore {
         case .refused(let view, let spent, let isOverRate):
             // The limit and what remains say all about a bounded counter, unless it is above its limit.
             let isPlain: Bool =
-                account.windowOptions.contains(.isBounded) && !account.listsLimits
-                && view.answer.windows.allSatisfy { $0.used <= $0.limit - spent }
+                !account.explainsRefusals
+                || account.windowOptions.contains(.isBounded) && !account.listsLimits
+                    && view.answer.windows.allSatisfy { $0.used <= $0.limit - spent }
             decision = view.refusal(
                 of: cost, .take, as: account, isOverRate: isOverRate, after: spent, listsLimits: !isPlain, now: now)
             // The rate may need a longer wait.
@@ -70,7 +71,8 @@ extension AllowanceStore {
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
                 let decided = knownRefusal(of: cost, by: rate, drift: drift, now: now)
             else { return nil }
-            decision = view.decision(after: spent, tokens: 0, rate: decided, now: now)
+            decision = view.decision(
+                after: spent, tokens: 0, rate: decided, listsLimits: account.explainsRefusals, now: now)
         case .taken, .unknown: return nil
         }
         withTable(for: account.id) { table in

@@ -26,6 +26,8 @@ public struct RequestedBucket: Sendable {
     public var ruleIndex: Int32 = -1
     /// Whether the caller supplied the limit for a key of a rule, in place of the rule's own.
     package internal(set) var replacesRule: Bool = false
+    /// Whether a refusal from an allowance must have its ``Decision/account``, which says what has refused.
+    package var explainsRefusals: Bool = true
     /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the key belongs to no
     /// rule.
     package internal(set) var ruleHash: UInt64 = 0
