@@ -16,10 +16,10 @@ extension AccountTable {
         let before: [SavedKey] = permits.map { save(keyOf: $0) }
         // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
         var tried: [Ruling] = []
-        for permit in permits {
+        for (i, permit) in permits.enumerated() {
             let ruling: Ruling = ruling(on: permit, at: clock, drift: drift)
             if ruling.movesRule { move(for: permit, reserves: reserved != nil, at: index) }
-            store(ruling, about: permit, reservation: reserved?.id)
+            store(ruling, about: permit, reservation: reserved?.place(ofPart: i))
             tried.append(ruling)
         }
         var answers: [AccountAnswer] = tried.map(\.answer)

@@ -38,9 +38,8 @@ extension AccountTable {
         guard actual.fits(permits: parts.count) else { return .notEnded(.wrongLength(permits: parts.count)) }
         _ = reservations.take(id)
         if knowsRates { pastReservations.add(id, .settled) }
-        // Permits for one key have a place each, of which the first ones may have drained.
-        for (i, part) in parts.enumerated().reversed() where part.cost > 0 {
-            updateBucket(of: part.account) { $0.takeBack(max(0, part.cost - actual[i]), of: id) }
+        for (i, part) in parts.enumerated() where part.cost > 0 {
+            updateBucket(of: part.account) { $0.takeBack(max(0, part.cost - actual[i]), of: reserved.place(ofPart: i)) }
         }
         var results: [EndedReservation.Result] = EndedReservation.Result.all(
             holding: parts.map(\.cost), largest: reserved.cost, actual: actual)

@@ -58,6 +58,9 @@ public struct Reserved: Hashable, Sendable {
         (self.id, self.life, self.caller, self.cost, self.parts) = (id, life, caller, cost, parts)
     }
 
+    /// The id under which a key's rate keeps the tokens of one part. Several parts may be for the same key.
+    func place(ofPart index: Int) -> UInt64 { id ^ UInt64(index) << 56 }
+
     func entry(until deadline: Int64) -> ReservationTable<Reserved>.Entry {
         .init(
             self, keys: parts.map(\.account), rule: parts.first?.rule ?? 0, address: caller, deadline: deadline,

@@ -28,6 +28,13 @@ struct LoggedRateTests {
         #expect((9...10).contains(log.used()))
     }
 
+    @Test func aPermitWithoutARateReturnsNoOthersTokens() throws {
+        let log = RateLog(rule(rate(), plans: [try Plan(name: "staff", isUnlimited: true)]))
+        log.call([log.permit(20, plan: "staff"), log.permit(50), log.permit(20, plan: "staff")], reserving: 7)
+        log.apply([.end(reservation: 7, actual: .each([0, 50, 0]))])
+        #expect((49...50).contains(log.used()))
+    }
+
     @Test func whatOneLimitRefusesCountsInNoOther() {
         let log = RateLog(rule(rate(), quota(150)))
         #expect(log.takeAll() == 100)

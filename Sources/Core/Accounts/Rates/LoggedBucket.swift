@@ -139,7 +139,7 @@ struct LoggedBucket: Sendable {
 
     /// Frees up to `time` of a place. Tokens drain in the order in which they were taken, so later places end earlier.
     private mutating func free(_ time: Int64, of id: UInt64) {
-        guard let at = pledges.places.lastIndex(where: { $0.id == id }) else { return }
+        guard let at = pledges.places.firstIndex(where: { $0.id == id }) else { return }
         let back: Int64 = max(0, min(time, pledges.places.remove(at: at).end - now, used))
         cell.tat -= back
         for i in at..<pledges.places.count { pledges.places[i].end -= back }
