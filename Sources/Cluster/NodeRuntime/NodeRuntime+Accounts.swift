@@ -31,6 +31,8 @@ public struct AccountFigures: Equatable, Sendable {
     public var places: Int
     /// While ids go early because memory is short, the age of the oldest ones, in nanoseconds.
     public var idsKeptFor: Int64?
+    /// Whether calls with new ids find no room, or soon will.
+    public var areIdsNearlyFull: Bool
     /// While past windows go early because memory is short: the latest end of one that went, in nanoseconds since 1970.
     public var windowsMissingUntil: Int64?
     /// How many past windows have gone early in the cluster's life.
@@ -73,7 +75,9 @@ extension NodeRuntime {
         return AccountFigures(
             counters: counters, blocks: blocks, plans: plans, names: state.accounts.nameCount,
             ids: state.accounts.idCount, budget: accountBudget, places: -state.accounts.free(of: 0),
-            idsKeptFor: state.accounts.shortenedLifeOfIDs, windowsMissingUntil: state.accounts.windowsMissingUntil,
+            idsKeptFor: state.accounts.shortenedLifeOfIDs,
+            areIdsNearlyFull: state.accounts.isShortOfRoomForIDs(budget: accountBudget),
+            windowsMissingUntil: state.accounts.windowsMissingUntil,
             droppedWindows: state.accounts.droppedWindows, notices: state.accounts.noticeCount,
             refusedIds: accountBatcher.refusedIDs,
             refusedKeys: accountBatcher.refusedKeys,

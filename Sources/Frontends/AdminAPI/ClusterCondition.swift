@@ -151,6 +151,11 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                 "\(subject(full, "has", "have")) a nearly full disk, and a node that cannot write exits. Enlarge the "
                     + "volume, but delete nothing in the data folder.")
         }
+        if status.idsNearlyFull == true {
+            problems.append(
+                "The memory for idempotency keys is nearly full. When it is full, calls with new ones fail at all "
+                    + "nodes. Give the nodes more memory for keys.")
+        }
         if let minutes = status.idsKeptForMinutes {
             problems.append(
                 "Idempotency keys are forgotten after only \(minutes) minutes, so a later repeat counts again. "

@@ -59,6 +59,8 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var health: String
     /// How long idempotency keys last, while a lack of memory makes them go early; otherwise nil.
     public var idsKeptForMinutes: Int64?
+    /// True while calls with new idempotency keys find no room, or soon will.
+    public var idsNearlyFull: Bool?
     /// While a lack of memory makes kept windows go early: the latest end of one that went; otherwise nil.
     public var windowsMissingUntil: String?
     /// The health of the whole cluster. Nodes of version 0.1 do not say.

@@ -59,6 +59,7 @@ extension Node: NodeControl {
         status.leader = view.raft.leader.map { Int($0.rawValue) }
         status.term = view.raft.term
         status.idsKeptForMinutes = accounts.idsKeptFor.map { $0 / 60_000_000_000 }
+        status.idsNearlyFull = accounts.areIdsNearlyFull ? true : nil
         status.windowsMissingUntil = accounts.windowsMissingUntil.map(TimeText.render)
         var abstaining: [Int] = []
         for member in memberList(view, connected: Set(connected)).members {

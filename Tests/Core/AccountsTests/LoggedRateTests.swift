@@ -35,6 +35,13 @@ struct LoggedRateTests {
         #expect((49...50).contains(log.used()))
     }
 
+    @Test func tokensThatAreKeptForOthersDoNotRemainInARefusal() throws {
+        var rate: RateStanding = try #require(log.take(85).rate)
+        (rate.usage, rate.closed) = (85 * second / 10, 2 * second)
+        let bucket = RequestedBucket(id: .none, range: RangeID(0), terms: rate.terms)
+        #expect(rate.refusal(of: 1, .take, by: bucket, after: 0).remaining == 0)
+    }
+
     @Test func whatOneLimitRefusesCountsInNoOther() {
         let log = RateLog(rule(rate(), quota(150)))
         #expect(log.takeAll() == 100)

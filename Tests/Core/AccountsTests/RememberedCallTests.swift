@@ -27,6 +27,7 @@ struct RememberedCallTests {
         }
         let early = (ledger.table.hasRoomForID(budget: 42), ledger.table.makingRoomForIDs(budget: 42))
         #expect(early == (false, nil))
+        #expect([42, 100].map { ledger.table.isShortOfRoomForIDs(budget: $0) } == [true, false])
         ledger.wait(80 * second)
         _ = ledger.apply(.readClock)
         let operation = ledger.table.makingRoomForIDs(budget: 42)

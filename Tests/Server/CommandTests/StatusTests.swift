@@ -33,6 +33,12 @@ import Testing
         #expect(condition(status).state == .degraded && condition(status).problems[0].contains("only 7 minutes"))
     }
 
+    @Test func nearlyFullIdsNeedAttention() {
+        var status: ClusterStatus = status(of: 3)
+        status.idsNearlyFull = true
+        #expect(condition(status).state == .degraded && condition(status).problems[0].contains("is nearly full"))
+    }
+
     @Test func windowsThatGoEarlyNeedAttention() {
         var status: ClusterStatus = status(of: 3)
         status.windowsMissingUntil = "2027-02-01T00:00:00Z"

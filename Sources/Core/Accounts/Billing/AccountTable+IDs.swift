@@ -86,11 +86,14 @@ extension AccountTable {
         ids.count / AccountTable.idsPerPlace < budget / 2 && free(of: budget) > 0
     }
 
-    /// The operation that lets the oldest ids go, if new ones would soon find no room.
+    /// Whether new ids would soon find no room.
+    package func isShortOfRoomForIDs(budget: Int) -> Bool {
+        ids.count > 0 && (ids.count / AccountTable.idsPerPlace >= budget / 16 * 7 || free(of: budget) <= budget / 64)
+    }
+
+    /// The operation that lets the oldest ids go, if room is short.
     package func makingRoomForIDs(budget: Int) -> AccountOperation? {
-        guard ids.count / AccountTable.idsPerPlace >= budget / 16 * 7 || free(of: budget) <= budget / 64 else {
-            return nil
-        }
+        guard isShortOfRoomForIDs(budget: budget) else { return nil }
         return ids.higherFloor(at: clock).map { .forgetIDs(before: $0) }
     }
 }

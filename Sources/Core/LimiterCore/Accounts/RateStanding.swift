@@ -70,6 +70,8 @@ package struct RateStanding: Hashable, Sendable, BitwiseCopyable {
         let time: Int64? = purpose == .charge ? terms.time(ofCharge: total) : bucket.time(of: total)
         let room: Int64 = bucket.room + (purpose == .charge ? terms.maximumDebt : 0)
         decision.retryAfter = time.map { max(1, shortened(used + closed + $0 - room, by: lent + closed)) } ?? -1
+        // Tokens that are closed to this caller are not left for it.
+        if closed > 0 { decision.remaining = min(decision.remaining, max(0, total - 1)) }
         return decision
     }
 

@@ -207,7 +207,7 @@ struct Acquirer: Sendable {
         case .overloaded:
             .unavailable(
                 "too many requests are waiting at this node, or the memory for idempotency keys is full",
-                remedy: "try again later, or at another node")
+                remedy: "try again later, or at another node; GET /v1/cluster says if you must raise 'key-memory'")
         case .notUpgraded:
             .unavailable(
                 "some nodes run an older version, which cannot do this", remedy: "upgrade all nodes, or ask another way"
