@@ -82,7 +82,7 @@ struct Acquirer: Sendable {
         }
         guard request.permits.isEmpty else {
             return .permits(
-                try ResolvedCall(request) { permit throws(Problem) in
+                try ResolvedCall(request, in: bytes) { permit throws(Problem) in
                     try part(permit, priority: request.priority, in: bytes)
                 })
         }

@@ -48,7 +48,7 @@ struct Charger: Sendable {
                 "a charge has a rule, a key, a cost and a plan, or a list of permits",
                 remedy: "omit 'waitMs', 'ttlMs' and 'priority'")
         }
-        return try ResolvedCall(request) { permit throws(Problem) in
+        return try ResolvedCall(request, in: bytes) { permit throws(Problem) in
             // The cost may be above the burst: the bucket goes into debt.
             var look: AcquireBody = permit
             look.cost = 0

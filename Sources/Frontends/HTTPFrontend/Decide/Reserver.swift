@@ -38,7 +38,7 @@ struct Reserver: Sendable {
         guard (1...Call.maximumTTL).contains(ttl) else {
             throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(Call.maximumTTL) milliseconds")
         }
-        let resolved = try ResolvedCall(request) { permit throws(Problem) in
+        let resolved = try ResolvedCall(request, in: bytes) { permit throws(Problem) in
             guard permit.cost > 0 else {
                 throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
             }

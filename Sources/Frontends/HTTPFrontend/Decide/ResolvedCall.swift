@@ -17,10 +17,13 @@ struct ResolvedCall {
     let wantsDetails: Bool
 
     /// Resolves each permit of a request, or else its one key.
-    init(_ request: AcquireBody, resolve: (AcquireBody) throws(Problem) -> Part) throws(Problem) {
+    init(_ request: AcquireBody, in bytes: Span<UInt8>, resolve: (AcquireBody) throws(Problem) -> Part) throws(Problem)
+    {
         (isList, wantsDetails) = (!request.permits.isEmpty, request.wantsDetails)
         for permit in isList ? request.permits : [request] {
-            do { parts.append(try resolve(permit)) } catch { throw problem(error, ofPermit: parts.count) }
+            do { parts.append(try resolve(permit)) } catch {
+                throw problem(error, ofPermit: parts.count, rule: String(permit.rule.string(in: bytes).prefix(64)))
+            }
         }
     }
 
@@ -28,11 +31,13 @@ struct ResolvedCall {
 
     /// The same problem, which names the permit that has caused it.
     func problem(_ problem: Problem, ofPermit place: Int) -> Problem {
+        self.problem(problem, ofPermit: place, rule: parts[place].answer.rule)
+    }
+
+    private func problem(_ problem: Problem, ofPermit place: Int, rule: String) -> Problem {
         guard isList, problem.status.kind == .clientError, problem != .reusedKey else { return problem }
         var named: Problem = problem
-        // A permit that cannot be resolved has no part.
-        if place < parts.count { named.members.append(("rule", RuleFile.quoted(parts[place].answer.rule))) }
-        named.members.append(("permit", String(place)))
+        named.members += [("rule", RuleFile.quoted(rule)), ("permit", String(place))]
         return named
     }
 
