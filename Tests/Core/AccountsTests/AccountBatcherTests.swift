@@ -32,6 +32,16 @@ struct AccountBatcherTests {
         }
     }
 
+    @Test(arguments: [false, true]) func anIdleNodeAsksTheLogAboutAPlanThatMayHaveEnded(hasEnd: Bool) throws {
+        let log = RateLog(rule(rate(), plans: [try Plan(name: "slow", limit: rate(1))]))
+        log.edit(.plan("slow"), .until(hasEnd ? .after(hour) : nil, then: nil))
+        var (batcher, read) = (AccountBatcher(process: Ledger.process), log.permit(0))
+        read.terms = nil
+        let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: true)
+        let answer = batcher.answer(&read, from: log.ledger.table, context: context, now: ClockTime(ns: 0))
+        #expect((answer == nil) == hasEnd)
+    }
+
     /// Of three returns, two are in flight when their process stops. The log gets `arrived` of those all the same.
     @Test(arguments: 0...2) func leftoversCountOnce(arrived: Int) {
         var node = Node()
