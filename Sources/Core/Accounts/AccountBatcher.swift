@@ -173,8 +173,6 @@ package struct AccountBatcher: Sendable {
             return nil
         }
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
-        // Without the time, this node cannot tell whether a plan has ended.
-        if estimate == nil, table.planEnds[request.account] != nil { return nil }
         guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
             pendingByAccount[request.account] == nil, !table.isPlain(request), !table.hasChangedRules,
             let answer = answer(to: request, by: ruling, knowsTime: estimate != nil)

@@ -106,6 +106,7 @@ extension AccountTable {
     {
         // An answer does not hold beyond any window, plan or block.
         let planEnd: Int64 = planEnds.time(of: account)
+        ruling.hasPlanEnd = planEnd != .max
         let end: Int64 = min(
             quotas.end, planEnd > clock.time ? planEnd : .max,
             ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max)

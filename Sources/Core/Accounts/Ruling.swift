@@ -19,6 +19,8 @@ extension AccountTable {
         var movesRule: Bool = false
         /// Whether the request costs more than one of its limits can ever admit.
         var neverPasses: Bool = false
+        /// Whether the key's plan ends by itself, or has ended since the last batch.
+        var hasPlanEnd: Bool = false
         /// The steady time until which earlier allowances may come back; 0 if none can.
         var returnsUntil: Int64 = 0
         /// Whether the key needs a place that it does not have yet.
@@ -35,7 +37,7 @@ extension AccountTable {
         var isDecided: Bool { answer.refusal == .quota || answer.refusal == .blocked }
         /// Whether it could be another one a moment later.
         package var dependsOnTime: Bool {
-            !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat
+            !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat || hasPlanEnd
         }
 
         /// Forgets the last request.
@@ -43,7 +45,7 @@ extension AccountTable {
             windows.removeAll(keepingCapacity: true)
             (answer, block, rate, paid, returnsUntil) = (AccountAnswer(), nil, nil, 0, 0)
             (bringsName, joinsTurn, movesRule, neverPasses, isNew) = (false, false, false, false, false)
-            answer.time = time
+            (hasPlanEnd, answer.time) = (false, time)
         }
 
         /// Ends it without a decision.
