@@ -32,15 +32,19 @@ package struct AccountImage: Sendable {
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
-        68 * keys.counterCount + 148 * keys.customers.count + keys.customers.allocatedBytes + 52 * keys.otherRates.count
+        68 * keys.counterCount + 148 * keys.customers.count + keys.customers.names.excessBytes + 52
+            * keys.otherRates.count
             + 29 * blocks.count + 32 * plans.count + 48 * plain.count + books.expectedBytes + 40 * ids.count
             + kept.expectedBytes + 48 * planEnds.count + notices.expectedBytes
     }
 
-    package func encode(into writer: inout ByteWriter) {
+    /// It lets the customers' pages go at once, so it can be called only once.
+    package mutating func encode(into writer: inout ByteWriter) {
+        let keys = KeyImage(of: self.keys)
+        self.keys = KeyStore()
         writer.write(clock.time)
         writer.write(clock.steady)
-        writer.write(SortedCounters(of: keys), where: { !$0.isOver(at: clock) }) { writer, counter in
+        writer.write(keys.counters, where: { !$0.isOver(at: clock) }) { writer, counter in
             writer.write(counter.start)
             writer.write(counter.end)
             writer.write(counter.keptUntil)

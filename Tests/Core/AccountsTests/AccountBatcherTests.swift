@@ -96,7 +96,7 @@ struct AccountBatcherTests {
         let third = node.flush()[0]
         #expect(node.commit(third) == [1])
         var used: [Int64] = []
-        SortedCounters(of: node.ledger.table.keys).forEach { used.append($1.used) }
+        KeyImage(of: node.ledger.table.keys).counters.forEach { used.append($1.used) }
         #expect(used == [2])
     }
 

@@ -16,13 +16,14 @@ struct CellTests {
         free.append(log.ledger.table.free(of: 1_000))
         let counters: Int = log.ledger.table.counts.counters
         #expect(free == [498, 498] && counters == 500)
-        #expect(MemoryLayout<(BucketID, CustomerCell)>.stride == 88)
+        #expect(MemoryLayout<(BucketID, CustomerCell)>.stride == 56)
 
         // January is kept for three more months.
         log.wait(130 * day)
         for _ in 0..<200 { _ = log.ledger.apply(.readClock) }
         let later = (log.ledger.table.free(of: 1_000), log.ledger.table.counts.counters)
-        #expect(later == (1_000, 0))
+        let bytesOfNames: Int = log.ledger.table.keys.customers.names.capacity
+        #expect(later == (1_000, 0) && bytesOfNames == 0)
     }
 
     @Test func aNumberThatOutgrowsItsCellIsKeptWhole() {

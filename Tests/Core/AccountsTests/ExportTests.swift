@@ -232,7 +232,7 @@ struct ExportTests {
         let (names, free) = (ledger.page().keys.count, ledger.table.free(of: 100))
         ledger.wait(80 * day)
         let later = (ledger.page().keys.count, ledger.table.free(of: 100))
-        #expect((names, free) == (1, 53) && later == (0, 100))
+        #expect((names, free) == (1, 54) && later == (0, 100))
     }
 
     @Test func namesOfAnyLengthLastThroughARestartAndThenFreeTheirMemory() throws {

@@ -101,7 +101,8 @@ struct Ledger: ~Copyable {
 
     var bytes: [UInt8] {
         var writer = ByteWriter()
-        table.image().encode(into: &writer)
+        var image = table.image()
+        image.encode(into: &writer)
         return writer.bytes
     }
 

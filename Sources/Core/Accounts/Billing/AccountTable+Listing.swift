@@ -52,7 +52,7 @@ extension AccountTable {
 
     private func search(_ query: KeyQuery, rule: UInt64, _ policy: AccountPolicy) -> KeyPage {
         var (page, work, last): (KeyPage, Int, BucketID?) = (KeyPage(), 0, query.after?.last)
-        let isAtEnd: Bool = SortedNames(of: keys).scan(after: last) { id, name in
+        let isAtEnd: Bool = keys.customers.scanNames(after: last) { id, name in
             guard work < AccountTable.maximumSearched else { return false }
             work += 1
             if name.rule == rule, !clock.isPast(name.keptUntil), let entry = entry(of: id, name, for: query, policy) {

@@ -3,10 +3,10 @@ import MillraceLimiterCore
 
 extension KeyBooks {
     /// A snapshot has the names of `keys` among the books.
-    func encode(into writer: inout ByteWriter, namesOf keys: KeyStore, at clock: ClusterClock) {
+    func encode(into writer: inout ByteWriter, namesOf keys: KeyImage, at clock: ClusterClock) {
         writer.write(each: planNames.values.sorted()) { $0.write($1) }
         writer.write(each: zones.keys.sorted()) { $0.write(zones[$1]!) }
-        writer.write(SortedNames(of: keys), where: { !clock.isPast($0.keptUntil) }) { writer, name in
+        writer.write(keys.names, where: { !clock.isPast($0.keptUntil) }) { writer, name in
             writer.write(name.key)
             writer.write(name.rule)
             writer.write(name.plan.rawValue)

@@ -56,8 +56,7 @@ extension AccountTable {
             !keys.otherRates.contains(request.account), !books.bills.contains(id), let key = request.key,
             key.withBytes({ account(of: $0.bytes, rule: rule) }) == request.account
         else { return nil }
-        return CustomerCell(
-            key: key.short, shape: precedent.shape, usedUntil: precedent.keptUntil, start: clock.time)
+        return CustomerCell(shape: precedent.shape, usedUntil: precedent.keptUntil, start: clock.time)
     }
 
     /// Counts a call that a precedent admits.

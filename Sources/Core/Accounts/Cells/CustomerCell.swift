@@ -3,9 +3,10 @@ import MillraceLimiterCore
 /// All that the log keeps of a usual customer: its name, one counter of the calendar, and its rate.
 ///
 /// The cell has the numbers that differ from customer to customer. The rest is the same for all customers of a plan in
-/// one window, so it is stored once, as a ``CellShape``. With its identity, a cell takes 88 bytes.
+/// one window, so it is stored once, as a ``CellShape``. With its identity, a cell takes 56 bytes.
 struct CustomerCell: BitwiseCopyable, Sendable {
-    var key: KeyBytes.Short
+    /// Where the bytes of its name are.
+    var key: NameStore.Place = .none
     /// The number of its shape in the ``ShapeTable``.
     var shape: UInt32
     /// ``AccountName/usedUntil``.
@@ -41,6 +42,13 @@ struct CellShape: UnchosenKey, BitwiseCopyable {
         if let counter { bits = bits &* 31 &+ counter.stamp ^ UInt64(bitPattern: counter.lentUntil) }
         if let rate { bits = bits &* 31 &+ UInt64(bitPattern: rate.rate.interval) }
         return bits ^ bits >> 32
+    }
+
+    func name(in cell: CustomerCell, from names: borrowing NameStore) -> AccountName? {
+        guard let name else { return nil }
+        return AccountName(
+            key: names[cell.key], rule: name.rule, plan: name.plan, usedUntil: cell.usedUntil, heldUntil: name.heldUntil
+        )
     }
 
     // MARK: The counter

@@ -5,20 +5,9 @@ struct CustomerCells: Sendable {
     /// A cell with its shape, while it is changed.
     typealias Open = (cell: CustomerCell, shape: CellShape)
 
-    private struct LongKey: Sendable {
-        var bytes: [UInt8]
-        var keptUntil: UInt32
-
-        var allocatedBytes: Int { 80 + bytes.count }
-    }
-
     private(set) var cells: ShardedTable<CustomerCell> = ShardedTable()
     private(set) var shapes = ShapeTable()
-    /// Each new key moves some cells of a page, which is much faster if they hold no references. So keys that are too
-    /// long for a cell are in a table of their own.
-    private var longKeys: ShardedTable<LongKey> = ShardedTable()
-    /// The memory that long keys take.
-    private(set) var allocatedBytes: Int = 0
+    private(set) var names = NameStore()
     /// The number of cells that have a counter, in all and for each rule.
     private(set) var counterCount: Int = 0
     private(set) var countersByLimit = WorkTable<LimitNumber, Int>()
@@ -38,8 +27,8 @@ struct CustomerCells: Sendable {
         if open.shape != shapes[cell.shape] {
             release(cell.shape)
             guard !open.shape.isEmpty else {
-                _ = cells.set(account, to: nil)
-                return
+                cells.set(account, to: nil)
+                return names.remove(cell.key)
             }
             cell.shape = use(open.shape)
         }
@@ -69,41 +58,37 @@ struct CustomerCells: Sendable {
             else { return false }
             return clock.isPast(shape.name?.heldUntil ?? 0) && shape.counter?.isOver(at: clock) != false
         }
-        var freed: [UInt32] = []
-        cells.sweep(steps, where: isOver) { freed.append($0.shape) }
-        for shape in freed { release(shape) }
-        longKeys.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
+        var freed: [CustomerCell] = []
+        cells.sweep(steps, where: isOver) { freed.append($0) }
+        for cell in freed {
+            release(cell.shape)
+            names.remove(cell.key)
+        }
     }
 
     // MARK: Names
 
-    /// A name that has expired may have lost its long key already.
-    func name(in cell: CustomerCell, of account: BucketID) -> AccountName? {
-        shapes[cell.shape].name.map {
-            AccountName(
-                key: KeyBytes(cell.key) ?? KeyBytes(longKeys[account]?.bytes ?? []), rule: $0.rule, plan: $0.plan,
-                usedUntil: cell.usedUntil, heldUntil: $0.heldUntil)
-        }
+    func name(in cell: CustomerCell) -> AccountName? { shapes[cell.shape].name(in: cell, from: names) }
+
+    /// See ``PagedTable/scan(after:_:)``.
+    func scanNames(after last: BucketID?, _ body: (BucketID, AccountName) -> Bool) -> Bool {
+        cells.scan(after: last) { account, cell in name(in: cell).map { body(account, $0) } ?? true }
     }
 
     /// Stores or removes a name. A key gets its cell with its name.
     mutating func setName(of account: BucketID, to name: AccountName?) {
         let shared: CellShape.Name? = name.map { CellShape.Name(rule: $0.rule, plan: $0.plan, heldUntil: $0.heldUntil) }
         if var open = self[account] {
-            (open.cell.key, open.cell.usedUntil) = (name?.key.short ?? open.cell.key, name?.usedUntil ?? 0)
-            open.shape.name = shared
+            if let name, name.key != names[open.cell.key] {
+                names.remove(open.cell.key)
+                open.cell.key = names.add(name.key)
+            }
+            (open.cell.usedUntil, open.shape.name) = (name?.usedUntil ?? 0, shared)
             store(open, as: account)
         } else if let name {
             let shape: UInt32 = use(CellShape(name: shared))
-            cells.set(account, to: CustomerCell(key: name.key.short, shape: shape, usedUntil: name.usedUntil))
+            cells.set(account, to: CustomerCell(key: names.add(name.key), shape: shape, usedUntil: name.usedUntil))
         }
-        setLongKey(name?.key, of: account, keptUntil: name?.keptUntil ?? 0)
-    }
-
-    private mutating func setLongKey(_ key: KeyBytes?, of account: BucketID, keptUntil: UInt32) {
-        let long: LongKey? = key?.short.isTooLong == true ? LongKey(bytes: key!.array, keptUntil: keptUntil) : nil
-        guard long != nil || longKeys[account] != nil else { return }
-        allocatedBytes += (long?.allocatedBytes ?? 0) - (longKeys.set(account, to: long)?.allocatedBytes ?? 0)
     }
 
     // MARK: For precedents
@@ -118,11 +103,12 @@ struct CustomerCells: Sendable {
         cells.set(account, to: cell)
     }
 
-    /// Adds a cell whose shape is held. Nothing but its usage keeps its name.
-    mutating func add(_ cell: CustomerCell, as account: BucketID, key: KeyBytes, limit: LimitNumber) {
+    /// Adds a cell whose shape is held, and gives it its name.
+    mutating func add(_ cell: CustomerCell, as account: BucketID, key: borrowing KeyBytes, limit: LimitNumber) {
+        var cell: CustomerCell = cell
+        cell.key = names.add(key)
         shapes.use(cell.shape)
         count(1, of: limit)
         replace(cell, as: account)
-        if cell.key.isTooLong { setLongKey(key, of: account, keptUntil: cell.usedUntil) }
     }
 }

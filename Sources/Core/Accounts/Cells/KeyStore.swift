@@ -23,7 +23,7 @@ struct KeyStore: Sendable {
     /// Its part of the budget. Allocated memory counts twice, since a snapshot copies it.
     var places: Int {
         customers.count + customers.shapes.count + otherCounters.count + otherRates.count / KeyStore.ratesPerPlace
-            + 2 * customers.allocatedBytes / AccountTable.bytesPerPlace
+            + 2 * customers.names.excessBytes / AccountTable.bytesPerPlace
     }
 
     /// About how many places the keys of a limit take. `rule` is 0 if callers bring the limit.
@@ -53,7 +53,7 @@ struct KeyStore: Sendable {
 
     /// The name that is stored, even if it has expired.
     func storedName(of account: BucketID) -> AccountName? {
-        customers.cells[account].flatMap { customers.name(in: $0, of: account) }
+        customers.cells[account].flatMap { customers.name(in: $0) }
     }
 
     func name(of account: BucketID, at clock: ClusterClock) -> AccountName? {
@@ -64,8 +64,9 @@ struct KeyStore: Sendable {
 
     /// Replaces each name with what `change` makes of it.
     mutating func changeNames(_ change: (AccountName) -> AccountName?) {
-        SortedNames(of: self).forEach { account, name in
-            if case let new = change(name), new != name { setName(of: account, to: new) }
+        let old: CustomerCells = customers
+        old.cells.forEach { account, cell in
+            if let name = old.name(in: cell), case let new = change(name), new != name { setName(of: account, to: new) }
         }
     }
 
@@ -127,6 +128,14 @@ struct KeyStore: Sendable {
     /// The rate that is stored, even if its bucket is full.
     func rate(of account: BucketID) -> RateCell? {
         customers[account].flatMap { $0.shape.rate(in: $0.cell) } ?? otherRates[account]
+    }
+
+    /// Calls `body` with each rate that is stored. Replicas may differ in the order.
+    func forEachRate(_ body: (BucketID, RateCell) -> Void) {
+        customers.cells.forEach { account, cell in
+            if let rate = customers.shapes[cell.shape].rate(in: cell) { body(account, rate) }
+        }
+        otherRates.forEach(body)
     }
 
     /// False if all buckets are full.

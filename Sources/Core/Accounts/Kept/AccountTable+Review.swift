@@ -41,7 +41,7 @@ extension AccountTable {
     mutating func continueReview() {
         guard let review = retention.review else { return }
         var names: [(account: BucketID, name: AccountName)] = []
-        let isAtEnd: Bool = SortedNames(of: keys).scan(after: review.last) { account, name in
+        let isAtEnd: Bool = keys.customers.scanNames(after: review.last) { account, name in
             if clock.isPast(name.keptUntil) { return true }
             guard names.count < AccountTable.reviewedAtOnce else { return false }
             names.append((account, name))

@@ -86,7 +86,8 @@ extension AccountTable {
         let rules: Set<UInt64> = rates.changedRules
         rates.changedRules = []
         guard keys.mayHaveRates(of: rules) else { return }
-        SortedRates(of: keys).forEach { account, cell in
+        let old: KeyStore = keys
+        old.forEachRate { account, cell in
             guard cell.keptUntil > clock.refill.time, rules.contains(cell.rule), var bucket = bucket(of: account) else {
                 return
             }

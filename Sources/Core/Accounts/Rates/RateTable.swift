@@ -43,8 +43,8 @@ struct RateTable: Sendable {
 
     // MARK: Snapshots
 
-    func encode(into writer: inout ByteWriter, ratesOf keys: KeyStore, at now: Int64) {
-        writer.write(SortedRates(of: keys), where: { $0.keptUntil > now }) { writer, cell in
+    func encode(into writer: inout ByteWriter, ratesOf keys: KeyImage, at now: Int64) {
+        writer.write(keys.rates, where: { $0.keptUntil > now }) { writer, cell in
             writer.write(cell.tat)
             writer.write(cell.keptUntil)
             writer.write(varying: cell.rate.interval - 1)

@@ -39,26 +39,3 @@ package struct KeyBytes: Hashable, Sendable {
         return withUnsafeBytes(of: words) { body(UnsafeRawBufferPointer(rebasing: $0.prefix(Int($0[$0.count - 1])))) }
     }
 }
-
-extension KeyBytes {
-    /// A key without a reference: up to 39 bytes and their number, or a mark that they are too many.
-    package struct Short: BitwiseCopyable, Sendable {
-        fileprivate var words: (UInt64, UInt64, UInt64, UInt64, UInt64)
-
-        package var isTooLong: Bool { words.4 == .max }
-    }
-
-    package var short: Short {
-        guard count < MemoryLayout<Short>.size else { return Short(words: (0, 0, 0, 0, .max)) }
-        if let stored { return stored.withUnsafeBytes { KeyBytes(copying: $0).short } }
-        // The last word has nothing but the number of bytes, and the word before it has room for that.
-        return Short(words: (words.0, words.1, words.2, words.3, words.4 | words.5))
-    }
-
-    /// Nil if the key was too long.
-    package init?(_ short: Short) {
-        guard !short.isTooLong else { return nil }
-        let (all, lastByte) = (short.words, (UInt64(0xFF) << 56).littleEndian)
-        (words, stored) = ((all.0, all.1, all.2, all.3, all.4 & ~lastByte, all.4 & lastByte), nil)
-    }
-}

@@ -39,7 +39,7 @@ public struct PagedTable<Value: Sendable>: Sendable {
 
     /// A page is split when the average one has more values than this. Larger pages would save little memory, and an
     /// insertion moves half of one.
-    @inlinable static var valuesPerPage: Int { MemoryLayout<Cell>.stride > 64 ? 16 : 32 }
+    @inlinable static var valuesPerPage: Int { MemoryLayout<Cell>.stride > 48 ? 16 : 32 }
     /// A page grows by this many cells at a time.
     @inlinable static var growth: Int { 4 }
 
