@@ -53,7 +53,7 @@ final class BenchNodes {
         switch node.runtime.store.submit(make(node.directory!), drift: node.directory!.drift, now: now) {
         case .answered(let answer): count(answer.decision)
         case .pending(var request):
-            request.isBrief = true
+            request.bucket.isBrief = true
             node.requests.append(request)
         }
     }

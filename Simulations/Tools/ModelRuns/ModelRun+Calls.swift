@@ -35,7 +35,8 @@ extension ModelRun {
         case .notices(let rule): return [notices(of: rule, at: node)]
         default:
             do throws(Rejection) {
-                let request: Call = try request(for: call, in: directory)
+                var request: Call = try request(for: call, in: directory)
+                if node == 1 { request = asOverRESP(request, in: directory) ?? request }
                 let asked: Double = now
                 let all: [Call] = Array(repeating: request, count: times)
                 return (isAtClient ? cluster.answers(to: all, atClient: 0) : cluster.answers(to: all, at: node)).map {
@@ -46,6 +47,18 @@ extension ModelRun {
                 return Array(repeating: Model.Answer(error.status), count: times)
             }
         }
+    }
+
+    /// The same call without details in its answer; nil unless only its rate can refuse it, which the judge must know.
+    private func asOverRESP(_ call: Call, in directory: RuleDirectory) -> Call? {
+        let request: PendingRequest = call.request
+        guard request.joint == nil, request.idempotencyKey == nil, request.purpose == .take, request.cost > 0,
+            let policy = directory.policy(of: request.bucket), policy.periods.isEmpty, policy.blockFor == nil,
+            cluster.living.allSatisfy({ cluster.nodes[$0].process!.runtime.accountFigures.blocks == 0 })
+        else { return nil }
+        var bucket: RequestedBucket = request.bucket
+        bucket.isBrief = true
+        return Call(taking: request.cost, from: bucket, key: request.key)
     }
 
     /// Waits until the embedded client has a node and its rules, and returns them.

@@ -31,8 +31,8 @@ extension MillraceClient {
         let view = AccountView(
             of: account, rate: rate, tier: tier, answer: answer, heardAt: path.clock())
         path.withTable(for: account.id) { table in
-            table.accounts.byAccount[account.id] = AccountAllowances.Allowance(
-                view: view, until: ClockTime(ns: .max), tokens: answer.lent, spent: 0)
+            _ = table.accounts.replace(
+                AccountAllowances.Allowance(view: view, until: ClockTime(ns: .max), tokens: answer.lent, spent: 0))
         }
         return rate.map { preload($0, drift) } ?? true
     }

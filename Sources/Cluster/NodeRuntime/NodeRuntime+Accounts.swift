@@ -175,6 +175,14 @@ extension NodeRuntime {
         if let outcome { deliver(outcome, to: caller, now: now) }
     }
 
+    /// See ``Holder/rateAlone(for:by:now:)``.
+    mutating func rateAlone(for request: PendingRequest, now: ClockTime) -> RequestedBucket? {
+        let context: AccountBatcher.Context = accountContext
+        return holder.rateAlone(
+            for: request, by: { accountBatcher.answer(&$0, from: state.accounts, context: context, now: now) }, now: now
+        )
+    }
+
     private var accountContext: AccountBatcher.Context {
         AccountBatcher.Context(
             budget: accountBudget, drift: state.parameters.drift,

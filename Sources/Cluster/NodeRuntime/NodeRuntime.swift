@@ -244,9 +244,13 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
+        var requests: [PendingRequest] = requests
         ownKeys.removeAll(keepingCapacity: true)
         holder.expectDecisions(requests.count)
         for i in requests.indices {
+            if requests[i].mayNeedOnlyItsRate, let rate = rateAlone(for: requests[i], now: now) {
+                requests[i].bucket = rate
+            }
             let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
             let isOwn: Bool = !requests[i].bucket.asksAccount && owner.isServing(range)
             ownKeys.append(isOwn ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)

@@ -139,7 +139,7 @@ extension Session {
             return
         }
         var brief: RequestedBucket = bucket
-        brief.explainsRefusals = bucket.isWatched
+        brief.isBrief = !bucket.isWatched
         // Only the log knows whether an id has counted.
         guard id == nil,
             let reply = decideHere(brief, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) })
@@ -177,6 +177,7 @@ extension Session {
         counts.add(.submitted)
         var bucket: RequestedBucket = bucket
         bucket.listsLimits = form != .throttle
+        bucket.isBrief = !bucket.isWatched && (form == .throttle || form == .increment)
         var awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
         awaited.version = output.version
         let place = replies.append(.waiting(awaited))
@@ -184,7 +185,6 @@ extension Session {
             taking: cost, from: bucket, key: KeyBytes(copying: key), number: UInt64(number) << 32 | UInt64(place))
         if id != nil { call = call.idempotent(by: id) }
         requests.append(call.request)
-        requests[requests.count - 1].isBrief = !bucket.isWatched && (form == .throttle || form == .increment)
     }
 
     mutating func count(_ decision: Decision) {

@@ -13,7 +13,7 @@ struct AccountAllowanceTests {
         ]
         let view = AccountView(of: account, rate: nil, tier: nil, answer: answer, heardAt: ClockTime(ns: 0))
         var allowances = AccountAllowances()
-        allowances.byAccount[account.id] = .init(view: view, until: ClockTime(ns: 50), tokens: 5, spent: 0)
+        allowances.replace(.init(view: view, until: ClockTime(ns: 50), tokens: 5, spent: 0))
         var admitted: [Bool] = []
         for (cost, time) in [(3, 49), (3, 49), (1, 50), (2, 49)] as [(Int64, Int64)] {
             let finding = allowances.take(cost, of: account, now: ClockTime(ns: time))

@@ -41,7 +41,7 @@ import Testing
         (answer.lent, answer.life) = (tokens, AccountAnswer.maximumLife)
         let view = AccountView(of: bucket, rate: nil, tier: nil, answer: answer, heardAt: now)
         let allowance = AccountAllowances.Allowance(view: view, until: now + answer.life, tokens: tokens, spent: 0)
-        path.withTable(for: bucket.id) { $0.accounts.byAccount[bucket.id] = allowance }
+        path.withTable(for: bucket.id) { _ = $0.accounts.replace(allowance) }
     }
 
     private func held(_ number: UInt64) -> Int64 {

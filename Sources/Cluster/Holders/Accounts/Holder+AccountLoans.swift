@@ -41,7 +41,7 @@ extension Holder {
             let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
             let new = AccountAllowances.Allowance(
                 view: view, until: until, tokens: answer.lent, spent: answer.counted - rest)
-            return table.accounts.byAccount.updateValue(new, forKey: id)
+            return table.accounts.replace(new)
         }
         let usedAt: ClockTime = asked.requests.isEmpty ? accounts.open[known: id].loan?.usedAt ?? now : now
         if let old { settle(old, now: now) }
@@ -132,11 +132,9 @@ extension Holder {
 
     private mutating func reviewLoan(of id: BucketID, store: some AllowanceStore, now: ClockTime) {
         let allowance: AccountAllowances.Allowance = store.withTable(for: id) { table in
-            let at = table.accounts.byAccount.index(forKey: id)!
-            defer {
-                (table.accounts.byAccount.values[at].admitted, table.accounts.byAccount.values[at].refused) = (0, 0)
-            }
-            return table.accounts.byAccount.values[at]
+            let at: Int = table.accounts.byAccount.place(of: id)!
+            defer { (table.accounts.byAccount[at: at].admitted, table.accounts.byAccount[at: at].refused) = (0, 0) }
+            return table.accounts.byAccount[at: at]
         }
         note(allowance, now: now)
         let loan: OpenAccounts.Loan = accounts.open[known: id].loan!

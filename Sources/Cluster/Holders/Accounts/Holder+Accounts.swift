@@ -26,20 +26,6 @@ extension Holder {
         return nil
     }
 
-    /// Reads a quiet account from the node's replica, without opening it. Nil if the read must go through the queue.
-    mutating func read(_ request: PendingRequest, from replica: Replica, now: ClockTime) -> AccountView? {
-        let (bucket, key): (RequestedBucket, KeyBytes) = (request.bucket, request.keyBytes)
-        guard !role.isClient, bucket.isAccount, reachesLog(now: now), let policy = directory?.policy(of: bucket),
-            var demand = accounts.demand(ofClosed: bucket.id, now: now)
-        else { return nil }
-        demand.add(requests: 1, tokens: 0, now: now)
-        var read = AccountRequest(account: bucket.id, limits: limits(of: bucket, key: key), cost: 0, count: 1)
-        read.key = key
-        guard !demand.isBusy, let answer = replica(&read), answer.admitted > 0 else { return nil }
-        accounts.keep(demand, ofClosed: bucket.id)
-        return view(of: bucket, asked: bucket, key: key, policy, answer, now: now)
-    }
-
     /// False once the log has left a request unanswered for longer than a failover takes.
     package func reachesLog(now: ClockTime) -> Bool { now - (accounts.unansweredSince ?? now) <= isolationAfter }
 
@@ -273,7 +259,7 @@ extension Holder {
     }
 
     @inline(__always)
-    private mutating func view(
+    mutating func view(
         of account: RequestedBucket, asked: RequestedBucket, key: KeyBytes, _ policy: AccountPolicy?,
         _ answer: AccountAnswer, now: ClockTime
     ) -> AccountView {

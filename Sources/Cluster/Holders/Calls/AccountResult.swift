@@ -31,7 +31,7 @@ struct AccountResult {
         }
         // Plain commands may have taken a counter below 0.
         let isWhole: Bool =
-            request.isBrief && tokens == request.cost && tokens > 0
+            request.bucket.isBrief && tokens == request.cost && tokens > 0
             && view.answer.windows.allSatisfy { $0.previousUsed >= 0 }
         return view.decision(after: after, tokens: tokens, rate: rate, listsLimits: !isWhole, now: now)
     }
@@ -40,7 +40,7 @@ struct AccountResult {
         guard var shown = owners else {
             return view.refusal(
                 of: request.cost, request.purpose, as: request.bucket, isOverRate: isOverRate, after: spent,
-                counted: tokens, now: now)
+                counted: tokens, listsLimits: !request.bucket.needsOnlyNumbers, now: now)
         }
         let isOverRate: Bool = !shown.isAllowed
         shown.outcome = .allowed

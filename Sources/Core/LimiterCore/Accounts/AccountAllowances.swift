@@ -31,7 +31,7 @@ package struct AccountAllowances: Sendable {
     package static let maximumReturned: Int = 4_096
 
     /// By the account's identity. The holder limits their number.
-    package var byAccount: [BucketID: Allowance] = [:]
+    package var byAccount = WorkTable<BucketID, Allowance>()
     /// Tokens that go back to the log with the holder's next operations.
     package var returned: [(view: AccountView, tokens: Int64)] = []
 
@@ -39,22 +39,30 @@ package struct AccountAllowances: Sendable {
     package mutating func take(
         _ cost: Int64, of account: RequestedBucket, takes: Bool = true, now: ClockTime
     ) -> Finding {
-        guard let at = byAccount.index(forKey: account.id) else { return .unknown }
-        return byAccount.values[at].take(cost, of: account, takes: takes, now: now)
+        guard let at = byAccount.place(of: account.id) else { return .unknown }
+        return byAccount.change(at: at) { $0.take(cost, of: account, takes: takes, now: now) }
+    }
+
+    /// Stores an allowance, and returns the one that its account had.
+    @discardableResult
+    package mutating func replace(_ allowance: Allowance) -> Allowance? {
+        let old: Allowance? = byAccount.removeValue(forKey: allowance.view.account.id)
+        byAccount.insert(allowance, as: allowance.view.account.id)
+        return old
     }
 
     /// Ends all allowances at once.
     package mutating func expireAll() {
-        for at in byAccount.values.indices { byAccount.values[at].until = ClockTime(ns: .min) }
+        for id in byAccount.keys() { byAccount[known: id].until = ClockTime(ns: .min) }
     }
 
     /// Puts tokens back that were taken and not used: into their allowance if that is still here, else into the log.
     package mutating func putBack(_ tokens: Int64, of view: AccountView, isRefused: Bool = false) {
-        if let at = byAccount.index(forKey: view.account.id), byAccount.values[at].view === view {
-            byAccount.values[at].note(unused: tokens, isRefused: isRefused)
+        if let at = byAccount.place(of: view.account.id), byAccount[at: at].view === view {
+            byAccount[at: at].note(unused: tokens, isRefused: isRefused)
             // The log makes the next window wait only for answers that have lent something.
             if view.answer.lent > 0 {
-                byAccount.values[at].tokens += tokens
+                byAccount[at: at].tokens += tokens
                 return
             }
         }
@@ -88,10 +96,11 @@ extension AccountAllowances.Allowance {
             return .short(view, spent: spent)
         }
         refused += 1
+        if isOverRate { return .refused(view, spent: spent, isOverRate: true) }
         // The request is refused anyway, but its rate may need a longer wait than its block or its quota.
         let needsLonger: Bool? = view.answer.rate?.lacks(
             cost, by: account.priority, after: spent, elapsed: age + account.maximumWait)
-        return .refused(view, spent: spent, isOverRate: isOverRate || needsLonger == true)
+        return .refused(view, spent: spent, isOverRate: needsLonger == true)
     }
 
     fileprivate mutating func note(unused: Int64, isRefused: Bool) {

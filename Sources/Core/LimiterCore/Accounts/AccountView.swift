@@ -68,6 +68,7 @@ package final class AccountView: @unchecked Sendable {
         var byRate: Decision = rate.refusal(of: cost, purpose, by: rate.bucket(for: asked), after: spent)
         let isBlocked: Bool = answer.blockedUntil > 0 && purpose != .charge
         guard isBlocked || remaining(after: spent) < quotaCost else {
+            guard listsLimits || answer.blockedUntil > 0 else { return byRate }
             return decision(after: spent, tokens: 0, rate: byRate, listsLimits: listsLimits, now: now)
         }
         byRate.outcome = .allowed

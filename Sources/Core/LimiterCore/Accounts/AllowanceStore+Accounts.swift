@@ -33,16 +33,23 @@ extension AllowanceStore {
     /// The decision about a request that the account or its rate would certainly refuse; nil if it may pass.
     func refusal(of cost: Int64, account: RequestedBucket, drift: DriftBound, now: ClockTime) -> Decision? {
         guard cost > 0 else { return nil }
-        let finding = withTable(for: account.id) { $0.accounts.take(cost, of: account, takes: false, now: now) }
+        let finding: AccountAllowances.Finding = take(cost, of: account, takes: false, now: now)
         return refusal(finding, of: cost, by: account, drift: drift, now: now)
     }
 
-    private func take(_ cost: Int64, of account: RequestedBucket, now: ClockTime) -> AccountAllowances.Finding {
+    /// Asks the account's allowance, and counts what that decides.
+    private func take(_ cost: Int64, of account: RequestedBucket, takes: Bool = true, now: ClockTime)
+        -> AccountAllowances.Finding
+    {
         withTable(for: account.id) { table in
-            let finding: AccountAllowances.Finding = table.accounts.take(cost, of: account, now: now)
+            let finding: AccountAllowances.Finding = table.accounts.take(cost, of: account, takes: takes, now: now)
+            switch finding {
             // If there is a rate, its bucket counts the admission.
-            if case .taken(let view, _) = finding, view.rate == nil {
+            case .taken(let view, _) where view.rate == nil:
                 table.decisions.noteAllowed(account.ruleIndex, account.ruleHash)
+            case .refused:
+                table.decisions.noteLimited(account.ruleIndex, account.ruleHash, isShadowed: account.isShadow)
+            case .taken, .short, .unknown: break
             }
             return finding
         }
@@ -57,27 +64,30 @@ extension AllowanceStore {
         case .refused(let view, let spent, let isOverRate):
             // The limit and what remains say all about a bounded counter, unless it is above its limit.
             let isPlain: Bool =
-                !account.explainsRefusals
+                account.needsOnlyNumbers
                 || account.windowOptions.contains(.isBounded) && !account.listsLimits
                     && view.answer.windows.allSatisfy { $0.used <= $0.limit - spent }
             decision = view.refusal(
                 of: cost, .take, as: account, isOverRate: isOverRate, after: spent, listsLimits: !isPlain, now: now)
             // The rate may need a longer wait.
-            let known: Decision? = view.rate(for: account).flatMap {
-                knownRefusal(of: cost, by: $0, drift: drift, now: now)
+            if view.rate != nil,
+                let known = knownRefusal(of: cost, by: view.rate(for: account)!, drift: drift, now: now)
+            {
+                decision.wait(atLeast: known.retryAfter)
             }
-            decision.wait(atLeast: known?.retryAfter ?? 0)
         case .short(let view, let spent):
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
                 let decided = knownRefusal(of: cost, by: rate, drift: drift, now: now)
             else { return nil }
             decision = view.decision(
-                after: spent, tokens: 0, rate: decided, listsLimits: account.explainsRefusals, now: now)
+                after: spent, tokens: 0, rate: decided, listsLimits: !account.needsOnlyNumbers, now: now)
+            withTable(for: account.id) { table in
+                table.decisions.noteLimited(account.ruleIndex, account.ruleHash, isShadowed: account.isShadow)
+                if let at = table.accounts.byAccount.place(of: account.id) {
+                    table.accounts.byAccount[at: at].refused += 1
+                }
+            }
         case .taken, .unknown: return nil
-        }
-        withTable(for: account.id) { table in
-            table.decisions.noteLimited(account.ruleIndex, account.ruleHash, isShadowed: account.isShadow)
-            if case .short = finding { table.accounts.byAccount[account.id]?.refused += 1 }
         }
         decision.omitAccount(ifUnusedBy: account)
         if account.isShadow { (decision.outcome, decision.isShadowed) = (.allowed, true) }

@@ -26,8 +26,8 @@ public struct RequestedBucket: Sendable {
     public var ruleIndex: Int32 = -1
     /// Whether the caller supplied the limit for a key of a rule, in place of the rule's own.
     package internal(set) var replacesRule: Bool = false
-    /// Whether a refusal from an allowance must have its ``Decision/account``, which says what has refused.
-    package var explainsRefusals: Bool = true
+    /// Whether its caller needs no ``Decision/account``. With ``listsLimits``, that is only so if all its cost passes.
+    package var isBrief: Bool = false
     /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the key belongs to no
     /// rule.
     package internal(set) var ruleHash: UInt64 = 0
@@ -51,6 +51,9 @@ public struct RequestedBucket: Sendable {
 
     /// Whether the caller supplied the limit.
     package var isOfCaller: Bool { ruleHash == 0 || replacesRule }
+
+    /// Whether no decision about it needs a ``Decision/account``.
+    package var needsOnlyNumbers: Bool { isBrief && !listsLimits }
 
     /// Whether a request goes to its key's account, and not straight to an owner.
     @inline(__always)

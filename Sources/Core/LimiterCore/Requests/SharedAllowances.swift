@@ -19,8 +19,6 @@ public struct PendingRequest: Sendable {
     public var maximumWait: Int64
     /// Whether it counts as demand, by which its holder sizes allowances.
     public var isDemand = true
-    /// Whether an admission of its whole cost needs no ``Decision/account``. All other decisions of accounts have it.
-    package var isBrief: Bool = false
     /// What its decision means for its caller.
     package var question: Question = .take
     /// The part of the bucket that it cannot use, in nanoseconds of virtual time, because it comes from a client that

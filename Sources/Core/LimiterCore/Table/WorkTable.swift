@@ -48,6 +48,12 @@ public struct WorkTable<Key: UnchosenKey, Value> {
         @inline(__always) _modify { yield &values[place]! }
     }
 
+    /// Changes a value. In a debug build, the subscript would allocate memory for that.
+    @inlinable @inline(__always)
+    package mutating func change<Result>(at place: Int, _ body: (inout Value) -> Result) -> Result {
+        body(&values[place]!)
+    }
+
     /// The value of a key that is there.
     @inlinable public subscript(known key: Key) -> Value {
         @inline(__always) unsafeAddress { address(at: place(of: key)!) }

@@ -143,7 +143,7 @@ import Testing
         let view = AccountView(
             of: account, rate: nil, tier: nil, answer: answer, heardAt: node.clock.now)
         node.path.withTable(for: account.id) {
-            $0.accounts.byAccount[account.id] = .init(view: view, until: ClockTime(ns: .max), tokens: tokens, spent: 0)
+            _ = $0.accounts.replace(.init(view: view, until: ClockTime(ns: .max), tokens: tokens, spent: 0))
         }
     }
 }
