@@ -23,6 +23,11 @@ package struct Histories {
 
     package var hasBusyKeys: Bool { judges[0].doubts.hasBusyKeys }
 
+    /// When the plans of these rules' keys end by themselves, in ascending order.
+    package func planEnds(ofRules rules: Set<String>) -> [Double] {
+        judges[0].model.keys.compactMap { rules.contains($0.key.rule) ? $0.value.planEnd?.until : nil }.sorted()
+    }
+
     package func isNearAnEnd(_ time: Double) -> Bool { judges.contains { $0.isNearAnEnd(time) } }
 
     package mutating func restarted(at time: Double, afterCrash: Bool) {

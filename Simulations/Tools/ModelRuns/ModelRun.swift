@@ -161,10 +161,25 @@ package final class ModelRun {
 
     func wait(_ seconds: Double) {
         if seconds > 1 { cluster.deliverMessages() }
-        skipped += Int64(seconds * 1e9)
-        cluster.skip(Int64(seconds * 1e9))
+        let (end, last): (Double, Int64) = (now + seconds, skipped + cluster.time + Int64(seconds * 1e9))
+        // An owner hears of a plan's end from the log, which stands still while time is skipped.
+        for time in judge.planEnds(ofRules: rulesAtOwners) where time > now && time + 2 < end {
+            skip(Int64((time - now) * 1e9))
+            cluster.run(for: 12 * ModelRun.second / 10)
+        }
+        skip(last - skipped - cluster.time)
         cluster.run(for: 7 * ModelRun.second / 100)
         if seconds > 1 { caughtUpAt = cluster.time + ModelRun.second }
+    }
+
+    private func skip(_ time: Int64) {
+        skipped += time
+        cluster.skip(time)
+    }
+
+    private var rulesAtOwners: Set<String> {
+        let rules: [VersionedRule] = cluster.living.first.flatMap { cluster.nodes[$0].process!.directory?.rules } ?? []
+        return Set(rules.filter { !$0.isInLog }.map(\.rule.name))
     }
 
     /// A leader moves the log's clock each second, but not in time that was skipped. It must do so before it stops.

@@ -11,6 +11,8 @@ public enum Effect: Equatable, Sendable {
     case rulesChanged
     /// Calls have moved these rules to the log, by their hashes.
     case moved([UInt64])
+    /// Plans have ended by themselves under rules at the owners, as if by these requests.
+    case plansEnded([KeyRequest])
     /// The members or their addresses have changed.
     case membersChanged
     /// A new format is in use from now on.
@@ -161,8 +163,10 @@ public struct ReplicatedState: ~Copyable {
             let outcomes: [AccountOutcome]? = accounts.apply(
                 batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
-            let moved: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
-            return outcomes.map { moved + [.accounts($0)] } ?? moved
+            var effects: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
+            if !accounts.endedPlans.isEmpty { effects.append(.plansEnded(accounts.endedPlans.takeAll())) }
+            if let outcomes { effects.append(.accounts(outcomes)) }
+            return effects
         case .assign(let assignments):
             let format = format
             return assignments.filter { ranges[$0.range].assign($0, index: index, format: format) }

@@ -79,9 +79,9 @@ extension NodeRuntime {
         accountBatcher.repeatBatch(batch.number)
     }
 
-    /// Lets a leader move the clock each second while reservations or loans age by it, when a plan has ended,
-    /// or while the wall clocks cannot tell the
-    /// next leader how much time has passed. For ids and for buckets, every ten seconds will do.
+    /// Lets a leader move the clock each second while reservations or loans age by it, when a plan has ended, or while
+    /// the wall clocks cannot tell the next leader how much time has passed. For ids and for buckets, every ten seconds
+    /// will do.
     mutating func keepClockRunning(now: ClockTime) {
         if state.awaitsBatch { accountBatcher.needsBatch = true }
         var clock: ClusterClock = state.accounts.clock

@@ -154,6 +154,7 @@ extension NodeRuntime {
                 outputs.events.append(.rulesChanged(count: state.rules.count, index: entry.index))
                 renewDirectory()
             case .moved(let rules): moved(rules)
+            case .plansEnded(let changes): for change in changes { changed(by: change, now: now) }
             case .membersChanged:
                 outputs.events.append(.membersChanged(state.members.all))
                 updatePeers()

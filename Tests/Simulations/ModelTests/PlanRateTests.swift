@@ -16,6 +16,26 @@ struct PlanRateTests {
         #expect(run.take(1).status == .ok && run.disagreement == nil)
     }
 
+    @Test(arguments: Home.allCases, [nil, "fast"]) func aSilentKeyDrainsAtTheRateThatFollowsItsPlan(
+        home: Home, then: String?
+    ) {
+        let plans = ["trial": Model.Plan(rate: daily(10)), "fast": Model.Plan(rate: .init(20, per: 5))]
+        let run = ModelRun(Model.Rule("r", rate: .init(20, per: 10), plans: plans).counted(by: home))
+        run.change(.all([.plan("trial"), .until(.after(seconds: 30), then: then)]))
+        run.take(8)
+        run.perform(.wait(seconds: 40))
+        #expect(run.take(20).status == .ok && run.disagreement == nil)
+    }
+
+    @Test func refusedTokensThatAQuotaCountsDoNotLengthenTheRatesWait() throws {
+        let quotas = [Model.Quota(45, per: .duration(hour), countsRefused: true)]
+        let run = ModelRun(Model.Rule("r", rate: daily(40), quotas: quotas))
+        let answers = run.answers(to: .acquire([Model.Permit("r", "k", cost: 10)]), at: 0, times: 30)
+        let hours = answers.filter { $0.status == .refused }.map { ($0.retryAfter / hour).rounded() }
+        #expect(hours == Array(repeating: 6, count: 26))
+        #expect((run.take(10).retryAfter / hour).rounded() == 6)
+    }
+
     @Test func aRefusedPermitTakesNothingBesideACallUnderAnotherPlan() {
         let run = ModelRun(Model.Rule("r", rate: daily(100), plans: ["a": Model.Plan(rate: daily(40))]))
         run.call(.put(Model.Rule("s", rate: daily(1))))

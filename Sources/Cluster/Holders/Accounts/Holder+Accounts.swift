@@ -296,6 +296,7 @@ extension Holder {
                 asked.requests.count == 1 ? view.answer.counted : min(waiting.request.cost, view.answer.counted - spent)
             let isAdmitted: Bool = k < view.answer.admitted
             let before: Int64 = spent
+            if k == view.answer.admitted { view.noteRefusal(after: before) }
             spent += tokens
             if k >= asked.timedOut {
                 var result = AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted)

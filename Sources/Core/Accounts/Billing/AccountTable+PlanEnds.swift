@@ -72,6 +72,8 @@ extension AccountTable {
         setPlan(entry.end.then, of: customer)
         updateBooks(of: customer)
         giveNotices(to: account)
+        guard homes[entry.rule] == nil, let rule = policies[entry.rule]?.name, let key = customer.key else { return }
+        endedPlans.append(KeyRequest(rule: rule, key: key.array, action: .plan(entry.end.then)))
     }
 }
 

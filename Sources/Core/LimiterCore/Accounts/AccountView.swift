@@ -10,6 +10,8 @@ package final class AccountView: @unchecked Sendable {
     /// The key's plan; nil for a window that a caller has brought.
     @exclusivity(unchecked) private var tier: AccountPolicy.Tier?
     @exclusivity(unchecked) private var heardAt: ClockTime
+    /// The most that the rate has given since the answer. Quotas may count refused tokens too, but a rate does not.
+    @exclusivity(unchecked) private var mostOfRate: Int64 = .max
 
     package init(
         of account: RequestedBucket, rate: RequestedBucket?, tier: AccountPolicy.Tier?, answer: AccountAnswer,
@@ -27,7 +29,7 @@ package final class AccountView: @unchecked Sendable {
             return AccountView(of: account, rate: rate, tier: tier, answer: answer, heardAt: heardAt)
         }
         (view.account, view.rate, view.tier, view.heardAt) = (account, rate, tier, heardAt)
-        view.answer = answer
+        (view.answer, view.mostOfRate) = (answer, .max)
         return view
     }
 
@@ -37,6 +39,9 @@ package final class AccountView: @unchecked Sendable {
         guard let rate = answer.rate else { return }
         answer.rate!.lent = max(0, rate.lent - TokenTime(rate.terms).time(ofReturned: tokens))
     }
+
+    /// Notes that the answer refuses the requests after so many tokens. No other thread may have the view yet.
+    package func noteRefusal(after admitted: Int64) { if answer.counted > admitted { mostOfRate = admitted } }
 
     /// Whether its requests take tokens from any quota.
     package var hasQuotas: Bool { !answer.windows.isEmpty }
@@ -49,7 +54,8 @@ package final class AccountView: @unchecked Sendable {
         -> Decision?
     {
         answer.rate.map {
-            $0.admission(of: tokens, by: $0.bucket(for: asked), after: spent, elapsed: max(0, now - heardAt))
+            $0.admission(
+                of: tokens, by: $0.bucket(for: asked), after: min(spent, mostOfRate), elapsed: max(0, now - heardAt))
         }
     }
 
@@ -65,7 +71,8 @@ package final class AccountView: @unchecked Sendable {
             return refusal(
                 of: quotaCost, after: spent, counted: counted, rate: shown, listsLimits: listsLimits, now: now)
         }
-        var byRate: Decision = rate.refusal(of: cost, purpose, by: rate.bucket(for: asked), after: spent)
+        var byRate: Decision = rate.refusal(
+            of: cost, purpose, by: rate.bucket(for: asked), after: min(spent, mostOfRate))
         let isBlocked: Bool = answer.blockedUntil > 0 && purpose != .charge
         guard isBlocked || remaining(after: spent) < quotaCost else {
             guard listsLimits || answer.blockedUntil > 0 else { return byRate }
