@@ -138,11 +138,9 @@ extension Session {
             excessTexts[replies.last!] = unknownPlanText.take() ?? Session.text(ofCost: cost, above: bucket, rule: rule)
             return
         }
-        var brief: RequestedBucket = bucket
-        brief.isBrief = !bucket.isWatched
         // Only the log knows whether an id has counted.
         guard id == nil,
-            let reply = decideHere(brief, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) })
+            let reply = decideHere(bucket, key: key, cost: cost, drift: drift, reply: { ThrottleReply($0) })
         else {
             return submit(to: bucket, key: key, cost: cost, id: id, form: .throttle)
         }

@@ -24,6 +24,7 @@ extension Session {
             return refuse(
                 .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
         }
+        bucket.isBrief = !bucket.isWatched
         let mayRepeat: Bool = wishes.id != nil && wishes.cost > 0
         if mayRepeat {
             do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch {
