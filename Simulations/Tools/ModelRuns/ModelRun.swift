@@ -163,9 +163,9 @@ package final class ModelRun {
         if seconds > 1 { cluster.deliverMessages() }
         let (end, last): (Double, Int64) = (now + seconds, skipped + cluster.time + Int64(seconds * 1e9))
         // An owner hears of a plan's end from the log, which stands still while time is skipped.
-        for time in judge.planEnds(ofRules: rulesAtOwners) where time > now && time + 2 < end {
+        for time in judge.planEnds(ofRules: rulesAtOwners) where time > now && time + 1 < end {
             skip(Int64((time - now) * 1e9))
-            cluster.run(for: 12 * ModelRun.second / 10)
+            cluster.run(for: 3 * ModelRun.second / 10)
         }
         skip(last - skipped - cluster.time)
         cluster.run(for: 7 * ModelRun.second / 100)

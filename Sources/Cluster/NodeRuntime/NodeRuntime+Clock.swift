@@ -79,18 +79,20 @@ extension NodeRuntime {
         accountBatcher.repeatBatch(batch.number)
     }
 
-    /// Lets a leader move the clock each second while reservations or loans age by it, when a plan has ended, or while
-    /// the wall clocks cannot tell the next leader how much time has passed. For ids and for buckets, every ten seconds
-    /// will do.
+    /// Lets a leader move the clock as soon as a plan has ended. It does so each second while reservations or loans age
+    /// by it, or while the wall clocks cannot tell the next leader how much time has passed. For ids and for buckets,
+    /// every ten seconds will do.
     mutating func keepClockRunning(now: ClockTime) {
         if state.awaitsBatch { accountBatcher.needsBatch = true }
         var clock: ClusterClock = state.accounts.clock
-        guard state.format >= .calls, now - lastBatch.at >= 1_000_000_000, ticks % 8 == 0,
+        guard state.format >= .calls, ticks % 8 == 0,
             let reading = wallClocks.reading(voters: raft.voters, drift: state.parameters.drift, now: now)
         else { return }
         clock.advance(by: reading)
+        if state.accounts.hasWork(at: clock.time) { accountBatcher.needsBatch = true }
+        guard now - lastBatch.at >= 1_000_000_000 else { return }
         if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0
-            || state.accounts.awaitsLoans || state.accounts.hasWork(at: clock.time)
+            || state.accounts.awaitsLoans
             || (state.accounts.idCount > 0 || state.accounts.mayHaveBuckets) && now - lastBatch.at >= 10_000_000_000
         {
             accountBatcher.needsBatch = true

@@ -59,6 +59,30 @@ struct BriefCallTests {
         #expect(take(5, plan: nil, isBrief: false, at: 0, in: script).account?.plan == "pro")
     }
 
+    @Test(arguments: [false, true], [CountedBy.owners, .log])
+    func aRefusalShowsTheRateOfTheKeysPlan(isBrief: Bool, home: CountedBy) throws {
+        let script = Script([try rule("r", 20, per: day).with(plans: Self.plans).counted(by: home)])
+        #expect(take(3, plan: nil, isBrief: isBrief, at: 0, in: script).isAllowed)
+        let tooLarge = take(21, plan: nil, isBrief: isBrief, at: 0, in: script)
+        #expect(
+            tooLarge.outcome == .limited && (tooLarge.limit, tooLarge.remaining, tooLarge.retryAfter) == (20, 17, -1))
+        #expect(tooLarge.resetAfter > 3 * day / 20 - 10 * second)
+
+        // The key becomes busy while it is blocked.
+        change(.block(600 * second), in: script)
+        let blocked = (0..<40).map { _ in take(1, plan: nil, isBrief: isBrief, at: 0, in: script) }
+        #expect(blocked.map(\.limit) == Array(repeating: 20, count: 40))
+        #expect(blocked.allSatisfy { $0.outcome == .limited && $0.remaining == 0 })
+    }
+
+    @Test func aCostAboveThePlansBurstIsRefusedWithoutItsOwner() throws {
+        let script = Script([try rule("r", 20, per: day).with(plans: Self.plans)])
+        let (owner, other) = (script.owner, script.other)
+        script.cluster.crash(owner, parts: 0)
+        let decision = take(21, plan: nil, isBrief: true, at: other, in: script)
+        #expect(decision.outcome == .limited && decision.retryAfter == -1)
+    }
+
     @Test func aBusyKeyStillGetsAllowances() throws {
         let fast = try Plan(name: "pro", limit: Limit(tokens: 100_000, per: second, burst: 100_000))
         let script = Script([try rule("r", 20, per: day).with(plans: [fast])])

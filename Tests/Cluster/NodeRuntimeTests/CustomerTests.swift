@@ -79,6 +79,14 @@ struct CustomerTests {
         #expect(script.takeAll() == 100)
     }
 
+    @Test func theLogWritesDownAPlansEndAtOnce() throws {
+        let script = Script([try shop()])
+        change(.plan("small"), in: script)
+        change(.until(.after(300 * millisecond), then: nil), in: script)
+        script.cluster.run(for: 450 * millisecond)
+        #expect(script.cluster.nodes[0].process!.runtime.accountFigures.plans == 0)
+    }
+
     @Test func aLogOfFormat12RefusesTheNewChangesUntilItsUpgrade() throws {
         let script = Script([try shop()], format: .calls)
         let actions: [KeyRequest.Action] = [.until(.windowEnd, then: nil), .newWindow, .refund(1), .credit(-1), .erase]

@@ -25,11 +25,13 @@ extension Holder {
         guard directory?.policy(of: request.bucket)?.periods.isEmpty == true,
             let (answer, demand) = look(at: request, in: replica, now: now), answer.blockedUntil == 0,
             answer.windows.isEmpty,
-            var rate = directory?.rate(of: request.bucket, key: request.keyBytes, plan: answer.plan)
+            var rate = directory?.rate(of: request.bucket, key: request.keyBytes, plan: answer.plan)?.with(
+                request.bucket.priority),
+            rate.time(of: request.cost) != nil
         else { return nil }
         accounts.keep(demand, ofClosed: request.bucket.id)
         rate.maximumWait = 0
-        return rate.with(request.bucket.priority)
+        return rate
     }
 
     /// What the replica says of a quiet account, and the account's demand with this request.

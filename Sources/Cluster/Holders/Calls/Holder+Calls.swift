@@ -105,6 +105,10 @@ extension Holder {
         let isRefused: Bool = !call.refusing.isEmpty
         for i in call.permits.indices {
             guard let bucket = call.permits[i].ownersBucket else { continue }
+            // A plan's burst may be smaller than the largest cost of its rule.
+            if call.permits[i].takes, bucket.time(of: call.permits[i].request.cost) == nil {
+                call.permits[i].rate = Decision(outcome: .limited, limit: bucket.burst)
+            }
             let onlyLooks: Bool = isRefused || call.permits[i].outcome != .allowed
             let onward: Waiting = step(onlyLooks ? .look : .take, i, of: call)
             // A part that is closed to a client was measured in the rate that the client knows.

@@ -67,7 +67,8 @@ package final class AccountView: @unchecked Sendable {
     ) -> Decision {
         let quotaCost: Int64 = purpose == .charge ? 0 : (Amount(cost) + answer.earlier).value
         guard isOverRate, let rate = answer.rate else {
-            let shown: Decision? = loggedRate(admitting: 0, as: asked, after: spent, now: now)
+            let shown: Decision? =
+                loggedRate(admitting: 0, as: asked, after: spent, now: now) ?? rate(for: asked).map(AccountView.unasked)
             return refusal(
                 of: quotaCost, after: spent, counted: counted, rate: shown, listsLimits: listsLimits, now: now)
         }
@@ -168,6 +169,11 @@ package final class AccountView: @unchecked Sendable {
         return decision
     }
 
+    /// A bucket that was not asked belongs to a key whose requests are refused. So it is full, or soon will be.
+    private static func unasked(_ rate: RequestedBucket) -> Decision {
+        Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
+    }
+
     /// How long a key without room is told to wait.
     private static let roomPause: Int64 = 10_000_000_000
 
@@ -193,12 +199,11 @@ package final class AccountView: @unchecked Sendable {
         var limits: [LimitStanding] = []
         limits.reserveCapacity(answer.windows.count + 1)
         if let rate = answer.rate?.bucket(for: account) ?? rate {
-            // A bucket that was not asked belongs to a key whose requests are refused. So it is full, or soon will be.
-            let full = Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
             // The request's priority may be another than that of the request which brought the answer.
             let priority: Priority =
                 decided.map { $0.limit == rate.with(.critical).burst } == true ? .critical : .normal
-            limits.append(LimitStanding(rate: answer.rate == nil ? rate : rate.with(priority), decided ?? full))
+            limits.append(
+                LimitStanding(rate: answer.rate == nil ? rate : rate.with(priority), decided ?? Self.unasked(rate)))
         }
         let isOverRate: Bool = decided?.outcome == .limited && !limits.isEmpty
         let refusing: Int? = isOverRate ? 0 : refusingQuota.map { limits.count + $0 }
