@@ -293,7 +293,12 @@ package final class SimulatedCluster {
         let result = body(&process.runtime, now)
         precondition(!process.isCarryingOut, "an event of node \(i + 1) within another one of its events")
         process.isCarryingOut = true
+        let early = process.runtime.hasMuchToApply ? process.runtime.takeWorkOfLog() : nil
         bookSpending(of: process.store, at: i) { process.runtime.finish(now: now, into: &process.outputs) }
+        if let early {
+            process.outputs.writes.insert(contentsOf: early.writes, at: 0)
+            process.outputs.messages.insert(contentsOf: early.messages, at: 0)
+        }
         carryOut(of: i, process)
         process.isCarryingOut = false
         let vitals = process.runtime.vitals

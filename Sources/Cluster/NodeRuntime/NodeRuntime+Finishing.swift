@@ -5,11 +5,25 @@ import MillraceHolders
 public import MillraceLimiterCore
 import MillraceOwners
 import MillraceSlots
-import Raft
+public import Raft
 
 // The work that follows from a batch of events.
 
 extension NodeRuntime {
+    /// Whether ``finish(now:)`` would begin by applying about a dozen calls or more. That takes longer than a second
+    /// write to each peer.
+    public var hasMuchToApply: Bool { raft.bytesToApply >= 512 }
+
+    /// Takes the log's writes and messages that are due, ahead of ``finish(now:)``. If the driver carries them out now,
+    /// the disk and the other nodes work while this node applies entries (decision 28).
+    public mutating func takeWorkOfLog() -> (writes: [Write], messages: [Outgoing]) {
+        let (messages, write): ([Message], Write?) = raft.takeOutgoing()
+        output(messages, write)
+        idling.end(at: ticks)
+        defer { outputs.messages.removeAll(where: \.isOfLog) }
+        return (outputs.writes.takeAll(), outputs.messages.filter(\.isOfLog))
+    }
+
     /// Handles all events since the last call, and returns what the driver has to carry out.
     public mutating func finish(now: ClockTime) -> Outputs {
         var result = Outputs()
@@ -108,14 +122,7 @@ extension NodeRuntime {
         // `takeReady()` checks this too, but even a nil `Ready` is expensive to return.
         while raft.hasReady, let ready = raft.takeReady() {
             didSomething = true
-            for message in ready.messages { outputs.messages.append(Outgoing(.raft(message), to: message.to)) }
-            if let write = ready.write {
-                if !write.messagesAfterSync.isEmpty {
-                    held.append((write.number, write.messagesAfterSync))
-                }
-                lastWrite = write.number
-                outputs.writes.append(write)
-            }
+            output(ready.messages, ready.write)
             if let snapshot = ready.snapshot { adopt(snapshot, now: now) }
             for entry in ready.committed { apply(entry, now: now) }
             for read in ready.reads { complete(reads.removeValue(forKey: read)!, .applied(state.applied)) }
@@ -124,6 +131,14 @@ extension NodeRuntime {
             }
         }
         return didSomething
+    }
+
+    private mutating func output(_ messages: [Message], _ write: Write?) {
+        for message in messages { outputs.messages.append(Outgoing(.raft(message), to: message.to)) }
+        guard let write else { return }
+        if !write.messagesAfterSync.isEmpty { held.append((write.number, write.messagesAfterSync)) }
+        lastWrite = write.number
+        outputs.writes.append(write)
     }
 
     mutating func apply(_ entry: Entry, now: ClockTime) {

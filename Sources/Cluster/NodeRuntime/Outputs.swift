@@ -75,6 +75,8 @@ public struct Outgoing: Equatable, Sendable {
         }
     }
 
+    var isOfLog: Bool { if case .raft = message { true } else { false } }
+
     init(_ message: PeerMessage, to: NodeID) {
         self.message = message
         self.to = to

@@ -30,6 +30,21 @@ struct BatchingTests {
         #expect(node.durableIndex == 5)
     }
 
+    @Test("Messages and the write can leave before the committed entries are applied")
+    func outgoingFirst() throws {
+        var node = try leader()
+        _ = node.propose([7, 7, 7])
+        _ = node.drain()
+        try node.hear(2, node.term, .appendResponse(match: 2))
+        _ = node.propose([8])
+        #expect(node.bytesToApply == 3)
+        let (messages, write) = node.takeOutgoing()
+        #expect(messages.flatMap(\.entries).map(\.payload) == [[8], [8]] && write?.entries.map(\.index) == [3])
+        let rest = try node.nextReady()
+        #expect(rest.messages.isEmpty && rest.write == nil && rest.committed.map(\.payload) == [[7, 7, 7]])
+        #expect(node.bytesToApply == 0)
+    }
+
     @Test("A tick or any other entry ends the wait", arguments: [true, false])
     func release(isTick: Bool) throws {
         var node = try leader()

@@ -14,25 +14,10 @@ extension RaftNode {
     public mutating func takeReady() -> Ready? {
         // This is called after every event, and there is usually nothing to do.
         guard hasReady else { return nil }
-        if isReadRoundDue { broadcastHeartbeat() }
-        if replicationDue {
-            replicationDue = false
-            replicate()
-        }
         // The parts are put together at the end, because a Ready is a few hundred bytes that would be copied at every
         // access.
-        let writes = isWriteDue
-        let write =
-            writes
-            ? durability.takeWrite(hardState, log: log, messagesAfterSync: takeMessagesAfterSync()) : nil
-        var messages: [Message] = []
-        swap(&messages, &outbox)
-        if !writes, !durability.hasFlights {
-            // Everything that these messages promise is durable already.
-            messages += takeMessagesAfterSync()
-        }
-        forwardedBytes = 0
-        var isEmpty = messages.isEmpty && !writes
+        let (messages, write): ([Message], Write?) = takeOutgoing()
+        var isEmpty = messages.isEmpty && write?.number == nil
         var snapshot: Snapshot?
         if let durable = durableSnapshot {
             durableSnapshot = nil
@@ -54,6 +39,30 @@ extension RaftNode {
             messages: messages, write: write, snapshot: snapshot, committed: committed, reads: reads,
             expiredReads: expiredReads)
     }
+
+    /// Takes only the messages and the write of the next ``Ready``. They need not wait until entries are applied.
+    package mutating func takeOutgoing() -> (messages: [Message], write: Write?) {
+        if isReadRoundDue { broadcastHeartbeat() }
+        if replicationDue {
+            replicationDue = false
+            replicate()
+        }
+        let writes = isWriteDue
+        let write =
+            writes
+            ? durability.takeWrite(hardState, log: log, messagesAfterSync: takeMessagesAfterSync()) : nil
+        var messages: [Message] = []
+        swap(&messages, &outbox)
+        if !writes, !durability.hasFlights {
+            // Everything that these messages promise is durable already.
+            messages += takeMessagesAfterSync()
+        }
+        forwardedBytes = 0
+        return (messages, write)
+    }
+
+    /// The size of the entries that the next ``Ready`` hands out to be applied.
+    package var bytesToApply: Int { nextCommitted.map { log.entries($0).reduce(0) { $0 + $1.payload.count } } ?? 0 }
 
     private var hardState: HardState { HardState(term: term, vote: vote, commit: commitIndex, disk: disk) }
 

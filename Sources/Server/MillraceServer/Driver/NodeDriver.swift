@@ -366,6 +366,11 @@ final class NodeDriver: @unchecked Sendable {
 
     private func finish(_ now: ClockTime) {
         guard !isStopped else { return }
+        if runtime.hasMuchToApply {
+            let (writes, messages): ([Write], [Outgoing]) = runtime.takeWorkOfLog()
+            for write in writes { submit(write) }
+            send(messages)
+        }
         var outputs: Outputs = spareOutputs.take() ?? Outputs()
         runtime.finish(now: now, into: &outputs)
         if ticker.follow(ticksAtOnce: outputs.ticksAtOnce) { setTicker() }
@@ -387,12 +392,7 @@ final class NodeDriver: @unchecked Sendable {
         if let image = outputs.image { encode(image) }
         if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
         if outputs.savesAxes { save(runtime.savedAxes(at: .beforeOutage())) }
-        if !outputs.messages.isEmpty {
-            for next in outputs.messages {
-                _ = transport.send(PeerCodec.encode(next.message), to: next.to, asDatagram: next.mayGetLost)
-            }
-            transport.flush()
-        }
+        send(outputs.messages)
         sendToClients(outputs)
         for completion in outputs.completions {
             // There is no promise if the caller has stopped waiting.
@@ -405,6 +405,14 @@ final class NodeDriver: @unchecked Sendable {
         outputs.removeAll()
         spareOutputs = consume outputs
         setGate()
+    }
+
+    private func send(_ messages: [Outgoing]) {
+        guard !messages.isEmpty else { return }
+        for next in messages {
+            _ = transport.send(PeerCodec.encode(next.message), to: next.to, asDatagram: next.mayGetLost)
+        }
+        transport.flush()
     }
 
     private func setGate() {
