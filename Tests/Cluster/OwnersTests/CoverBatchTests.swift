@@ -68,8 +68,8 @@ struct CoverBatchTests {
         }
         for command in first { world.apply(command) }
         #expect(covers(world.flush()).map(\.bounds.count) == [4])
-        for key in 10..<42 as Range<UInt64> { world.ask(3, key, exact: true) }
-        #expect(covers(world.flush()).map(\.bounds.count) == [32], "a large batch does not wait")
+        for key in 10..<74 as Range<UInt64> { world.ask(3, key, exact: true) }
+        #expect(covers(world.flush()).map(\.bounds.count) == [64], "a large batch does not wait")
     }
 
     @Test("If there is no room for all bounds, the ranges take turns")
