@@ -1,0 +1,32 @@
+"""Programs that were written for a release keep working.
+
+A folder in `releases` has a typical program, which is never edited, and the output of `declarations.py` at that commit.
+"""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from declarations import declarations
+from real_nodes import ROOT
+
+RELEASES = pytest.mark.parametrize("release", sorted(Path(__file__).parent.glob("releases/*")), ids=lambda r: r.name)
+
+
+@RELEASES
+def test_no_declaration_is_gone_and_no_argument_has_become_required(release):
+    then, today = set((release / "declarations.txt").read_text().splitlines()), declarations()
+    assert [line for line in sorted(then - today) if " requires " not in line] == []
+    assert [line for line in sorted(today - then) if " requires " in line and line.split()[0] in then] == []
+
+
+@RELEASES
+@pytest.mark.system
+def test_its_program_runs_without_a_warning(release, cluster, key):
+    command = [sys.executable, "-W", "error", release / "program.py", ",".join(cluster.addresses), key]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python")}
+    result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=300)
+    assert (result.stderr, result.stdout) == ("", "done\n")
