@@ -284,6 +284,30 @@ import Testing
 
     // MARK: Errors
 
+    @Test(arguments: [true, false], [true, false])
+    func a503EndsItsConnectionIfTheNodeIsNotReady(isReady: Bool, hasQuickPath: Bool) async throws {
+        var configuration = HTTPServer.Configuration(port: 0)
+        configuration.isReady = { isReady }
+        try await Bench.run(configuration, hasQuickPath: hasQuickPath) { (bench) async throws in
+            bench.handler.fail(.isolated)
+            // The second kind of request never takes the quick path.
+            for fields in [[], ["Expect: nothing"]] {
+                let before: Int = bench.handler.submitted.count
+                try await Client.connect(port: bench.port) { (session) async throws in
+                    #expect(try await session.call("GET", "/healthz").headers["connection"] == nil)
+                    let body = Array(Self.call.utf8)
+                    try await session.send(
+                        Client.Session.request("POST", "/v1/acquire", body, headers: fields)
+                            + Client.Session.request("POST", "/v1/acquire", body))
+                    let answer = try await session.answer()
+                    #expect(answer.status == 503 && answer.headers["connection"] == (isReady ? nil : "close"))
+                    #expect((try? await session.answer())?.status == (isReady ? 503 : nil))
+                }
+                #expect(bench.handler.submitted.count - before == (isReady ? 2 : 1))
+            }
+        }
+    }
+
     @Test(arguments: [
         (Decision.Cause.isolated, "cannot reach the owner"), (.timeout, "the owner of the key did not answer in time"),
         (.overloaded, "too many requests are waiting"), (.starting, "does not know the rules yet"),

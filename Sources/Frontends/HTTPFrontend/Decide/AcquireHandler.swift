@@ -1,3 +1,4 @@
+import HTTPTypes
 import MillraceConnections
 import MillraceLimiterCore
 import NIOCore
@@ -27,6 +28,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private let mailbox: AcquireMailbox
     private let date: HTTPDate
     private let idleTime: TimeAmount
+    private let isReady: @Sendable () -> Bool
 
     /// Nil after the connection has been closed.
     private var context: ChannelHandlerContext?
@@ -61,7 +63,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var longestHead = 0
     /// Whether the decoder may ignore all further input. Then it never frees its buffer.
     private var mayHaveStopped = false
-    /// Whether Hummingbird has sent its last answer.
+    /// Whether an answer has announced the end of the connection. Further requests would count without an answer.
+    private var isClosing: Bool = false
+    /// Whether the last answer has been sent.
     private var isFinished = false
 
     /// The number of bytes that are decoded at a time.
@@ -73,8 +77,12 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The memory that a short decoded request needs, in bytes.
     static let requestBytes = 1_536
 
-    init(router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, place: BufferBudget.Place) {
+    init(
+        router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, place: BufferBudget.Place,
+        isReady: @escaping @Sendable () -> Bool
+    ) {
         strangerPlace = place
+        self.isReady = isReady
         self.router = router
         self.mailbox = mailbox
         self.date = date
@@ -142,7 +150,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     /// Tells the client why its connection is about to be closed, unless it waits for another answer.
     private func explain(_ reason: Dismissal) {
-        guard passed == 0, asked == nil, !passesAll else { return }
+        guard passed == 0, asked == nil, !passesAll, !isClosing else { return }
         // Closing the connection flushes it.
         write(ByteBuffer(string: Problem.dismissed(reason).finalAnswer))
     }
@@ -187,7 +195,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     private func handle(_ next: Held, _ context: ChannelHandlerContext) {
         switch next {
-        case .part(let part): handle(part, context)
+        case .part(let part): if !isClosing { handle(part, context) }
         case .event(let event):
             passUnfinished(context)
             pass(event, context)
@@ -314,7 +322,11 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         if let request = repeatable.take(), decision.dueIn > 0 {
             passWhole(request, context)
         } else if decision.outcome == .unavailable {
-            write(answer.problem(decision.cause).text(form: form, date: date.now))
+            var problem: Problem = answer.problem(decision.cause)
+            isClosing = problem.status == .serviceUnavailable && !isReady()
+            if isClosing { problem.headers.append(HTTPField(name: .connection, value: "close")) }
+            write(problem.text(form: form, date: date.now))
+            if isClosing { close(context: context, mode: .output, promise: nil) }
         } else {
             write(answer.text(decision, form: form, date: date.now))
         }
@@ -358,7 +370,10 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
-        if case .end = unwrapOutboundIn(data) {
+        switch unwrapOutboundIn(data) {
+        case .head(let head): if head.headers.first(name: "connection") == "close" { isClosing = true }
+        case .body: break
+        case .end:
             passed = max(0, passed - 1)
             lastActive = .now()
         }

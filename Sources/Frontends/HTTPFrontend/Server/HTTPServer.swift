@@ -44,6 +44,9 @@ public final class HTTPServer: Service {
         public var names: [String] = []
         /// The reverse proxies that may tell `/v1/check` a visitor's address.
         public var trustedProxies = TrustedProxies.loopback
+        /// Whether the node can decide. While it cannot, a 503 ends its connection: behind one address for several
+        /// nodes, only a new connection can reach another node.
+        public var isReady: @Sendable () -> Bool = { true }
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
@@ -156,8 +159,10 @@ public final class HTTPServer: Service {
             respond: { try await self.respond(to: $0, in: $1) }, prepare: configuration.prepareConnection,
             extend: { [self] channel, place in
                 guard let mailbox = mailboxes?[ObjectIdentifier(channel.eventLoop)] else { return }
-                try AcquireHandler(router: router, mailbox: mailbox, date: date, idleTime: idleTime, place: place)
-                    .join(channel, budget: budget)
+                try AcquireHandler(
+                    router: router, mailbox: mailbox, date: date, idleTime: idleTime, place: place,
+                    isReady: configuration.isReady
+                ).join(channel, budget: budget)
             })
         let onRunning: @Sendable (any Channel) async -> Void = { [self, logger] channel in
             // This only fails if the server is stopping already.
@@ -175,7 +180,8 @@ public final class HTTPServer: Service {
             onServerRunning: onRunning, eventLoopGroup: group, logger: logger)
     }
 
-    private func respond(to head: HTTPRequest, in requests: RequestLoop) async throws {
+    /// Answers a request. Returns whether the connection stays open.
+    private func respond(to head: HTTPRequest, in requests: RequestLoop) async throws -> Bool {
         if head.headerFields[.expect]?.lowercased() == "100-continue" { try await requests.askForBody() }
         let memory = RequestMemory(budget: configuration.budget, channel: requests.channel)
         defer { memory.end() }
@@ -191,9 +197,13 @@ public final class HTTPServer: Service {
         // Once the connection has taken the response, its `InputPacer` counts it.
         if requests.channel.isWritable { memory.end() }
         response.headers.append(HTTPField(name: .date, value: date.now))
+        let isLast: Bool =
+            head.headerFields[.connection] == "close"
+            || response.status == .serviceUnavailable && !configuration.isReady()
         // Otherwise the client may send its next request before it sees that the connection is closed.
-        if head.headerFields[.connection] == "close" { response.headers[.connection] = "close" }
+        if isLast { response.headers[.connection] = "close" }
         try await requests.write(response)
+        return !isLast
     }
 
     /// Reads the whole body of a request. Throws `NIOTooManyBytesError` if it is longer than `maximum`.

@@ -3,7 +3,7 @@ import NIOHTTP1
 
 /// Puts `Connection: close` on each request after which the connection must close (RFC 9112, section 9.3).
 ///
-/// ``RequestLoop`` looks only for that, since it does not see the request's version.
+/// ``HTTPServer`` looks only for that, since it does not see the request's version.
 final class LastRequestMarker: ChannelInboundHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias InboundOut = HTTPServerRequestPart

@@ -10,7 +10,8 @@ import NIOHTTPTypes
 ///
 /// `@unchecked Sendable`: the task of the connection waits while the task of a request uses ``parts``.
 final class RequestLoop: @unchecked Sendable {
-    typealias Responder = @Sendable (HTTPRequest, RequestLoop) async throws -> Void
+    /// Answers a request, and returns whether the connection stays open.
+    typealias Responder = @Sendable (HTTPRequest, RequestLoop) async throws -> Bool
 
     let channel: any Channel
     private var parts: NIOAsyncChannelInboundStream<HTTPRequestPart>.AsyncIterator
@@ -48,11 +49,10 @@ final class RequestLoop: @unchecked Sendable {
         guard let part = try await parts.next() else { return false }
         guard case .head(let head) = part else { return true }
         // A task never shrinks its stack, and this one lives as long as the connection. So a child does the work.
-        try await withThrowingTaskGroup(of: Void.self) { group in
+        return try await withThrowingTaskGroup(of: Bool.self) { group in
             group.addTask { try await respond(head, self) }
-            try await group.next()
+            return try await group.next() ?? false
         }
-        return head.headerFields[.connection] != "close"
     }
 
     /// The next part of the current request's body; nil at its end, after which it must not be called again.
