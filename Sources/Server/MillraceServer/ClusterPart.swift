@@ -17,9 +17,7 @@ struct ClusterPart: Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            guard await node.waitUntilReady() else { return }
-            if node.files.rules != nil, await !node.rulesFileWasHandled.wait() { return }
-            guard await frontEnds.httpIsOpen() else { return }
+            guard await node.waitUntilReady(), await frontEnds.areOpen() else { return }
             onReady()
         }
         do { try await gracefulShutdown() } catch {

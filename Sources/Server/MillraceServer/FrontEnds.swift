@@ -34,6 +34,7 @@ final class FrontEnds: Service {
                 access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
                 shutdownSeconds: FrontEnds.closingSeconds)
             configuration.prepareConnection = node.files.tls?.prepare
+            configuration.isReady = { node.notReadyReason == nil }
             configuration.trustedProxies = node.options.trustedProxies
             configuration.names = node.options.httpNames + [node.options.http?.host].compactMap { $0 }
             return HTTPServer(
@@ -79,7 +80,7 @@ final class FrontEnds: Service {
                 tasks.addTask {
                     // Until the node knows the rules, it could only refuse its first callers.
                     await cancelWhenGracefulShutdown {
-                        await self.handler.firstReady.wait(atMost: FrontEnds.startTimeout)
+                        await self.node.rulesAreKnown.wait(atMost: FrontEnds.startTimeout)
                     }
                     try await self.open(resp)
                 }
@@ -101,9 +102,10 @@ final class FrontEnds: Service {
         do { try await server.run() } catch { throw StartFailure(.configuration, "\(error)") }
     }
 
-    /// Waits until the HTTP port is open, if there is one. Returns false if it cannot be opened.
-    func httpIsOpen() async -> Bool {
-        guard let http else { return true }
-        return (try? await http.listeningPort()) != nil
+    /// Waits until the ports for HTTP and gRPC are open. Returns false if one cannot be opened.
+    func areOpen() async -> Bool {
+        if let http, (try? await http.listeningPort()) == nil { return false }
+        if let grpc, (try? await grpc.listeningPort()) == nil { return false }
+        return true
     }
 }

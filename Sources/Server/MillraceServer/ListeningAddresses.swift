@@ -87,14 +87,10 @@ struct ListeningAddresses: Sendable {
         return .success(numeric)
     }
 
-    /// Binds a socket as the servers do, without listening, and closes it. Returns `errno`, or 0.
+    /// Tries a port, and frees it again. Returns `errno`, or 0.
     private static func bindError(at address: SocketAddress) -> CInt {
-        let file: CInt = socket(CInt(address.protocol.rawValue), CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        guard file >= 0 else { return errno }
-        defer { close(file) }
-        var isOn: CInt = 1
-        setsockopt(file, SOL_SOCKET, SO_REUSEADDR, &isOn, socklen_t(MemoryLayout<CInt>.size))
-        return address.withSockAddr { bind(file, $0, socklen_t($1)) == 0 ? 0 : errno }
+        do { _ = try ReservedPort(address) } catch { return error.errnoCode }
+        return 0
     }
 }
 

@@ -8,6 +8,7 @@ import MillraceLimiterCore
 import MillraceNodeRuntime
 import MillracePeerSecurity
 import MillracePeerTransport
+import MillraceRuleFiles
 import MillraceSystemTime
 public import NIOCore
 import NIOPosix
@@ -34,8 +35,9 @@ public final class Node: Service {
     let budget: BufferBudget
     let files: NodeFiles
     let reloadRequests = ReloadRequests()
-    /// Reached when the rules file has been compared with the cluster's rules, and applied if it is to be.
-    let rulesFileWasHandled = Milestone()
+    /// Reached when the node first decides by the rules that it is to start with. With a rules file, that is when the
+    /// file has been compared with the cluster's rules, and applied if it is to be.
+    let rulesAreKnown: Milestone
     /// Whether the rules file is valid and in force; nil without one, and until that is known.
     let rulesFileIsInForce: Mutex<Bool?> = Mutex(nil)
     let diskSpace: DiskSpace
@@ -106,6 +108,7 @@ public final class Node: Service {
         driver = NodeDriver(
             runtime: runtime, loop: runtimeGroup.next(), wal: wal, axesFile: axesFile, facts: options.facts,
             wallClock: options.wallClock, decisionLog: decisionLog, logger: logger, onFatal: onFatal)
+        rulesAreKnown = files.rules == nil ? driver.firstReady : Milestone()
         diskSpace = DiskSpace(folder: options.dataFolder) { [driver] isNearlyFull in
             driver.announce { $0.diskChanged(isNearlyFull: isNearlyFull) }
         }
@@ -180,7 +183,7 @@ public final class Node: Service {
             metadata: [
                 "cluster": "\(driver.clusterAtStart.map { String($0, radix: 16) } ?? "none yet")",
                 "address": "\(options.address)", "version": "\(Node.version)",
-                "incarnation": "\(String(incarnation, radix: 16))",
+                "incarnation": "\(String(incarnation, radix: 16))", "time_zones": "\(TimeZoneRules.tableVersion)",
             ])
     }
 
@@ -230,6 +233,7 @@ public final class Node: Service {
         try? await timeout.futureResult.get()
         timer.cancel()
         driver.firstReady.abandon()
+        rulesAreKnown.abandon()
         respIsOpen.abandon()
     }
 
@@ -240,6 +244,7 @@ public final class Node: Service {
     var notReadyReason: String? {
         if stopping.withLock({ $0.hasBegun }) { return "the node is stopping" }
         if let reason = driver.readiness { return reason }
+        if files.rules != nil, !rulesAreKnown.isReached { return "the rules of --rules are not in force yet" }
         return options.resp == nil || respIsOpen.isReached ? nil : "the port for Redis clients is about to open"
     }
 
@@ -249,10 +254,10 @@ public final class Node: Service {
         return notReadyReason
     }
 
-    /// Waits until the node can decide and Redis clients can connect. Returns false if the node ends or the task is
-    /// cancelled first.
+    /// Waits until the node can decide by its rules, and Redis clients can connect. Returns false if the node ends or
+    /// the task is cancelled first.
     public func waitUntilReady() async -> Bool {
-        guard await driver.firstReady.wait() else { return false }
+        guard await rulesAreKnown.wait() else { return false }
         return options.resp == nil ? true : await respIsOpen.wait()
     }
 }

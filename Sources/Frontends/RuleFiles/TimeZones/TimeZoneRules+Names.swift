@@ -10,6 +10,11 @@ extension TimeZoneRules {
     /// The places that were asked for, by the version of their table. A table has about 600.
     private static let places: Mutex<(version: String?, zones: [String: TimeZoneRules])> = Mutex((nil, [:]))
 
+    /// The version of the table that is in use now, such as `2026f`.
+    package static var tableVersion: String {
+        ZoneFolder(newerThan: TimeZone.timeZoneDataVersion)?.version ?? TimeZone.timeZoneDataVersion
+    }
+
     /// The zone with a name such as `Europe/Berlin`, `UTC` or `UTC+05:30`; nil if there is none.
     ///
     /// Abbreviations are not names: Foundation would take `BST` for Bangladesh, and `EST` has no summer time.
@@ -53,7 +58,8 @@ extension TimeZoneRules {
             ? try? TimeZoneRules(name: name, offset: sign == "+" ? seconds : -seconds, changes: []) : nil
     }
 
-    private init?(_ zone: TimeZone, name: String) {
+    /// A zone of the table that comes with Foundation.
+    init?(_ zone: TimeZone, name: String) {
         var date = Date(timeIntervalSince1970: Double(TimeZoneRules.span.lowerBound))
         let first = Int32(zone.secondsFromGMT(for: date))
         var changes: [Change] = []

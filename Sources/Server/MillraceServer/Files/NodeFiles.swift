@@ -10,12 +10,7 @@ struct NodeFiles: Sendable {
 
     /// Reads and checks all of them.
     init(_ options: NodeOptions) throws(StartFailure) {
-        guard !options.watchesRules || !options.rulesPaths.contains(where: TextFile.isPipe) else {
-            throw StartFailure(.configuration, "--watch-rules cannot follow a pipe: give --rules a file or a folder")
-        }
-        do { rules = options.rulesPaths.isEmpty ? nil : try RuleSet(loading: options.rulesPaths) } catch {
-            throw StartFailure(.configuration, "--rules: \(error)")
-        }
+        rules = try options.readRules()
         tokens = try options.tokensFile.map { path throws(StartFailure) in try TokenFile(path: path) }
         tls = try options.tls.map { files throws(StartFailure) in
             do { return try TLSIdentity(files) } catch { throw StartFailure(.configuration, "\(error)") }

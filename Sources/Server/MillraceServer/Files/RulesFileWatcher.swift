@@ -46,7 +46,7 @@ struct RulesFileWatcher: FileWatcher {
     }
 
     mutating func look(isAsked: Bool) async {
-        guard await node.waitUntilReady() else { return }
+        guard await node.driver.firstReady.wait() else { return }
         await readIfChanged(isAsked: isAsked)
         if isAsked { state.asked() }
         if fault == nil { await compare() }
@@ -56,7 +56,9 @@ struct RulesFileWatcher: FileWatcher {
                 metadata: ["differences": "\(Self.list(differences))"])
         }
         node.rulesFileIsInForce.withLock { $0 = fault == nil && differences.isEmpty }
-        node.rulesFileWasHandled.reach()
+        // A change may have to wait for the end of an upgrade, and the upgrade for this node. So the node does not wait
+        // for a change if the cluster has rules.
+        if fault != nil || !state.needsCluster || compared?.isEmpty == false { node.rulesAreKnown.reach() }
     }
 
     // MARK: The files

@@ -5,6 +5,7 @@ package import MillraceNodeRuntime
 import MillraceOwners
 public import MillracePeerSecurity
 public import MillraceRESPFrontend
+package import MillraceRuleFiles
 
 /// The settings of one node.
 public struct NodeOptions: Sendable {
@@ -51,6 +52,8 @@ public struct NodeOptions: Sendable {
     public var tokensFile: String?
     /// The files and folders with the rules to apply once the cluster is formed, if it has no rules yet.
     public var rulesPaths: [String] = []
+    /// What ``rulesPaths`` hold, if that has been read. Nodes of one process share it: a pipe can be read only once.
+    package var rules: RuleSet?
     /// Whether to apply ``rulesPaths`` at each start, and whenever they change.
     public var watchesRules: Bool = false
     /// Whether the node may listen on non-loopback addresses without TLS.
@@ -114,6 +117,15 @@ public struct NodeOptions: Sendable {
         let listening: Address? = resp.map { $0.isWildcard ? Address(host: address.host, port: $0.port) : $0 }
         return NodeFacts(
             version: Node.version, respAddress: respAnnounce ?? (listening?.isWildcard == true ? nil : listening))
+    }
+
+    /// The rules to start with; nil without ``rulesPaths``.
+    package func readRules() throws(StartFailure) -> RuleSet? {
+        guard rules == nil, !rulesPaths.isEmpty else { return rules }
+        guard !watchesRules || !rulesPaths.contains(where: TextFile.isPipe) else {
+            throw StartFailure(.configuration, "--watch-rules cannot follow a pipe: give --rules a file or a folder")
+        }
+        do { return try RuleSet(loading: rulesPaths) } catch { throw StartFailure(.configuration, "--rules: \(error)") }
     }
 
     /// Throws if the options are invalid. Call this before anything is started.

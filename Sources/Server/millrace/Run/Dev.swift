@@ -7,8 +7,6 @@ import MillraceLimiterCore
 import MillracePeerSecurity
 import MillraceRuleFiles
 import MillraceServer
-import NIOCore
-import NIOPosix
 import ServiceLifecycle
 
 /// `millrace dev`: a whole cluster in one process, to try things out.
@@ -49,72 +47,77 @@ struct Dev: AsyncParsableCommand {
             "Add this to all ports, if one of them is taken. With 10, HTTP is on 8091 to 8093.", valueName: "number"))
     var portOffset: Int = 0
 
-    /// The offsets that keep the ports of five nodes, 6381 to 9085, between 1 and 65535.
-    private static let portOffsets: ClosedRange<Int> = -6_380...56_450
+    @Flag(help: "Choose free ports, and print them as one line of JSON once the rules are in force.")
+    var freePorts: Bool = false
 
     func validate() throws {
         guard [1, 3, 5].contains(nodes) else {
             throw ValidationError("--nodes \(nodes): a cluster has 1, 3 or 5 nodes (a majority must be able to agree)")
         }
-        guard Dev.portOffsets.contains(portOffset) else {
+        guard !freePorts || portOffset == 0 else {
+            throw ValidationError("--free-ports chooses all ports: omit --port-offset")
+        }
+        guard DevPorts.offsets.contains(portOffset) else {
             throw ValidationError(
-                "--port-offset \(portOffset): ports go from 1 to 65535, so use \(Dev.portOffsets.lowerBound) to "
-                    + "\(Dev.portOffsets.upperBound)")
+                "--port-offset \(portOffset): ports go from 1 to 65535, so use \(DevPorts.offsets.lowerBound) to "
+                    + "\(DevPorts.offsets.upperBound)")
         }
     }
 
     func run() async throws {
         try await withExitCodes {
             setUpLogging(logLevel)
-            let data = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-dev-\(getpid())")
+            // A killed process leaves its folder behind, and a later one may get the same number.
+            let data = FileManager.default.temporaryDirectory.appendingPathComponent(
+                "millrace-dev-\(UUID().uuidString)")
             defer { try? FileManager.default.removeItem(at: data) }
-            let members = (1...nodes).map {
-                Member(id: UInt32($0), address: Address(host: "127.0.0.1", port: 7100 + portOffset + $0))
-            }
-            let secret = ClusterSecret.random()
-            let certificate = try tls ? ThrowawayFiles(in: data).files : nil
-            let rules: [String] = try self.rules.isEmpty && !watchRules ? [writeDemoRule(in: data)] : self.rules
-            let wallClock: WallClock = date.map { WallClock(startingAt: $0.ns) } ?? .ofMachine
-            let all = try members.map { member in
-                var options = try NodeOptions(
-                    node: member.id, members: members, dataFolder: data.appendingPathComponent("\(member.id)").path)
-                if let certificate { options.tls = certificate } else { options.secrets = [secret] }
-                options.resp = Address(host: "127.0.0.1", port: 6380 + portOffset + Int(member.id))
-                options.http = Address(host: "127.0.0.1", port: 8080 + portOffset + Int(member.id))
-                options.grpc = Address(host: "127.0.0.1", port: 9080 + portOffset + Int(member.id))
-                options.clients = Address(host: "127.0.0.1", port: 7200 + portOffset + Int(member.id))
-                // A node with the files is ready only when it knows their rules. But a pipe can be read only once.
-                if member.id == 1 || !rules.contains(where: TextFile.isPipe) {
-                    (options.rulesPaths, options.watchesRules) = (rules, watchRules)
-                }
-                options.keyMemory = KeyMemory.standard(nodes: nodes)
-                options.wallClock = wallClock
-                return options
-            }
-            try await checkPorts(
-                all.flatMap { [$0.address, $0.http, $0.resp, $0.grpc, $0.clients].compactMap(\.self) })
-            try await NodeProcess(nodes: all, endsWithTerminal: true) { say(welcome(all)) }.run()
+            var ports = DevPorts(offset: freePorts ? nil : portOffset)
+            defer { withExtendedLifetime(ports) {} }
+            let all: [NodeOptions] = try options(in: data, ports: &ports)
+            let text: String = try freePorts ? addresses(of: all) : welcome(all)
+            try await NodeProcess(nodes: all, endsWithTerminal: true) { say(text) }.run()
         }
     }
 
-    /// Throws if a port cannot be opened. A node's own error would advise an option that only `serve` has.
-    func checkPorts(_ addresses: [Address]) async throws(StartFailure) {
-        for address in addresses {
-            do {
-                let listener: any Channel = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-                    .serverChannelOption(ChannelOptions.socketOption(.so_reuseaddr), value: 1)
-                    .bind(host: address.host, port: address.port).get()
-                try await listener.close().get()
-            } catch {
-                let isTaken: Bool = (error as? IOError)?.errnoCode == EADDRINUSE
-                let other: Int = isTaken && Dev.portOffsets.contains(portOffset + 10) ? portOffset + 10 : 0
-                throw StartFailure(
-                    .temporary,
-                    "cannot listen on \(address): "
-                        + (isTaken ? "another process listens there: stop it, or " : "\(error): ")
-                        + "move all ports, for example with --port-offset=\(other)")
-            }
+    private func options(in data: URL, ports: inout DevPorts) throws -> [NodeOptions] {
+        let members: [Member] = try (1...nodes).map {
+            Member(id: UInt32($0), address: try ports.take(usually: 7100 + $0))
         }
+        let secret = ClusterSecret.random()
+        let certificate = try tls ? ThrowawayFiles(in: data).files : nil
+        let paths: [String] = try rules.isEmpty && !watchRules ? [writeDemoRule(in: data)] : rules
+        let wallClock: WallClock = date.map { WallClock(startingAt: $0.ns) } ?? .ofMachine
+        var read: RuleSet?
+        return try (1...nodes).map { id in
+            var options = try NodeOptions(
+                node: UInt32(id), members: members, dataFolder: data.appendingPathComponent("\(id)").path)
+            if let certificate { options.tls = certificate } else { options.secrets = [secret] }
+            options.http = try ports.take(usually: 8080 + id)
+            options.resp = try ports.take(usually: 6380 + id)
+            options.grpc = try ports.take(usually: 9080 + id)
+            options.clients = try ports.take(usually: 7200 + id)
+            (options.rulesPaths, options.watchesRules) = (paths, watchRules)
+            if read == nil { read = try options.readRules() }
+            options.rules = read
+            options.keyMemory = KeyMemory.standard(nodes: nodes)
+            options.wallClock = wallClock
+            return options
+        }
+    }
+
+    /// One line of JSON, for a program that has started this one.
+    private func addresses(of nodes: [NodeOptions]) throws -> String {
+        var json: [String: Any] = [:]
+        json["nodes"] = nodes.map { node -> [String: Any] in
+            [
+                "id": Int(node.node), "http": "\(node.http!)", "resp": "\(node.resp!)", "grpc": "\(node.grpc!)",
+                "clients": "\(node.clients!)",
+            ]
+        }
+        if let authority: String = nodes[0].tls?.authority { json["tlsCa"] = authority }
+        let data: Data = try JSONSerialization.data(
+            withJSONObject: json, options: [.sortedKeys, .withoutEscapingSlashes])
+        return String(decoding: data, as: UTF8.self)
     }
 
     /// Writes a rule for the first request, and returns the file's path.
@@ -130,12 +133,8 @@ struct Dev: AsyncParsableCommand {
     }
 
     /// The path and the body of a request that works with these rules, as arguments of `curl`.
-    private func firstRequest(for paths: [String]) -> String {
-        // The node has emptied a pipe already.
-        let files: [String] = paths.filter { !TextFile.isPipe($0) }
-        guard let rule = (try? RuleSet(loading: files))?.rules.first(where: { $0.tries == nil }) else {
-            return "/v1/rules"
-        }
+    private func firstRequest(for rules: RuleSet?) -> String {
+        guard let rule = rules?.rules.first(where: { $0.tries == nil }) else { return "/v1/rules" }
         return #"/v1/acquire -d '{"rule":"\#(rule.name)","key":"ann"}'"#
     }
 
@@ -167,7 +166,7 @@ struct Dev: AsyncParsableCommand {
 
             Try, in another terminal:
 
-              \(curl)127.0.0.1:\(http[0])\(firstRequest(for: nodes[0].rulesPaths))
+              \(curl)127.0.0.1:\(http[0])\(firstRequest(for: nodes[0].rules))
               \(redis) -p \(resp[0]) CL.THROTTLE user:1 15 30 60      # needs no rule: 16 at once, then 30 a minute
 
             Add a rule of your own, and look at the cluster:
