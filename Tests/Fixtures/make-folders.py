@@ -1,17 +1,19 @@
 #!/usr/bin/env python3
 """Makes the fixtures of a release with that release's program. README.md says what they hold.
 
-usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts] [bills]
+usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts] [bills] [months]
 """
 
 import http.client
 import json
+import os
 import signal
 import socket
 import subprocess
 import sys
 import tempfile
 import time
+from datetime import datetime
 from pathlib import Path
 
 PROGRAM, RELEASE, FIRST_PORT, WANTED = sys.argv[1], sys.argv[2], int(sys.argv[3]), sys.argv[4:]
@@ -173,11 +175,74 @@ def use_bills(phase):
                 sys.exit(f"{command}: {reply}")
 
 
+def seconds(when):
+    return datetime.fromisoformat(f"{when}+00:00").timestamp()
+
+
+def use_months(cluster):
+    """Lets three months pass, up to ten minutes before the time at which the tests' `FakeWallClock` starts."""
+
+    def take(key, cost, rule="api", call_id=None):
+        expect(200, "POST", "/v1/acquire", {"rule": rule, "key": key, "cost": cost}, call_id)
+
+    def change(key, **fields):
+        expect(200, "PUT", f"/v1/rules/api/keys/{key}", fields)
+
+    def refund(key, cost):
+        expect(200, "POST", "/v1/refund", {"rule": "api", "key": key, "cost": cost}, f"refund-{key}")
+
+    def reserve(call_id, *permits):
+        listed = [{"rule": rule, "key": key, "cost": cost} for rule, key, cost in permits]
+        expect(200, "POST", "/v1/reserve", {"permits": listed, "ttlMs": 3_600_000}, call_id)
+
+    plans = {"free": {"quota": "100/month"}, "pro": {"quota": "5000/month"}}
+    kept = {"keepWindows": 12, "usageBy": "day", "notifyAt": ["80%", "100%"], "rememberIdsFor": "31d"}
+    slow = {"rate": "1/30d", "burst": 10}
+    rules = [
+        {"name": "api", "quota": "1000/month", "plans": plans, **kept},
+        {"name": "team", "rate": "1/1d", "burst": 500, "quota": "10000/month"},
+        {"name": "chosen", "countedBy": "log", **slow},
+        *({"name": name, **slow} for name in ["by-id", "by-reservation", "unmoved"]),
+    ]
+    expect(200, "PUT", "/v1/rules", {"rules": rules})
+    take("ann", 300)
+    change("bob", plan="pro", until="windowEnd", then="free")
+    take("bob", 2000)
+    take("erased", 900)
+    cluster.go_to("2027-04-11T12:00")
+    take("ann", 550)
+
+    cluster.go_to("2027-05-20T12:00")
+    take("ann", 1000)
+    take("bob", 40)
+    change("cid", plan="free")
+    take("cid", 70)
+    change("cid", plan="pro", startDay=20, newWindow=True)
+    take("cid", 600)
+
+    cluster.go_to("2027-06-15T11:50")
+    expect(200, "DELETE", "/v1/rules/api/keys/erased", None)
+    take("ann", 850)
+    refund("ann", 100)
+    change("dan", plan="free", credits=50)
+    take("dan", 120)
+    refund("dan", 5)
+    change("eve", plan="pro", until="2027-06-16", then="free")
+    change("fay", plan="pro", until="windowEnd")
+    for rule in ["chosen", "by-id", "by-reservation", "unmoved"]:
+        take("ann", 3, rule)
+    take("ann", 1, "by-id", "call-1")
+    reserve("reservation-1", ("api", "ida", 400), ("team", "blue", 120))
+    change("joe", quota="0/month", credits=50)
+    reserve("reservation-2", ("api", "joe", 30), ("by-reservation", "ann", 6))
+
+
 class Cluster:
     def __enter__(self):
         self.temporary = tempfile.TemporaryDirectory()
         self.folder = Path(self.temporary.name)
         self.processes = {}
+        self.environment = dict(os.environ)
         return self
 
     def __exit__(self, *_):
@@ -189,7 +254,7 @@ class Cluster:
         for n in NODES:
             command = [PROGRAM, "serve", "--node", str(n), "--cluster", members, "--data", self.folder / f"data-{n}"]
             command += ["--http", f"127.0.0.1:{HTTP + n}", "--resp", f"127.0.0.1:{RESP + n}"]
-            self.processes[n] = subprocess.Popen(command)
+            self.processes[n] = subprocess.Popen(command, env=self.environment)
         self.wait_for_owners(NODES)
 
     def wait_for_owners(self, nodes):
@@ -205,6 +270,33 @@ class Cluster:
             process.send_signal(how)
         for process in processes:
             process.wait()
+
+    def set_wall_clock(self, when):
+        """From the next start on, the nodes' wall clocks follow this call."""
+        offset = int(seconds(when) - time.time())
+        (self.folder / "new-offset").write_text(f"{offset:+}\n")
+        (self.folder / "new-offset").rename(self.folder / "offset")
+        self.environment |= {
+            "LD_PRELOAD": str(next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"))),
+            "FAKETIME_TIMESTAMP_FILE": str(self.folder / "offset"),
+            "FAKETIME_NO_CACHE": "1",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+            "FAKETIME_FORCE_MONOTONIC_FIX": "0",
+            "NO_FAKE_STAT": "1",
+            # The library misplaces the timer that would end this delay.
+            "MILLRACE_STOP_DELAY": "0s",
+        }
+
+    def go_to(self, when):
+        def has_arrived():
+            call("POST", "/v1/clock/sync")
+            return json.loads(call("GET", "/v1/clock")[1]).get("timeMs", 0) >= seconds(when) * 1000 - 2000
+
+        self.set_wall_clock(when)
+        eventually(has_arrived)
+        # The nodes give their ranges up when their clocks jump.
+        time.sleep(3)
+        self.wait_for_owners(NODES)
 
     def fill_log(self):
         """Makes large entries that compress well, until nodes 1 and 2 have taken a snapshot."""
@@ -252,3 +344,17 @@ if "snapshot" in WANTED:
         cluster.start()
         cluster.end(signal.SIGTERM, NODES)
         cluster.pack("snapshot-stopped")
+
+if "months" in WANTED:
+    with Cluster() as cluster:
+        cluster.set_wall_clock("2027-04-10T12:00")
+        cluster.start()
+        use_months(cluster)
+        subprocess.run([PROGRAM, "backup", f"{RELEASE}-months.backup", "--http", f"127.0.0.1:{HTTP + 1}"], check=True)
+        Path(f"{RELEASE}-months-notices.json").write_bytes(call("GET", "/v1/notices")[1])
+        cluster.end(signal.SIGKILL, NODES)
+        cluster.pack("months-killed")
+        cluster.start()
+        cluster.fill_log()
+        cluster.end(signal.SIGTERM, NODES)
+        cluster.pack("months-snapshot-stopped")

@@ -13,9 +13,10 @@ extension SystemTests {
                 [
                     "d699631-killed", "d699631-snapshot-killed", "46e70e1-stopped", "46e70e1-snapshot-killed",
                     "0cf80fe-stopped", "0cf80fe-snapshot-killed", "3c58bd2-stopped", "3c58bd2-snapshot-killed",
+                    "bdaaa6d9-stopped", "bdaaa6d9-snapshot-killed",
                     "d699631-stopped", "d699631-snapshot-stopped", "46e70e1-snapshot-stopped",
-                    "0cf80fe-snapshot-stopped", "3c58bd2-snapshot-stopped",
-                ], first: 8))
+                    "0cf80fe-snapshot-stopped", "3c58bd2-snapshot-stopped", "bdaaa6d9-snapshot-stopped",
+                ], first: 10))
         func folders(archive: String) throws {
             // Otherwise the buckets would refill for the age of the archive.
             let arguments: [String] = hasAccounts(archive) ? ["--outage-refill", "never"] : []
@@ -36,13 +37,27 @@ extension SystemTests {
 
         @Test(
             "A release's backup begins a new cluster with all rules and all usage",
-            arguments: ["46e70e1", "0cf80fe", "3c58bd2"])
+            arguments: ["46e70e1", "0cf80fe", "3c58bd2", "bdaaa6d9"])
         func backup(release: String) throws {
             try ClusterHarness.run(nodes: 1, prepare: { restore(release, for: $0) }) { cluster in
                 try expectRules(of: release, at: cluster.nodes[0])
                 try expectUsage(at: cluster.nodes[0])
                 if hasAccounts(release) { try expectAccounts(at: cluster.nodes[0]) }
                 if hasBills(release) { try OldBills(node: cluster.nodes[0]).expectAll(hasTurn: true) }
+            }
+        }
+
+        @Test(
+            "A release's past months, planned ends, notices, refunds, moved rules and reservations are all there",
+            arguments: ["bdaaa6d9-months-killed", "bdaaa6d9-months-snapshot-stopped", "bdaaa6d9-months"])
+        func months(name: String) throws {
+            let (clock, isBackup) = (try FakeWallClock(), name.hasSuffix("months"))
+            func prepare(_ node: ClusterHarness.Node) {
+                node.environment = clock.environment
+                if isBackup { restore(name, for: node) } else { unpack(name, for: node) }
+            }
+            try ClusterHarness.run(nodes: isBackup ? 1 : 3, with: ["--outage-refill", "never"], prepare: prepare) {
+                try OldMonths(node: $0.nodes[0], clock: clock, isRestored: isBackup).expectAll(of: "bdaaa6d9")
             }
         }
 
@@ -96,7 +111,8 @@ extension SystemTests {
         private func restore(_ release: String, for node: ClusterHarness.Node) {
             let file = Repository.file("Tests/Fixtures/\(release).backup").path
             let result = try? Binary.run(
-                "restore", file, "--node", "1", "--address", node.address, "--data", node.dataFolder)
+                "restore", file, "--node", "1", "--address", node.address, "--data", node.dataFolder,
+                environment: node.environment)
             #expect(result?.code == 0)
         }
 
