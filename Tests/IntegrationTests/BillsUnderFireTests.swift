@@ -24,10 +24,10 @@ extension SystemTests {
                     BilledCaller(name: "\($0)", nodes: cluster.nodes.map { ($0.host, $0.httpPort) })
                 }
                 defer { for caller in callers { caller.stop() } }
-                try proceed(callers)
+                try BilledCaller.proceed(callers)
                 for _ in 0..<(Tier.isLong ? 10 : 1) { try injure(cluster, network, under: callers) }
                 // The other half goes on calling.
-                try hold(callers.prefix(4)) {
+                try BilledCaller.hold(callers.prefix(4)) {
                     try clock.set(error: error + july - clock.now)
                     try #require(
                         try eventually(within: 60, every: 0.5) {
@@ -37,8 +37,8 @@ extension SystemTests {
                     cluster.endAll(with: SIGKILL)
                     try cluster.startAll()
                 }
-                try proceed(callers)
-                try hold(callers[...]) { try restore(cluster) }
+                try BilledCaller.proceed(callers)
+                try BilledCaller.hold(callers[...]) { try restore(cluster) }
                 for caller in callers { caller.stop() }
                 try #require(eventually(within: 60) { callers.allSatisfy(\.hasStopped) })
                 // June's bill is final in the middle of July, however short a time the cluster has run.
@@ -49,15 +49,15 @@ extension SystemTests {
 
         private func injure(_ cluster: ClusterHarness, _ network: TestNetwork, under callers: [BilledCaller]) throws {
             cluster.kill(try cluster.leader())
-            try proceed(callers)
+            try BilledCaller.proceed(callers)
             try cluster.startAll()
             let paused: ClusterHarness.Node = try cluster.leader()
             cluster.freeze(paused)
-            try proceed(callers)
+            try BilledCaller.proceed(callers)
             cluster.thaw(paused)
             let alone: Int = try cluster.leader().id
             try network.cut((1...3).filter { $0 != alone }.map { (alone, $0) })
-            try proceed(callers)
+            try BilledCaller.proceed(callers)
             try network.heal()
             try cluster.waitUntilWhole()
         }
@@ -92,23 +92,6 @@ extension SystemTests {
             print(
                 "  \(books.map(\.calls).reduce(0, +)) calls, \(books.map(\.unanswered).reduce(0, +)) repeats"
             )
-        }
-
-        /// Waits until each caller has used each key again.
-        private func proceed(_ callers: [BilledCaller]) throws {
-            let before: [Int] = callers.map(\.books.calls)
-            try #require(
-                eventually(within: 60) { zip(callers, before).allSatisfy { $0.books.calls >= $1 + 5 || $0.hasStopped } }
-            )
-            try #require(callers.flatMap(\.books.surprises) == [])
-        }
-
-        /// Each of these callers has a call that counts before `event`, and is repeated after it.
-        private func hold(_ callers: ArraySlice<BilledCaller>, during event: () throws -> Void) throws {
-            for caller in callers { caller.hold(true) }
-            try #require(eventually(within: 60) { callers.allSatisfy(\.isHeld) })
-            try event()
-            for caller in callers { caller.hold(false) }
         }
 
         private func export(_ cluster: ClusterHarness, _ options: String...) throws -> [UsageRow] {

@@ -4,15 +4,15 @@ import Testing
 
 extension SystemTests {
     /// An upgrade from the last release. Its `millrace-lab` must be in the folder of `MILLRACE_OLD_BINARY`.
-    @Suite(.timeLimit(.minutes(5)), .enabled(if: Binary.oldPath != nil, "run .ci/long upgrade"))
+    @Suite(.timeLimit(.minutes(10)), .enabled(if: Binary.oldPath != nil, "run .ci/long upgrade"))
     struct UpgradeTests {
         private let rules: String = """
             {"rules":[{"name":"fast","rate":"50/s"},{"name":"ample","rate":"1000/s"},
-            {"name":"billed","quota":"1000000/720h"},
-            {"name":"api","rate":"10/720h","quota":"100/720h","plans":{"pro":{"rate":"20/720h","quota":"200/720h"}}}]}
+            {"name":"billed","quota":"1000000/720h"},{"name":"api","quota":"100000000/720h"},
+            {"name":"shop","rate":"10/720h","quota":"100/720h","plans":{"pro":{"rate":"20/720h","quota":"200/720h"}}}]}
             """
 
-        @Test("A rolling upgrade under load keeps usage, plans, grants and blocks, and serves old embedded clients")
+        @Test("A rolling upgrade under load keeps exact bills, plans, grants and blocks, and serves old clients")
         func rolling() throws {
             try ClusterHarness.run(nodes: 3, prepare: { $0.program = Binary.oldPath }) { cluster in
                 try cluster.apply(rules)
@@ -21,6 +21,8 @@ extension SystemTests {
                 let callers = QuotaCallers(
                     ["MR.ACQUIRE", "billed", "busy"], ports: cluster.nodes.map(\.respPort), each: 2)
                 defer { _ = callers.stop() }
+                let payers: [BilledCaller] = try startPayers(at: cluster)
+                defer { for payer in payers { payer.stop() } }
 
                 // Each mix of releases writes keys through each node, and must show all earlier ones.
                 var keys: [String: String] = [:]
@@ -32,16 +34,20 @@ extension SystemTests {
                         }
                     }
                     try expectOldClientToWork(with: cluster, stage)
+                    try BilledCaller.proceed(payers.filter { !$0.isHeld })
                 }
                 try check("old")
-                for node in cluster.nodes {
-                    #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
-                    node.program = nil
-                    try cluster.startAll()
-                    try check("upgraded\(node.id)")
+                // Old nodes count these calls, and their callers repeat them in the new format. The others go on.
+                try BilledCaller.hold(payers.prefix(3)) {
+                    let old: Int = cluster.nodes.map(logFormat).max() ?? 0
+                    for node in cluster.nodes {
+                        #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
+                        node.program = nil
+                        try cluster.startAll()
+                        try check("upgraded\(node.id)")
+                    }
+                    #expect(eventually(within: 30) { cluster.nodes.allSatisfy { logFormat($0) > old } })
                 }
-                // Only the new format of the log has this call.
-                #expect(try eventually(within: 30) { try cluster.nodes[0].get("/v1/clock").status == 200 })
                 try check("switched")
                 // The old client goes on asking for a rule that has moved to the log.
                 let moving: HTTPAnswer = try HTTPCall.send(
@@ -53,6 +59,7 @@ extension SystemTests {
                 try cluster.startAll()
                 try check("restarted")
 
+                try expectExactBills(of: payers, at: cluster)
                 let counted: Int = try billed("busy", by: cluster)
                 print("  a busy key has got \(admitted) tokens, and \(counted) are counted")
                 #expect(admitted > 0 && counted >= admitted)
@@ -62,6 +69,34 @@ extension SystemTests {
                 #expect(try PromiseChecker.violations(cluster.admissions() + local).isEmpty)
                 #expect(!cluster.nodes.contains { $0.logText.contains("broke the protocol") })
             }
+        }
+
+        /// The newest format to which the node has seen the log switch.
+        private func logFormat(_ node: ClusterHarness.Node) -> Int {
+            node.logText.matches(of: #/ format=(\d+).*new format of the log/#).compactMap { Int($0.1) }.max() ?? 0
+        }
+
+        private func startPayers(at cluster: ClusterHarness) throws -> [BilledCaller] {
+            let answer: HTTPAnswer = try HTTPCall.send(
+                "PUT /v1/rules/api/keys/prepaid", port: cluster.nodes[0].httpPort, body: #"{"quota":"0/720h"}"#)
+            try #require(answer.status == 200, "\(answer)")
+            return (0..<6).map { BilledCaller(name: "\($0)", nodes: cluster.nodes.map { ($0.host, $0.httpPort) }) }
+        }
+
+        private func expectExactBills(of payers: [BilledCaller], at cluster: ClusterHarness) throws {
+            for payer in payers { payer.stop() }
+            try #require(eventually(within: 60) { payers.allSatisfy(\.hasStopped) })
+            let books: [BilledCaller.Books] = payers.map(\.books)
+            #expect(books.flatMap(\.surprises) == [])
+            let used = Dictionary(books.flatMap(\.used).map { ($0, $1) }, uniquingKeysWith: +)
+            let credits: Int = books.flatMap(\.credits.values).reduce(0, +) - (used["prepaid"] ?? 0)
+            for node in cluster.nodes {
+                let rows = try node.get("/v1/rules/api/usage").json["usage"] as? [[String: Any]] ?? []
+                let billed: [String] = rows.map { "\($0["key"] ?? ""): \($0["used"] ?? "")" }
+                #expect(billed.sorted() == used.map { "\($0): \($1)" }.sorted(), "node \(node.id)")
+                #expect(try node.get("/v1/rules/api/keys/prepaid").json["credits"] as? Int == credits)
+            }
+            print("  \(books.map(\.calls).reduce(0, +)) billed calls, \(books.map(\.unanswered).reduce(0, +)) repeats")
         }
 
         private func startOldClient(of cluster: ClusterHarness) throws -> ChildProcess {
@@ -92,9 +127,9 @@ extension SystemTests {
 
         /// Gives a key a plan, usage, a grant and a block. Returns its state.
         private func write(_ key: String, at node: ClusterHarness.Node) throws -> String {
-            let path: String = "/v1/rules/api/keys/\(key)"
+            let path: String = "/v1/rules/shop/keys/\(key)"
             for (line, body) in [
-                ("PUT \(path)", #"{"plan":"pro"}"#), ("POST /v1/acquire", #"{"rule":"api","key":"\#(key)","cost":7}"#),
+                ("PUT \(path)", #"{"plan":"pro"}"#), ("POST /v1/acquire", #"{"rule":"shop","key":"\#(key)","cost":7}"#),
                 ("POST \(path)/grant", #"{"tokens":50}"#), ("PUT \(path)", #"{"blockFor":"1h"}"#),
             ] {
                 let answer: HTTPAnswer = try HTTPCall.send(line, port: node.httpPort, body: body)
@@ -106,7 +141,7 @@ extension SystemTests {
         }
 
         private func state(of key: String, at node: ClusterHarness.Node) throws -> String {
-            let answer: HTTPAnswer = try node.get("/v1/rules/api/keys/\(key)")
+            let answer: HTTPAnswer = try node.get("/v1/rules/shop/keys/\(key)")
             let limits = try #require(answer.json["limits"] as? [[String: Any]], "\(answer)")
             let usage: String = limits.map { "\($0["used"]!) of \($0["limit"]!)" }.joined(separator: ", ")
             return "\(answer.json["plan"]!), \(usage), blocked until \(answer.json["blockedUntil"]!), "

@@ -1,5 +1,6 @@
 import Foundation
 import Synchronization
+import Testing
 
 /// Makes calls with ids under the rule `api`, repeats each at one node after another, and adds up its successes.
 final class BilledCaller: Sendable {
@@ -33,6 +34,23 @@ final class BilledCaller: Sendable {
 
     /// While it must hold, it takes its next success for lost, and waits before it repeats that call.
     func hold(_ mustHold: Bool) { state.withLock { $0.mustHold = mustHold } }
+
+    /// Waits until each caller has used each key again.
+    static func proceed(_ callers: [BilledCaller]) throws {
+        let before: [Int] = callers.map(\.books.calls)
+        try #require(
+            eventually(within: 60) { zip(callers, before).allSatisfy { $0.books.calls >= $1 + 5 || $0.hasStopped } }
+        )
+        try #require(callers.flatMap(\.books.surprises) == [])
+    }
+
+    /// Each of these callers has a call that counts before `event`, and is repeated after it.
+    static func hold(_ callers: ArraySlice<BilledCaller>, during event: () throws -> Void) throws {
+        for caller in callers { caller.hold(true) }
+        try #require(eventually(within: 60) { callers.allSatisfy(\.isHeld) })
+        try event()
+        for caller in callers { caller.hold(false) }
+    }
 
     private func step(_ number: Int) -> Bool {
         let (key, cost, id) = (["a", "b", "c", "d", "prepaid"][number % 5], 1 + number % 7, "\(name)-\(number)")
