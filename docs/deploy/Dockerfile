@@ -6,6 +6,8 @@ COPY . .
 RUN .ci/build && install --strip .build/release/millrace /usr/local/bin/millrace && .ci/copyright >/copyright
 
 FROM debian:bookworm-slim
+# Quotas follow this table of time zones if it is newer than the program's own.
+RUN apt-get update && apt-get install -y --no-install-recommends tzdata && rm -rf /var/lib/apt/lists/*
 RUN useradd --system --uid 10001 millrace && install -d -o millrace /data
 COPY --from=build /usr/local/bin/millrace /usr/local/bin/millrace
 COPY --from=build /copyright /usr/share/doc/millrace/copyright

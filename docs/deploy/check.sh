@@ -20,7 +20,8 @@ python3 check-patch-policy.py < envoy-gateway.yaml
 echo "compose.yaml"
 touch "$work/secret"
 cp compose.yaml "$work/"
-(cd "$work" && docker-compose -f compose.yaml config --quiet)
+builds="$(cd "$work" && docker-compose -f compose.yaml config | grep -c '^ *build:')"
+[ "$builds" -eq 1 ] || { echo "error: $builds services build the one image" >&2 && exit 1; }
 
 echo "prometheus.yml, alerts.yaml"
 promtool check config --syntax-only prometheus.yml

@@ -3,9 +3,6 @@ version: "3.8"
 
 x-node: &node
   image: millrace:0.4.0
-  build:
-    context: ../..
-    dockerfile: docs/deploy/Dockerfile
   restart: unless-stopped
   stop_grace_period: 15s
   secrets: [secret]
@@ -24,6 +21,10 @@ x-settings: &settings
 services:
   node-1:
     <<: *node
+    # The others use this image. Several builds of one tag would collide.
+    build:
+      context: ../..
+      dockerfile: docs/deploy/Dockerfile
     hostname: node-1
     environment: {<<: *settings, MILLRACE_NODE: "1", MILLRACE_RESP_ANNOUNCE: "127.0.0.1:6381"}
     ports: ["127.0.0.1:8081:8080", "127.0.0.1:6381:6380", "127.0.0.1:7201:7200"]
