@@ -27,12 +27,19 @@ struct Ledger: ~Copyable {
     /// The real time since the last batch.
     var passed: Int64 = 0
     private(set) var rules: [Rule] = []
+    private var format: Int?
 
     init(_ rules: Rule...) { follow(rules) }
 
     mutating func follow(_ rules: [Rule]) {
         self.rules = rules
         table.follow(rules.map { VersionedRule(rule: $0, version: 1) }, hash: Ledger.hash)
+    }
+
+    /// Switches to a log format. It begins with the newest one.
+    mutating func use(format: Int) {
+        self.format = format
+        (table.knowsCalls, table.knowsRates) = (format >= 12, format >= 13)
     }
 
     mutating func wait(_ time: Int64) { (wall, passed) = (wall + time, passed + time) }
@@ -110,6 +117,7 @@ struct Ledger: ~Copyable {
     mutating func restart() throws {
         var reader = ByteReader(bytes)
         table = AccountTable()
+        if let format { use(format: format) }
         try table.read(from: &reader)
         try reader.finish()
         follow(rules)
