@@ -29,7 +29,7 @@ extension Mutant {
         Mutant(
             "model.reserved-tokens-are-spent",
             "Refunds and notices take the tokens of an open reservation for spent.",
-            .remove("open.reserved = (Amount(open.reserved) + part.cost).value", in: refunds)),
+            .remove("(open.reserved, open.credits) = holds.held(in: id, since: counter.start)", in: refunds)),
         Mutant(
             "model.refund-keeps-credits",
             "A refund does not return the credits that its tokens have taken.",

@@ -103,7 +103,7 @@ extension Mutant {
             "A key that gets another plan loses its usage.",
             .insert(
                 "if case .plan = item.action { _ = reset(customer, by: limits) }",
-                before: "return (done, knowsCalls ? forgotten : [])",
+                before: "return [(done, knowsCalls ? forgotten : [])]",
                 in: accountChanges)),
     ]
 

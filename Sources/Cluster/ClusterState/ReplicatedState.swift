@@ -59,7 +59,7 @@ public struct ReplicatedState: ~Copyable {
     public init() {
         let capacity = ClusterParameters().boundsPerRange
         ranges = RangeMap { _ in RangeState(capacity: capacity) }
-        accounts.knowsRates = false
+        accounts.semantics = Semantics(logFormat: Format.calls.rawValue)
     }
 
     /// The last changes of the rules, newest first.
@@ -241,7 +241,9 @@ public struct ReplicatedState: ~Copyable {
         }
         let beginsRates: Bool = self.format < .rates && format >= .rates
         self.format = format
-        (accounts.knowsCalls, accounts.knowsRates) = (format >= .calls, format >= .rates)
+        accounts.semantics = Semantics(logFormat: format.rawValue)
+        accounts.notePeriods(
+            of: history.entries.compactMap(\.before) + (deletedRules.entries.map(\.rule) + rules).map(\.rule))
         if beginsRates {
             moveRules(known: knownRules)
             if !domains.isEmpty { accounts.homes.move(RuleHomes.ownLimits, for: .ownLimit, at: applied) }

@@ -50,7 +50,7 @@ extension NodeRuntime {
         if let turn { outputs.clientMessages.append((client, .turn(name: number, turn))) }
         var joint: JointAnswer = decided.joint ?? JointAnswer()
         // A client does not wait for the answer to a commit, so it must know beforehand.
-        if let id = joint.reservation, !state.accounts.reservations.contains(id) { joint.end = .notOpen }
+        if let id = joint.reservation, !state.accounts.holds.contains(id) { joint.end = .notOpen }
         outputs.clientMessages.append((client, .callReply(number: number, .answered(decided.decision, joint))))
     }
 }

@@ -26,6 +26,9 @@ extension NodeRuntime {
     /// How far the cluster's clock is ahead of a majority's wall clocks, in nanoseconds; negative if it is behind.
     public var clockOffset: Int64 { state.accounts.clock.offset }
 
+    /// How far the cluster's clock has leapt ahead of the time by which past usage expires, in nanoseconds.
+    public var retentionLag: Int64 { state.accounts.clock.time - state.accounts.clock.retentionTime }
+
     /// The cluster's clock at the last batch, in nanoseconds since 1970.
     public var clockTime: Int64 { state.accounts.clock.time }
 
@@ -81,7 +84,7 @@ extension NodeRuntime {
 
     /// Lets a leader move the clock as soon as a plan has ended. It does so each second while reservations or loans age
     /// by it, or while the wall clocks cannot tell the next leader how much time has passed. For ids and for buckets,
-    /// every ten seconds will do.
+    /// every ten seconds will do. An idle log hears the time every ten minutes, or a restart would look like a leap.
     mutating func keepClockRunning(now: ClockTime) {
         if state.awaitsBatch { accountBatcher.needsBatch = true }
         var clock: ClusterClock = state.accounts.clock
@@ -91,7 +94,10 @@ extension NodeRuntime {
         clock.advance(by: reading)
         if state.accounts.hasWork(at: clock.time) { accountBatcher.needsBatch = true }
         guard now - lastBatch.at >= 1_000_000_000 else { return }
-        if clock.isOff || state.accounts.clock.isOff || state.accounts.reservations.count > 0
+        if state.format >= .ledger, clockTime > 0, clock.time - clockTime >= 600_000_000_000 {
+            accountBatcher.needsBatch = true
+        }
+        if clock.isOff || state.accounts.clock.isOff || state.accounts.holds.count > 0
             || state.accounts.awaitsLoans
             || (state.accounts.idCount > 0 || state.accounts.mayHaveBuckets) && now - lastBatch.at >= 10_000_000_000
         {

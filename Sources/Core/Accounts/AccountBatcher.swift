@@ -122,7 +122,9 @@ package struct AccountBatcher: Sendable {
         if case .request(var request) = operation {
             return submit(&request, for: caller, table: table, context: context, now: now)
         }
-        var (operation, places): (AccountOperation, Int) = (table.knowsCalls ? operation : operation.inFormat11, 0)
+        var (operation, places): (AccountOperation, Int) = (
+            table.semantics.knowsCalls ? operation : operation.inFormat11, 0
+        )
         switch operation {
         case .plain(let commands):
             let room = table.room(for: commands.all, pending: pendingNewKeys, budget: context.budget)
@@ -157,7 +159,7 @@ package struct AccountBatcher: Sendable {
     package mutating func answer(
         _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> AccountAnswer? {
-        if !table.knowsCalls { request.reduceToFormat11() }
+        if !table.semantics.knowsCalls { request.reduceToFormat11() }
         if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
         request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
         // The replica could only say whether its key is new. While few are, it does no harm to assume that.

@@ -8,13 +8,13 @@ package struct AccountImage: Sendable {
     fileprivate var keys: KeyStore
     fileprivate var blocks: ShardedTable<Block>
     fileprivate var plans: ShardedTable<StoredPlan>
-    fileprivate var changes: [PastKeyChange]
+    fileprivate var history: KeyHistory
     fileprivate var proposers: [AccountTable.Proposer]
-    fileprivate var reservations: ReservationTable<Reserved>
-    fileprivate var pastReservations: PastReservations
+    fileprivate var holds: Holds
+    fileprivate var pastPeriods: PastPeriods
     fileprivate var clockSteps: [ClockStep]
     fileprivate var era: UInt8
-    fileprivate var knowsCalls: Bool
+    fileprivate var semantics: Semantics
     fileprivate var plain: PlainTable
     fileprivate var books: KeyBooks
     fileprivate var kept: KeptWindowTable
@@ -40,7 +40,7 @@ package struct AccountImage: Sendable {
 
     /// It lets the customers' pages go at once, so it can be called only once.
     package mutating func encode(into writer: inout ByteWriter) {
-        let keys = KeyImage(of: self.keys)
+        let (keys, knowsCalls): (KeyImage, Bool) = (KeyImage(of: self.keys), semantics.knowsCalls)
         self.keys = KeyStore()
         writer.write(clock.time)
         writer.write(clock.steady)
@@ -69,14 +69,7 @@ package struct AccountImage: Sendable {
             writer.write(stored.plan.rawValue)
             if knowsCalls { writer.write(stored.rule) }
         }
-        writer.write(each: changes) { writer, change in
-            writer.write(change.version)
-            writer.write(change.rule)
-            writer.write(KeyRequest.Item(key: change.key, action: change.action))
-            writer.write(UInt32(change.others))
-            writer.write(change.origin)
-            if knowsCalls { writer.write(plain: change.forgotten) }
-        }
+        history.encode(into: &writer)
         writer.write(each: proposers) { writer, proposer in
             writer.write(proposer.process)
             writer.write(proposer.number)
@@ -89,11 +82,7 @@ package struct AccountImage: Sendable {
             writer.write(step.by)
             writer.write(step.to)
         }
-        writer.write(each: reservations.all) { writer, entry in
-            writer.write(entry.value)
-            writer.write(entry.deadline)
-            writer.write(entry.isKept)
-        }
+        holds.encode(into: &writer)
         plain.encode(into: &writer, at: clock)
         books.encode(into: &writer, namesOf: keys, at: clock)
         ids.encode(into: &writer, at: clock)
@@ -104,14 +93,18 @@ package struct AccountImage: Sendable {
         waitingCalls.encode(into: &writer)
         guard let rates else { return }
         clock.refill.encode(into: &writer)
-        pastReservations.encode(into: &writer)
+        holds.past.encode(into: &writer)
         rates.homes.encode(into: &writer)
-        rates.table.encode(into: &writer, ratesOf: keys, at: clock.refill.time)
+        rates.table.encode(into: &writer, ratesOf: keys, at: clock.refill.time, semantics)
         kept.encode(into: &writer, at: clock)
         retention.encode(into: &writer)
         planEnds.encode(into: &writer)
         notices.encode(into: &writer, at: clock)
         erasures.encode(into: &writer, at: clock)
+        guard semantics.storesLedger else { return }
+        writer.write(varying: clock.retentionLimit)
+        writer.write(clock.birth)
+        pastPeriods.encode(into: &writer)
     }
 }
 
@@ -136,9 +129,9 @@ extension ByteWriter {
 extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
-            clock: clock, keys: keys, blocks: blocks, plans: plans, changes: history.all, proposers: proposers,
-            reservations: reservations, pastReservations: pastReservations, clockSteps: clockSteps, era: era,
-            knowsCalls: knowsCalls, plain: plain, books: books, kept: kept, retention: retention, planEnds: planEnds,
+            clock: clock, keys: keys, blocks: blocks, plans: plans, history: history, proposers: proposers,
+            holds: holds, pastPeriods: pastPeriods, clockSteps: clockSteps, era: era,
+            semantics: semantics, plain: plain, books: books, kept: kept, retention: retention, planEnds: planEnds,
             notices: notices, erasures: erasures, ids: ids, turns: turns, closing: closing, loans: loans,
             waitingCalls: waitingCalls,
             rates: knowsRates ? (rates, homes) : nil)
@@ -177,16 +170,7 @@ extension AccountTable {
             let (id, plan) = (try reader.readBucketID(), PlanID(rawValue: try reader.read()))
             store(StoredPlan(plan: plan, rule: knowsCalls ? try reader.read() : 0), as: id)
         }
-        let changes: [PastKeyChange] = try reader.readEach(limit: 3 * PastKeyChange.maximumCount, bytesEach: 30) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> PastKeyChange in
-            var change = PastKeyChange(
-                version: try reader.read(), rule: try reader.readString(limit: Rule.maximumNameLength),
-                item: try reader.readKeyItem(), others: Int(try reader.read(UInt32.self)),
-                origin: try reader.readOrigin())
-            if knowsCalls { change.forgotten = try reader.readPlainQuotas() }
-            return change
-        }
-        for change in changes { history.add(change) }
+        try history.read(from: &reader)
         proposers = try reader.readEach(limit: AccountTable.maximumProposers, bytesEach: 28) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Proposer in
             Proposer(process: try reader.readNodeProcessID(), number: try reader.read(), since: try reader.read())
@@ -202,14 +186,17 @@ extension AccountTable {
         try waitingCalls.read(from: &reader)
         guard knowsRates else { return }
         clock.refill = try RefillClock(from: &reader)
-        try pastReservations.read(from: &reader)
+        try holds.readPast(from: &reader)
         try homes.read(from: &reader)
-        try rates.read(from: &reader, ratesInto: &keys)
+        try rates.read(from: &reader, ratesInto: &keys, semantics)
         try kept.read(from: &reader)
         try retention.read(from: &reader)
         try planEnds.read(from: &reader)
         try notices.read(from: &reader)
         try erasures.read(from: &reader)
+        guard semantics.storesLedger else { return }
+        (clock.retentionLimit, clock.birth) = try (reader.readVarying(upTo: .max), reader.readTime())
+        try pastPeriods.read(from: &reader)
     }
 
     private mutating func readClockAndReservations(from reader: inout ByteReader) throws(DecodingFailure) {
@@ -218,11 +205,7 @@ extension AccountTable {
             (reader: inout ByteReader) throws(DecodingFailure) -> ClockStep in
             ClockStep(by: try reader.readOffset(), to: try reader.readTime())
         }
-        for _ in 0..<(try reader.readCount(limit: reservations.capacity, bytesEach: 31)) {
-            var entry = try reader.readReserved().entry(until: try reader.readTime())
-            entry.isKept = try reader.readBool()
-            guard reservations.insert(entry, as: entry.value.id) else { throw DecodingFailure("a reservation twice") }
-        }
+        try holds.read(from: &reader)
     }
 }
 

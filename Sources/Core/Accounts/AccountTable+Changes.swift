@@ -32,7 +32,7 @@ extension AccountTable {
     /// Makes all changes of a request, or none.
     mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
         let rule: UInt64 = hash(ofRule: request.rule)
-        guard let policy = policies[rule] else { return .noSuchRule }
+        guard let policy = policies[rule] ?? deletedPolicy(for: request) else { return .noSuchRule }
         if let reason = policy.refusal(ofPlan: request.plan, rule: request.rule) { return .refused(reason) }
         let firstKey: [UInt8] = request.items[0].key
         let (call, first) = (CallID(of: request), account(of: firstKey.span.bytes, rule: rule))
@@ -46,6 +46,9 @@ extension AccountTable {
         }
         for customer in customers { endPlanIfDue(of: customer.account) }
         if let refusal = refusal(of: request, rule: rule, policy) { return .refused(refusal) }
+        if case .refund = request.items[0].action, !semantics.losesCountOfLoans, hidesSpentTokens(of: customers[0]) {
+            return .unavailable("the key has more loans or waiting calls than the cluster can tell apart: try again")
+        }
         // A window that is about to end keeps the bill that it has now.
         var ending: Set<BucketID> = []
         for (item, customer) in zip(request.items, customers) where item.action == .newWindow {
@@ -53,7 +56,7 @@ extension AccountTable {
         }
         var changes: [KeyHistory.Change] = []
         for (item, customer) in zip(request.items, customers) where item.action != .show {
-            changes.append(apply(item, to: customer, in: request, policy))
+            changes += apply(item, to: customer, in: request, policy)
             if item.action == .newWindow { ending.remove(customer.account) }
             if item.action != .erase, !ending.contains(customer.account) { updateBooks(of: customer) }
         }
@@ -70,7 +73,7 @@ extension AccountTable {
     /// Makes one change, and returns what the history says of it.
     private mutating func apply(
         _ item: KeyRequest.Item, to customer: Customer, in request: KeyRequest, _ policy: AccountPolicy
-    ) -> KeyHistory.Change {
+    ) -> [KeyHistory.Change] {
         let (account, rule): (BucketID, UInt64) = (customer.account, customer.rule)
         var limits: AccountLimits { self.limits(of: account, item, in: request, rule: rule, policy) }
         var (done, forgotten): (KeyRequest.Item, [Quota]) = (item, [])
@@ -79,7 +82,7 @@ extension AccountTable {
         case .reset:
             // A rule without rates resets none, so that of an earlier version still needs its rest.
             if policy.hasRates {
-                reservations.update(of: account) { $0.forgetRate(of: account) }
+                holds.update(of: account) { $0.forgetRate(of: account) }
                 resetRate(of: account, rule: rule)
             }
             forgotten = reset(customer, by: knowsCalls ? limits : .rule(rule, plan: .none))
@@ -102,12 +105,15 @@ extension AccountTable {
                 if let replaced = setUsage(of: customer, in: terms, to: tokens) { forgotten.append(replaced) }
             }
         case .newWindow: beginWindows(of: customer, by: limits)
-        case .refund(let tokens): done.action = .refund(refund(tokens, to: customer, by: limits))
-        case .erase:
-            erase(item.key, as: account, rule: rule, policy)
-            done.key = []
+        case .refund(let tokens):
+            done.action = .refund(refund(tokens, to: customer, by: limits))
+            // The key may have been erased.
+            if !semantics.erasesInPart, done.action == .refund(0), keys.name(of: account, at: clock) == nil {
+                return []
+            }
+        case .erase: return erase(item.key, as: account, rule: rule, policy)
         }
-        return (done, knowsCalls ? forgotten : [])
+        return [(done, knowsCalls ? forgotten : [])]
     }
 
     private func refusal(of request: KeyRequest, rule: UInt64, _ policy: AccountPolicy) -> String? {
@@ -162,7 +168,7 @@ extension AccountTable {
         for end in CallerWindow.endsInRules {
             let id: BucketID = CounterTerms(end.period!, quota: nil, of: account, limit: LimitNumber(limits)).id
             guard !own.contains(where: { $0.id == id }) else { continue }
-            reservations.update(of: account) { $0.forget(counter: id, since: 0) }
+            holds.update(of: account) { $0.forget(counter: id, since: 0) }
             keys.setCounter(id, of: account, to: nil)
         }
         var forgotten: [Quota] = []
@@ -170,7 +176,7 @@ extension AccountTable {
             var window: Window = window(terms, at: clock)
             var counter: Counter = window.counter
             if let usage = window.usage { forgotten.append(usage) }
-            reservations.update(of: account) { $0.forget(counter: terms.id, since: counter.start) }
+            holds.update(of: account) { $0.forget(counter: terms.id, since: counter.start) }
             (counter.used, counter.granted, counter.start, counter.isReset) = (0, 0, clock.time, knowsCalls)
             if knowsCalls { counter.lentUntil = 0 }
             (window.counter, window.fromCredits) = (counter, 0)

@@ -15,15 +15,28 @@ struct ClockStep: Hashable, Sendable {
     static let smallest: Int64 = 1_000_000_000
 }
 
+extension ClusterClock {
+    /// The part of an operator's step that moves what began at `start`. A step that undoes a leap leaves alone what
+    /// began before the leap.
+    func part(of step: Int64, forTimesFrom start: Int64) -> Int64 {
+        step < 0 && retentionLimit != .max && start <= min(retentionLimit, time + step) ? 0 : step
+    }
+}
+
 extension AccountTable {
     /// A counter does not know its period. So all move here, and ``datedAgain(_:by:)`` corrects those of the calendar.
     mutating func setClockToWall() {
         let (old, step): (ClusterClock, Int64) = (clock, -clock.offset)
+        clock.retentionLimit = .max
         guard abs(step) >= ClockStep.smallest else { return }
         forgetPrecedents()
-        keys.changeCounters { known in
+        keys.changeCounters { [era] known in
             var counter: Counter = known
-            (counter.start, counter.end) = (known.start.moved(by: step), known.end.moved(by: step))
+            if known.era == era, old.part(of: step, forTimesFrom: known.start) == 0 {
+                counter.era &+= 1
+            } else {
+                (counter.start, counter.end) = (known.start.moved(by: step), known.end.moved(by: step))
+            }
             let kept = UInt32(min(Int64(UInt32.max), max(0, Int64(known.keptUntil) + step >> 31 + 1)))
             counter.keptUntil = known.limit.isOfCaller ? kept : max(kept, known.keptUntil)
             return known.isOver(at: old) ? nil : counter
@@ -46,12 +59,13 @@ extension AccountTable {
         retention.move(by: step, from: old)
         planEnds.move(by: step)
         notices.move(by: step, from: old)
-        reservations.updateAll { reserved in
-            for i in reserved.parts.indices { reserved.parts[i].time = reserved.parts[i].time.moved(by: step) }
-        }
+        holds.moveTimes { $0.moved(by: old.part(of: step, forTimesFrom: $0)) }
         (clock.time, clock.offset) = (min(Period.latestTime, clock.time.moved(by: step)), 0)
         clockSteps = (clockSteps + [ClockStep(by: step, to: clock.time)]).suffix(ClockStep.maximumCount)
         era &+= 1
+        clock.birth = min(clock.birth, clock.time)
+        guard step < 0, !semantics.dropsUsageEarly else { return }
+        for account in kept.accounts { reopenKeptWindows(of: account) }
     }
 
     /// A counter after the steps that it has not seen. A window that opened too early joins the right one.

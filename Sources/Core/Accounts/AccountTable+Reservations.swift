@@ -21,28 +21,23 @@ extension AccountTable {
             (reserved.parts[i].limits, reserved.parts[i].counters) = (limits, all.map(\.id))
         }
         let deadline: Int64 = min(clock.steady + reserved.life, Period.latestTime)
-        return reservations.add(reserved.entry(until: deadline), as: reserved.id)
-    }
-
-    /// Ends the reservations whose time has run out. All their tokens stay counted.
-    mutating func expireReservations() -> [Reserved] {
-        let expired: [Reserved] = reservations.takeExpired(at: clock.steady)
-        for reserved in expired where knowsRates { pastReservations.add(reserved.id, .expired) }
-        return expired
+        return holds.add(reserved, until: deadline)
     }
 
     /// Ends a reservation, and puts the rest of each permit back into the rate and the windows that have counted it.
     mutating func end(reservation id: UInt64, actual: ActualCosts) -> AccountOutcome {
-        guard let reserved = reservations[id] else { return .notEnded(.notOpen(pastReservations[id])) }
+        guard let reserved = holds[id] else { return .notEnded(.notOpen(holds.past[id])) }
         let parts: [Reserved.Part] = reserved.parts
         guard actual.fits(permits: parts.count) else { return .notEnded(.wrongLength(permits: parts.count)) }
-        _ = reservations.take(id)
-        if knowsRates { pastReservations.add(id, .settled) }
+        holds.settle(id, remembers: knowsRates)
         for (i, part) in parts.enumerated() where part.cost > 0 {
             updateBucket(of: part.account) { $0.takeBack(max(0, part.cost - actual[i]), of: reserved.place(ofPart: i)) }
         }
+        // An erased key never uses too many: its caller would charge the rest, and so bring the name back.
+        let held: [Int64] = parts.indices.map { max(parts[$0].cost, parts[$0].isErased ? actual[$0] : 0) }
         var results: [EndedReservation.Result] = EndedReservation.Result.all(
-            holding: parts.map(\.cost), largest: reserved.cost, actual: actual)
+            holding: held, largest: held.reduce(reserved.cost) { parts.contains(where: \.isErased) ? max($0, $1) : $0 },
+            actual: actual)
         var returned: [Int64] = Array(repeating: 0, count: results.count)
         for (i, part) in parts.enumerated() where actual[i] < part.cost {
             let (tokens, isLate) = putBack(part.cost - actual[i], of: part)

@@ -27,6 +27,13 @@ extension AccountTable {
         on request: AccountRequest, rateCost: (own: Int64, earlier: Int64)? = nil, at clock: ClusterClock,
         drift: DriftBound, into ruling: inout Ruling
     ) {
+        guard !chargesErasedKey(request, at: clock) else {
+            var look: AccountRequest = request
+            (look.cost, look.want) = (0, 0)
+            rule(on: look, at: clock, drift: drift, into: &ruling)
+            ruling.needsLog = true
+            return
+        }
         ruling.begin(at: clock.time)
         guard let policy = findLimits(of: request, at: clock, into: &ruling) else { return ruling.stop(.noRule) }
         let quotas = QuotaSurvey(of: ruling.windows, for: request, at: clock, knowsCalls: knowsCalls)
@@ -57,7 +64,7 @@ extension AccountTable {
             let extends: Bool = quotas.options.contains(.extends) && ruling.answer.admitted > 0
             ruling.keepWindowsOpen(opening: opens, extending: extends && request.purpose != .reset, at: clock.time)
         }
-        ruling.record(request, keepsPlaces: rates.hasRoomForPledges, at: clock, drift: drift)
+        ruling.record(request, keepsPlaces: rates.hasRoomForPledges, at: clock, drift: drift, semantics)
 
         if let blockFor = policy.blockFor, earnsBlock(request, room: quotas.room, ruling: ruling) {
             ruling.block = Block(
@@ -235,6 +242,12 @@ extension AccountTable {
         guard request.want > 0, ruling.answer.admitted >= request.count, ruling.answer.blockedUntil == 0,
             ruling.answer.life >= AccountTable.minimumLife, !ruling.windows.isEmpty || ruling.rate != nil
         else { return 0 }
+        guard
+            semantics.losesCountOfLoans || ruling.windows.isEmpty
+                || loans.hasRoom(for: request.account, at: clock.steady)
+        else {
+            return 0
+        }
         let ofQuotas: Int64 = min(
             request.want, max(0, room - max(0, ruling.answer.counted)) / AccountTable.lendingDivisor)
         guard let rate = ruling.rate else { return ofQuotas }

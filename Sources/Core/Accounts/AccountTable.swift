@@ -28,26 +28,24 @@ package struct AccountTable: ~Copyable {
     var ids = RememberedCalls()
     var turns = SharedTurns()
     var closing = WindowClosing()
-    package internal(set) var reservations = ReservationTable<Reserved>()
-    /// Empty before log format 13.
-    var pastReservations: PastReservations = PastReservations()
+    package internal(set) var holds = Holds()
+    var pastPeriods = PastPeriods()
     /// The last times that an operator has set the clock, and the number of all, modulo 256.
     var clockSteps: [ClockStep] = []
     var era: UInt8 = 0
-    /// False while the log has format 11, whose entries keep their meaning.
-    package var knowsCalls: Bool = true {
-        // Earlier snapshots have no loans, so replicas may know different ones.
-        didSet { if knowsCalls != oldValue { loans = OpenLoans() } }
-    }
-    /// False before log format 13, when all rates were at the owners, and only each key's last window was kept.
-    package var knowsRates: Bool = true {
+    package var semantics: Semantics = .newest {
         didSet {
-            guard knowsRates != oldValue else { return }
+            // Earlier snapshots have no loans, so replicas may know different ones.
+            if knowsCalls != oldValue.knowsCalls { loans = OpenLoans() }
+            history.follow(semantics)
+            guard knowsRates != oldValue.knowsRates else { return }
             retention = Retention()
             forgetPrecedents()
             followRetention(afterFormat12: true)
         }
     }
+    var knowsCalls: Bool { semantics.knowsCalls }
+    var knowsRates: Bool { semantics.knowsRates }
     var history = KeyHistory()
     /// The most recent one comes last.
     var proposers: [Proposer] = []
@@ -93,6 +91,14 @@ package struct AccountTable: ~Copyable {
         }
         hasNotices = rules.contains { !$0.rule.bookkeeping.notifyAt.isEmpty }
         followRetention()
+        notePeriods(of: rules.map(\.rule))
+    }
+
+    /// Remembers rules and their periods, so that an erasure finds all counters of a key.
+    package mutating func notePeriods(of rules: [Rule]) {
+        guard !semantics.erasesInPart else { return }
+        for rule in rules { pastPeriods.add(AccountPolicy(rule).periods, to: hash(ofRule: rule.name)) }
+        pastPeriods.makeRoom(keeping: policies)
     }
 
     /// Frees the stored plans and terms of rules that no rollback can bring back.
@@ -115,7 +121,7 @@ package struct AccountTable: ~Copyable {
     /// Whether a review of the keys, or the end of a plan, waits for a batch at this time.
     package func hasWork(at time: Int64) -> Bool { retention.review != nil || planEnds.earliest ?? .max <= time }
 
-    /// Whether a notice may come when a loan expires.
+    /// Whether a notice may come when a loan expires, or a turn is due.
     package var awaitsLoans: Bool { !notices.awaited.isEmpty }
 
     package func hash(ofRule name: String) -> UInt64 {
@@ -138,8 +144,9 @@ package struct AccountTable: ~Copyable {
         let before: ClusterClock = clock
         if knowsCalls { clock.advance(by: batch.clock, withRates: knowsRates) } else { clock.follow(batch.clock) }
         if knowsCalls { closing.follow(from: before, to: clock) }
+        if !semantics.dropsUsageEarly { clock.holdRetention(since: before) }
         endPlans(since: before)
-        let expired: [Reserved] = expireReservations()
+        let expired: [Reserved] = holds.takeExpired(at: clock.steady, remembers: knowsRates)
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12))
         sweep(steps)
@@ -202,7 +209,7 @@ package struct AccountTable: ~Copyable {
             guard case .end(let id, _, _) = operations[place] else {
                 return operations[place].account.map { [($0, place)] } ?? []
             }
-            return reservations[id]?.parts.map { ($0.account, place) } ?? []
+            return holds[id]?.parts.map { ($0.account, place) } ?? []
         }
     }
 
@@ -241,12 +248,12 @@ package struct AccountTable: ~Copyable {
             let until: Int64 = ruling.windows.reduce(0) { max($0, $1.counter.lentUntil) } + AccountAnswer.returningTime
             loans.add(
                 OpenLoans.Loan(time: ruling.answer.time, tokens: ruling.answer.lent, until: until),
-                to: request.account, earlierUntil: ruling.returnsUntil, at: clock.steady)
+                to: request.account, earlierUntil: ruling.returnsUntil, at: clock.steady, semantics)
         }
         if request.wait > 0, ruling.answer.admitted > 0, ruling.answer.counted > 0 {
             waitingCalls.add(
                 OpenLoans.Loan(time: clock.time, tokens: ruling.answer.counted, until: clock.time + request.wait),
-                to: request.account, at: clock.time)
+                to: request.account, at: clock.time, semantics)
         }
         guard let block = ruling.block, var customer else { return }
         store(block, as: request.account)
@@ -297,13 +304,13 @@ package struct AccountTable: ~Copyable {
             }
         case .giveUp(let turn): return .ended(giveUp(turn))
         case .forgetIDs(let second): ids.forget(before: second, at: clock)
-        case .forgetWindows(let time): if knowsRates { retention.beginReview(cutting: time) }
+        case .forgetWindows(let time): if knowsRates, semantics.dropsUsageEarly { retention.beginReview(cutting: time) }
         case .forgetNotices(let number): notices.drop(through: number)
         case .reserve: return apply(together: [operation], drift: drift)[0]
         case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
         case .end(let id, let actual, nil): return end(reservation: id, actual: actual)
         case .drains(let account, let interval, let unit):
-            reservations.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
+            holds.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
         case .setClock: setClockToWall()
         case .readClock: break
         case .lockOut(let account, let rule, let key):

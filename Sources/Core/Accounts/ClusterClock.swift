@@ -23,6 +23,10 @@ package struct ClusterClock: Hashable, Sendable {
     /// How far ``time`` was ahead of the wall clocks at the last batch; negative if it was behind them.
     package var offset: Int64 = 0
     package var refill = RefillClock()
+    /// How far ``retentionTime`` has come while it lags behind ``time``; `.max` otherwise.
+    var retentionLimit: Int64 = .max
+    /// The time of the first batch; 0 if that was before log format 14. No usage is older.
+    var birth: Int64 = 0
 
     /// A larger ``offset`` stays until an operator ends it, in nanoseconds.
     package static let tolerance: Int64 = 60_000_000_000
@@ -33,6 +37,18 @@ package struct ClusterClock: Hashable, Sendable {
 
     /// Whether it is further from the wall clocks than it can repair by itself.
     package var isOff: Bool { abs(offset) > ClusterClock.tolerance }
+
+    /// The time by which past usage expires. After a leap, it catches up at twice the speed of steady time. So a reboot
+    /// with a wrong year deletes nothing before an operator has noticed.
+    package var retentionTime: Int64 { min(time, retentionLimit) }
+
+    /// Keeps ``retentionTime`` from following a leap since the last batch.
+    mutating func holdRetention(since last: ClusterClock) {
+        if last.time == 0 { birth = time }
+        let limit: Int64 = (Amount(steady - last.steady) * 2 + last.retentionTime).value
+        let lags: Bool = last.time > ClusterClock.year2020 && time - limit > ClusterClock.tolerance
+        retentionLimit = lags ? limit : .max
+    }
 
     /// Follows the wall clocks if they are near, and otherwise keeps running beside them.
     package mutating func advance(by reading: ClockReading, withRates: Bool = false) {

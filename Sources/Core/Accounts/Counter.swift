@@ -26,7 +26,10 @@ struct Counter: Hashable, Sendable, BitwiseCopyable {
     var isReset: Bool = false
 
     /// Whether it can no longer change any decision. Then it does not matter whether a replica still has it.
-    func isOver(at clock: ClusterClock) -> Bool { clock.isPast(keptUntil) && clock.steady >= lentUntil }
+    func isOver(at clock: ClusterClock) -> Bool {
+        // A caller's window is on no bill.
+        (limit.isOfCaller ? clock.time : clock.retentionTime) >> 31 > Int64(keptUntil) && clock.steady >= lentUntil
+    }
 
     /// Where its bill is if it has none of its own.
     var sharedBill: BucketID? {

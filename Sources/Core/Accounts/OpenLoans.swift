@@ -17,7 +17,9 @@ struct OpenLoans: Sendable {
     private var accounts: [BucketID: Account] = [:]
 
     static let maximumAccounts: Int = 65_536
-    static let maximumPerAccount: Int = 64
+    static let maximumPerAccount: Int = Pledges.maximumLoans
+    /// The same before log format 14.
+    private static let formerMaximum: Int = 64
 
     subscript(account: BucketID) -> Account? {
         get { accounts.isEmpty ? nil : accounts[account] }
@@ -25,6 +27,12 @@ struct OpenLoans: Sendable {
     }
 
     func contains(_ account: BucketID) -> Bool { !accounts.isEmpty && accounts.index(forKey: account) != nil }
+
+    /// Whether it could note another loan of an account by itself.
+    func hasRoom(for account: BucketID, at now: Int64) -> Bool {
+        guard let loans = accounts[account]?.loans else { return accounts.count < OpenLoans.maximumAccounts }
+        return loans.count < OpenLoans.maximumPerAccount || loans.contains { $0.until <= now }
+    }
 
     /// The tokens of an account's loans since `start`; nil if it knows of none.
     func tokens(of account: BucketID, since start: Int64 = 0, at now: Int64) -> Int64? {
@@ -38,12 +46,15 @@ struct OpenLoans: Sendable {
     func lastEnd(of account: BucketID) -> Int64 { accounts[account]?.loans.lazy.map(\.until).max() ?? 0 }
 
     /// Notes a loan. The account's earlier ones may be out until `earlierUntil`, also if it does not know them.
-    mutating func add(_ loan: Loan, to account: BucketID, earlierUntil: Int64 = 0, at now: Int64) {
+    mutating func add(
+        _ loan: Loan, to account: BucketID, earlierUntil: Int64 = 0, at now: Int64, _ semantics: Semantics
+    ) {
         let known: Account? = accounts[account]
         guard known != nil || accounts.count < OpenLoans.maximumAccounts else { return }
         var loans: [Loan] = known?.loans.filter { now < $0.until } ?? []
         let until: Int64 = max(earlierUntil, known?.until ?? 0)
-        if until > known?.until ?? 0 || loans.count >= OpenLoans.maximumPerAccount {
+        let maximum: Int = semantics.losesCountOfLoans ? OpenLoans.formerMaximum : OpenLoans.maximumPerAccount
+        if until > known?.until ?? 0 || loans.count >= maximum {
             loans = [Loan(time: .max, tokens: .max, until: until)]
         }
         accounts[account] = (loans + [loan], max(loan.until, until))

@@ -89,14 +89,14 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     }
 
     /// Removes those whose deadline has come, and the stale ones if over a quarter of the places are still taken.
-    package mutating func takeExpired(at time: Int64) -> [Value] {
-        var expired: [Value] = []
+    package mutating func takeExpired(at time: Int64) -> [Entry] {
+        var expired: [Entry] = []
         while let id = deadlines.takeDue(at: ClockTime(ns: time)) {
-            if let entry = open[id], entry.deadline <= time { expired.append(take(id)!.value) }
+            if let entry = open[id], entry.deadline <= time { expired.append(take(id)!) }
         }
         guard count > capacity / 4 else { return expired }
         while let id = staleTimes.takeDue(at: ClockTime(ns: time)) {
-            if let entry = open[id], entry.staleAt <= time { expired.append(take(id)!.value) }
+            if let entry = open[id], entry.staleAt <= time { expired.append(take(id)!) }
         }
         return expired
     }
@@ -105,22 +105,14 @@ package struct ReservationTable<Value: Sendable>: Sendable {
 
     package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
 
-    func hasAny(of key: BucketID, where matches: (Value) -> Bool) -> Bool {
-        byKey[key]?.contains { matches(open[$0]!.value) } ?? false
-    }
-
-    /// The order is not defined.
-    func forEach(of key: BucketID, _ body: (Value) -> Void) { for id in byKey[key] ?? [] { body(open[id]!.value) } }
+    /// The reservations of a key, in no order.
+    func ids(of key: BucketID) -> Set<UInt64> { count > 0 ? byKey[key] ?? [] : [] }
 
     package subscript(id: UInt64) -> Value? { open[id]?.value }
 
-    mutating func update(of key: BucketID, _ body: (inout Value) -> Void) {
-        for id in byKey[key] ?? [] { body(&open[id]!.value) }
-    }
+    func deadline(of id: UInt64) -> Int64 { open[id]!.deadline }
 
-    mutating func updateAll(_ body: (inout Value) -> Void) {
-        for id in Array(open.keys) { body(&open[id]!.value) }
-    }
+    mutating func replace(_ id: UInt64, with value: Value) { open[id]!.value = value }
 
     /// In the order of their ids.
     var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }

@@ -11,7 +11,7 @@ extension ByteWriter {
             writer.write(part.account)
             writer.write(part.rule)
             writer.write(varying: part.cost)
-            writer.write(part.limits != nil)
+            writer.write(UInt8((part.limits == nil ? 0 : 1) | (part.isErased ? 2 : 0)))
             if let limits = part.limits { writer.write(limits) }
             writer.write(part.time)
             writer.write(each: part.counters) { writer, id in
@@ -32,18 +32,21 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    mutating func readReserved() throws(DecodingFailure) -> Reserved {
+    /// Only a reservation that `isStored` in a snapshot can have erased keys.
+    mutating func readReserved(isStored: Bool = false) throws(DecodingFailure) -> Reserved {
         Reserved(
             id: try read(), life: try readVarying(upTo: JointCall.maximumClientLife), caller: try read(),
             cost: try readVarying(),
             parts: try readEach(limit: JointCall.maximumPermits, bytesEach: 41) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> Reserved.Part in try reader.readPart()
+                (reader: inout ByteReader) throws(DecodingFailure) -> Reserved.Part in try reader.readPart(isStored)
             })
     }
 
-    private mutating func readPart() throws(DecodingFailure) -> Reserved.Part {
+    private mutating func readPart(_ isStored: Bool) throws(DecodingFailure) -> Reserved.Part {
         var part = Reserved.Part(account: try readBucketID(), rule: try read(), cost: try readVarying())
-        if try readBool() { part.limits = try readAccountLimits() }
+        let flags: Int64 = try readVarying(upTo: isStored ? 3 : 1)
+        part.isErased = flags & 2 != 0
+        if flags & 1 != 0 { part.limits = try readAccountLimits() }
         part.time = try readTime()
         part.counters = try readEach(limit: Quota.maximumPeriods, bytesEach: 1) {
             (reader: inout ByteReader) throws(DecodingFailure) -> BucketID? in

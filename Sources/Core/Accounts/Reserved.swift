@@ -21,6 +21,9 @@ public struct Reserved: Hashable, Sendable {
         /// The key's bytes, if a trial or a recording must hear what was used.
         package var watchedKey: [UInt8] = []
 
+        /// Whether its key was erased since.
+        var isErased: Bool = false
+
         /// Longer keys are not watched.
         package static let maximumKeyBytes: Int = 512
 

@@ -17,6 +17,8 @@ extension AccountTable {
         var rate: RateRuling?
         /// Whether the request needs the log, and its rule is still at the owners.
         var movesRule: Bool = false
+        /// Whether a replica that lags behind must not give this answer.
+        var needsLog: Bool = false
         /// Whether the request costs more than one of its limits can ever admit.
         var neverPasses: Bool = false
         /// Whether the key's plan ends by itself, or has ended since the last batch.
@@ -30,7 +32,7 @@ extension AccountTable {
         /// Whether nothing is stored.
         package var isReadOnly: Bool {
             !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName && !joinsTurn
-                && rate?.isChanged != true && !movesRule
+                && rate?.isChanged != true && !movesRule && !needsLog
         }
 
         /// Whether the limits were asked, and nothing kept the log from that.
@@ -45,7 +47,7 @@ extension AccountTable {
             windows.removeAll(keepingCapacity: true)
             (answer, block, rate, paid, returnsUntil) = (AccountAnswer(), nil, nil, 0, 0)
             (bringsName, joinsTurn, movesRule, neverPasses, isNew) = (false, false, false, false, false)
-            (hasPlanEnd, answer.time) = (false, time)
+            (hasPlanEnd, needsLog, answer.time) = (false, false, time)
         }
 
         /// Ends it without a decision.
@@ -73,7 +75,10 @@ extension AccountTable {
         }
 
         /// Notes the figures for the answer, and then counts its tokens in the windows and the bucket.
-        mutating func record(_ request: AccountRequest, keepsPlaces: Bool, at clock: ClusterClock, drift: DriftBound) {
+        mutating func record(
+            _ request: AccountRequest, keepsPlaces: Bool, at clock: ClusterClock, drift: DriftBound,
+            _ semantics: Semantics
+        ) {
             let (counted, lent, life) = (answer.counted, answer.lent, answer.life)
             for i in windows.indices {
                 if let figures = windows[i].figures { answer.windows.append(figures) }
@@ -88,6 +93,9 @@ extension AccountTable {
             if request.id != nil, !windows.isEmpty, windows.allSatisfy(\.isSpared) { answer.counted = 0 }
             rate?.carryOut(answer, to: request, request.terms!, keepsPlaces: keepsPlaces, drift: drift)
             answer.rate = rate?.standing
+            guard answer.rate?.dueIn ?? 0 > 0, !semantics.spendsWaitingCalls else { return }
+            let payer: UInt64 = windows.first(where: \.terms.takesCredits)?.terms.period?.counter ?? 0
+            rate!.note(Pledges.Counted(tokens: windows.isEmpty ? 0 : counted, credits: paid, payer: payer), of: answer)
         }
     }
 }

@@ -18,9 +18,18 @@ public struct ClockStatus: Codable, Equatable, Sendable {
         (self.node, self.nodeWallTimeMs) = (node, nodeWallTimeMs)
     }
 
-    /// What an operator must do about an offset; nil if nothing.
-    package static func problem(offsetMs: Int64) -> String? {
-        guard offsetMs.magnitude > toleranceMs else { return nil }
+    /// A running cluster follows no longer leap, so this one has come with a restart: two days.
+    private static let longestLeapMs: Int64 = 172_800_000
+
+    /// What an operator must do about an offset, or about a leap that the cluster has followed; nil if nothing.
+    package static func problem(offsetMs: Int64, leapMs: Int64 = 0) -> String? {
+        guard offsetMs.magnitude > toleranceMs else {
+            guard leapMs > longestLeapMs else { return nil }
+            return
+                "The cluster's clock has leapt \(distance(offsetMs: leapMs)) its last known time, so past usage is "
+                + "kept for longer. Check the machines' date, correct it if it is wrong, and then run "
+                + "'millrace clock sync'."
+        }
         return
             "The cluster's clock is \(distance(offsetMs: offsetMs)) the wall clocks. If they are wrong, correct them; "
             + "if they are right, run 'millrace clock sync'."

@@ -21,7 +21,8 @@ extension Node {
         // The cluster would take a longer step for the leap of a broken clock, and not follow it.
         let day: Int64 = 86_400_000_000_000
         options.wallClock.skip(to: min(max(0, time), try await clock().timeMs * 1_000_000 + day))
-        return try await clock()
+        // The step is deliberate, so past usage expires with it.
+        return try await syncClock()
     }
 
     private func clock(after result: Completion.Result, ifUnknown failure: ControlError) async throws(ControlError)

@@ -49,8 +49,8 @@ extension Node: NodeControl {
 
     public func clusterStatus() async -> ClusterStatus {
         guard
-            let (view, offset, accounts) = try? await driver.withRuntime({ runtime, _ in
-                (runtime.view, runtime.clockOffset, runtime.accountFigures)
+            let (view, offset, leap, accounts) = try? await driver.withRuntime({ runtime, _ in
+                (runtime.view, runtime.clockOffset, runtime.retentionLag, runtime.accountFigures)
             }),
             let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })
         else { return stoppedStatus }
@@ -80,7 +80,7 @@ extension Node: NodeControl {
         let groups: [[Int]] = [view.membership.voters, view.membership.outgoing].map { $0.map { Int($0.id.rawValue) } }
         status.condition = ClusterCondition(
             of: status, voters: view.membership.isUnknown ? [status.members.map(\.id)] : groups.filter { !$0.isEmpty },
-            abstaining: abstaining, clockOffsetMs: offset / 1_000_000)
+            abstaining: abstaining, clockOffsetMs: offset / 1_000_000, clockLeapMs: leap / 1_000_000)
         // They leave the state as it is: a client's mistake must not stop a rollout that waits for health.
         let reachable: [NodeID] = status.members.filter(\.reachable).map { NodeID(UInt32($0.id)) }
         status.condition?.problems += driver.unsupportedNotices(at: reachable)

@@ -80,7 +80,7 @@ struct AccountStateTests {
             logs[1].state = try ReplicatedState(snapshot: logs[1].state.snapshot())
             #expect(logs[0].state.snapshot() == logs[1].state.snapshot())
         }
-        let open = logs[1].state.accounts.reservations.count
+        let open = logs[1].state.accounts.holds.count
         #expect(open == 1)
     }
 }

@@ -209,10 +209,10 @@ struct ExportTests {
 
     @Test func olderAccountsGetTheirNamesEvenFromARefusal() {
         var ledger = Ledger(api)
-        ledger.table.knowsCalls = false
+        ledger.use(format: 11)
         ledger.ask(100)
         ledger.change(.plan("pro"), key: "silent")
-        ledger.table.knowsCalls = true
+        ledger.use(format: 14)
         var pages = [ledger.page()]
         ledger.take(1)
         pages.append(ledger.page())

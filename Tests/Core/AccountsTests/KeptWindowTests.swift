@@ -134,12 +134,12 @@ struct KeptWindowTests {
 
     @Test func anUpgradeKeepsTheWindowsThatFormat12StillHas() {
         var ledger = Ledger(rule(quota(100)))
-        ledger.table.knowsRates = false
+        ledger.use(format: 12)
         for month in 1...3 {
             ledger.wait(date(10, month) - ledger.wall)
             ledger.take(Int64(month))
         }
-        ledger.table.knowsRates = true
+        ledger.use(format: 14)
         ledger.wait(date(20, 5) - ledger.wall)
         let page: KeyPage = ledger.page { $0.usage = .since(date(20, 2)) }
         #expect(page.keys[0].usage.map(\.used) == [2, 3] && page.missingUntil != nil)
@@ -148,7 +148,7 @@ struct KeptWindowTests {
     // MARK: Memory
 
     @Test func theOldestWindowsGoFirstAndTheLastOneNever() {
-        let log = RateLog(rule(quota(100)).keeping(12))
+        let log = RateLog(rule(quota(100)).keeping(12), format: 13)
         log.ask(log.permit(9, key: "silent"))
         use([1, 2, 3, 4, 5, 6], in: log)
         var firsts: [Int64] = []

@@ -39,7 +39,8 @@ struct Ledger: ~Copyable {
     /// Switches to a log format. It begins with the newest one.
     mutating func use(format: Int) {
         self.format = format
-        (table.knowsCalls, table.knowsRates) = (format >= 12, format >= 13)
+        table.semantics = Semantics(logFormat: UInt8(format))
+        table.notePeriods(of: rules)
     }
 
     mutating func wait(_ time: Int64) { (wall, passed) = (wall + time, passed + time) }
@@ -117,7 +118,7 @@ struct Ledger: ~Copyable {
     mutating func restart() throws {
         var reader = ByteReader(bytes)
         table = AccountTable()
-        if let format { use(format: format) }
+        if let format { table.semantics = Semantics(logFormat: UInt8(format)) }
         try table.read(from: &reader)
         try reader.finish()
         follow(rules)

@@ -201,11 +201,13 @@ struct LoggedRateTests {
         #expect(log.used() == 70)
     }
 
-    @Test func turnsStayUsedUnderAnotherRate() {
+    @Test func theLastTurnComesBackUnderAnotherRate() {
         let turns: [AccountAnswer] = queue(in: log)
-        log.follow([rule(rate(20))])
-        log.giveUp(turns[2])
+        log.follow([rule(rate(5))])
+        log.giveUp(turns[0])
         #expect(log.used() == 130)
+        log.giveUp(turns[2])
+        #expect(log.used() == 120)
     }
 
     @Test func aLoanAndAReservationComeBackUnderAnotherRate() {

@@ -18,7 +18,10 @@ final class RateLog {
     /// Only every so many batches begin and end with a snapshot, because those are slow.
     var snapshotInterval: UInt64 = 1
 
-    init(_ rules: Rule...) { follow(rules) }
+    init(_ rules: Rule..., format: Int = 14) {
+        use(format: format)
+        follow(rules)
+    }
 
     func follow(_ rules: [Rule]) {
         forEachReplica { ledger in
@@ -37,7 +40,12 @@ final class RateLog {
         body(&replica)
     }
 
+    func use(format: Int) { forEachReplica { $0.use(format: format) } }
+
     func wait(_ time: Int64) { forEachReplica { $0.wait(time) } }
+
+    /// Sets the wall clocks ahead or back, while no real time passes.
+    func leap(by time: Int64) { forEachReplica { $0.wall += time } }
 
     @discardableResult
     func apply(_ operations: [AccountOperation]) -> [AccountOutcome] {

@@ -68,6 +68,27 @@ struct RefundTests {
         #expect(log.billed() == 10)
     }
 
+    @Test func aKeyWithManyLoansGetsItsRefund() {
+        let log = RateLog(rule(quota(1_000_000)))
+        var request: AccountRequest = log.permit(1)
+        request.want = 5
+        let answers: [AccountOutcome] = log.apply(Array(repeating: .request(request), count: 1_030))
+        #expect(answers.count { $0.answer.lent == 5 } == OpenLoans.maximumPerAccount)
+        #expect(log.edit(.refund(2_000)) == .refunded(1_030, isReplayed: false))
+    }
+
+    @Test func aRefundBesideLoansOfAnUnknownSizeCanBeRepeated() {
+        let log = RateLog(rule(quota(1_000_000)), format: 13)
+        var request: AccountRequest = log.permit(1)
+        request.want = 5
+        log.apply(Array(repeating: .request(request), count: 70))
+        log.use(format: 14)
+        let first: KeyAnswer = log.edit(.refund(9), id: "a")
+        #expect({ if case .unavailable = first { true } else { false } }())
+        log.wait(2 * second)
+        #expect(log.edit(.refund(9), id: "a") == .refunded(9, isReplayed: false))
+    }
+
     @Test func theTokensOfAWaitingCallDoNotComeBackTwice() {
         log.take(100)
         let turn: AccountAnswer = log.take(30, within: 10 * second)

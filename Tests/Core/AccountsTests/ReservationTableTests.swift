@@ -77,7 +77,7 @@ struct ReservationTableTests {
     /// Otherwise a single long reservation would keep the places of all short ones that were made after it.
     @Test func expiredReservationsMakeRoomBehindALongOne() {
         for deadline: Int64 in [3_600] + Array(1...50) { #expect(desk.reserve(from: 1, until: deadline)) }
-        #expect(desk.table.takeExpired(at: 60) == Array(2...51) && desk.table.count == 1)
-        #expect(desk.table.takeExpired(at: 3_600) == [1] && desk.table.count == 0)
+        #expect(desk.table.takeExpired(at: 60).map(\.value) == Array(2...51) && desk.table.count == 1)
+        #expect(desk.table.takeExpired(at: 3_600).map(\.value) == [1] && desk.table.count == 0)
     }
 }

@@ -34,7 +34,7 @@ struct WindowTests {
     @Test(arguments: [-5, 1] as [Int64])
     func inFormat11AnotherTimeZoneMovesTheEnd(hoursEast: Int64) throws {
         var ledger = Ledger(rule(quota(5)))
-        ledger.table.knowsCalls = false
+        ledger.use(format: 11)
         #expect(ledger.ask(9).admitted == 5)
         let zone = try TimeZoneRules(name: "Other", offset: Int32(hoursEast * 3_600), changes: [])
         ledger.follow([rule(quota(5, .calendar(.month, zone: zone)))])
@@ -57,7 +57,7 @@ struct WindowTests {
     @Test(arguments: [true, false])
     func wallClocksThatGoBackOpenNoWindowTwiceAndStopNone(knowsCalls: Bool) {
         var ledger = Ledger(rule(quota(1, .calendar(.hour))))
-        ledger.table.knowsCalls = knowsCalls
+        ledger.use(format: knowsCalls ? 14 : 11)
         #expect(ledger.ask().admitted == 1)
         ledger.wall += hour
         #expect(ledger.ask().admitted == 1)
@@ -110,9 +110,10 @@ struct WindowTests {
         #expect(ledger.ask().borrowed == 0)
     }
 
-    @Test func tooManyLoansMayHaveAnySize() {
+    @Test func inFormat13TooManyLoansMayHaveAnySize() {
         var ledger = Ledger(rule(quota(10_000)))
-        for _ in 0..<OpenLoans.maximumPerAccount { _ = ledger.ask(want: 10) }
+        ledger.use(format: 13)
+        for _ in 0..<64 { _ = ledger.ask(want: 10) }
         ledger.wait(second)
         #expect(ledger.ask(want: 3).lent == 3 && ledger.ask().borrowed == .max)
         ledger.wait(second / 2)

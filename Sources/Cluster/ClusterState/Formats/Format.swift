@@ -34,6 +34,9 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// in one step. Rules can say `countedBy`, `keepWindows`, `usageBy` and `notifyAt`. Plans can end, and keys can get
     /// a new window or a refund, or be erased.
     case rates = 13
+    /// Only its owner destroys a bill: past usage outlives a leap of the clock and a shortage of memory. Waiting calls
+    /// outlive a change of rate, an erasure finds all of a key, and the history has each gift. See `Semantics`.
+    case ledger = 14
 
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!

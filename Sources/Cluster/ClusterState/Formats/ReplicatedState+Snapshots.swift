@@ -25,7 +25,7 @@ extension ReplicatedState {
             throw DecodingFailure(format: number, of: "snapshots", known: Format.newest.snapshotNumber)
         }
         self.format = format
-        (accounts.knowsCalls, accounts.knowsRates) = (format >= .calls, format >= .rates)
+        accounts.semantics = Semantics(logFormat: format.rawValue)
         if format >= .members {
             members = ClusterMembers(
                 try reader.readEach(limit: ClusterMembers.maximumCount, bytesEach: 10) {

@@ -132,7 +132,7 @@ extension Holder {
     }
 
     mutating func expireReservations(now: ClockTime) {
-        for local in calls.reservations.takeExpired(at: now.ns) { settle(local, actual: .all(.max), now: now) }
+        for local in calls.reservations.takeExpired(at: now.ns) { settle(local.value, actual: .all(.max), now: now) }
     }
 
     /// Ends a reservation if it was kept here. Returns nil if it was not.

@@ -55,7 +55,7 @@ extension AccountTable {
     /// for each actual cost, since an entry has room for one result.
     mutating func end(reservation id: UInt64, actual: ActualCosts, as call: CallID) -> AccountOutcome {
         let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
-        let all: [Reserved.Part] = reservations[id]?.parts ?? []
+        let all: [Reserved.Part] = holds[id]?.parts ?? []
         let parts: [Reserved.Part] = knowsRates ? all : Array(all.prefix(1))
         for scope in [own[0]] + parts.map(\.account) {
             guard let known = recall(call, in: scope, at: clock) else { continue }

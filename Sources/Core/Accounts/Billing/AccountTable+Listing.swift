@@ -21,9 +21,9 @@ extension AccountTable {
             || policy.tiers.contains { keysByPlan[StoredPlan(plan: $0.id, rule: 0)] != nil }
         if case .since(let time)? = query.usage {
             let times: [Int64] = policy.periods.filter(query.wants).map {
-                retention.missingUntil(of: rule, counter: $0.counter, at: clock.time)
+                retention.missingUntil(of: rule, counter: $0.counter, at: clock.retentionTime)
             }
-            page.missingUntil = times.filter { time < $0 }.max()
+            page.missingUntil = times.filter { max(time, clock.birth) < $0 }.max()
         }
         return .listed(page)
     }
@@ -117,9 +117,7 @@ extension AccountTable {
         line.isFinal =
             closing.isClosedToReservations(billed.end, of: period, at: clock)
             || closing.isClosed(billed.end, of: period, at: clock)
-                && !reservations.hasAny(of: terms.account) {
-                    $0.parts.contains { $0.counters.contains(terms.id) && $0.time < billed.end }
-                }
+                && !holds.hasAny(in: terms.id, before: billed.end)
         return line
     }
 }

@@ -8,11 +8,13 @@ extension AccountTable {
         /// `.max` if their number is not known.
         var lent: Int64 = 0
         var reserved: Int64 = 0
-        /// The credits that the reserved tokens have taken.
+        /// Those of the calls that wait for their turns, and so may be given up; `.max` if their number is not known.
+        var waiting: Int64 = 0
+        /// The credits that the reserved and the waiting tokens have taken.
         var credits: Int64 = 0
 
         /// What remains of a usage without these tokens.
-        func spent(of used: Int64) -> Int64 { max(0, max(0, used - lent) - reserved) }
+        func spent(of used: Int64) -> Int64 { max(0, max(0, max(0, used - lent) - reserved) - waiting) }
     }
 
     func unsettled(in window: Window) -> Unsettled {
@@ -23,13 +25,30 @@ extension AccountTable {
         if counter.lentUntil > 0, clock.steady < counter.lentUntil + AccountAnswer.returningTime {
             open.lent = loans.tokens(of: account, since: counter.start, at: clock.steady) ?? .max
         }
-        reservations.forEach(of: account) { reserved in
-            for part in reserved.parts where part.time >= counter.start && part.counters.contains(id) {
-                open.reserved = (Amount(open.reserved) + part.cost).value
-                if part.counters[0] == id { open.credits = (Amount(open.credits) + part.credits).value }
+        (open.reserved, open.credits) = holds.held(in: id, since: counter.start)
+        var waiting = Amount(waitingCalls.tokens(of: account, since: counter.start, at: clock.time) ?? 0)
+        // The credits of a turn that an owner has given are not known.
+        var credits: Amount = semantics.spendsWaitingCalls ? .zero : waiting
+        if rates.hasPledges(of: account), let bucket = bucket(of: account) {
+            for turn in bucket.pledges.turns where !turn.isDead && turn.id >= counter.start {
+                waiting +=
+                    turn.counted?.tokens
+                    ?? (Amount(turn.time / bucket.cell.rate.interval) * bucket.cell.rate.unit).value
+                if let counted = turn.counted, counted.payer == window.terms.period?.counter {
+                    credits += counted.credits
+                }
             }
         }
+        (open.waiting, open.credits) = (waiting.value, (credits + open.credits).value)
         return open
+    }
+
+    /// Whether it is not known how much of a key's usage may still come back.
+    func hidesSpentTokens(of customer: Customer) -> Bool {
+        allCounters(of: customer.account, by: .rule(customer.rule, plan: .none)).contains { terms in
+            let open: Unsettled = unsettled(in: window(terms, at: clock))
+            return open.lent == .max || open.waiting == .max
+        }
     }
 
     /// Whether a refund would return more once the key's loans have come back, since some of them may be spent.
@@ -51,7 +70,7 @@ extension AccountTable {
         for terms in allCounters(of: customer.account, by: limits) where terms.period?.isSliding == false {
             var window: Window = window(terms, at: clock)
             let open: Unsettled = unsettled(in: window)
-            let taken: Int64 = min(tokens, open.spent(of: window.counter.used) - waitingTokens(in: window))
+            let taken: Int64 = min(tokens, open.spent(of: window.counter.used))
             guard taken > 0 else { continue }
             // Under plans with different periods, several windows may have spent credits.
             let freed: Int64 = max(0, min(taken, tokens - credits, window.fromCredits - open.credits))
@@ -62,16 +81,5 @@ extension AccountTable {
         }
         books.addCredits(credits, to: customer.account)
         return returned
-    }
-
-    /// The tokens of the calls that still wait for their turns, and so may be given up.
-    private func waitingTokens(in window: Window) -> Int64 {
-        let (account, start): (BucketID, Int64) = (window.terms.account, window.counter.start)
-        var tokens = Amount(waitingCalls.tokens(of: account, since: start, at: clock.time) ?? 0)
-        guard let bucket = bucket(of: account) else { return tokens.value }
-        for turn in bucket.pledges.turns where !turn.isDead && turn.id >= start {
-            tokens += (Amount(turn.time / bucket.cell.rate.interval) * bucket.cell.rate.unit).value
-        }
-        return tokens.value
     }
 }

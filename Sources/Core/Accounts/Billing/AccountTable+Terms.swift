@@ -79,7 +79,7 @@ extension AccountTable {
     mutating func setUsage(of customer: Customer, in terms: CounterTerms, to used: Int64) -> Quota? {
         var window: Window = window(terms, at: clock)
         let replaced: Quota? = window.usage
-        reservations.update(of: customer.account) { $0.forget(counter: terms.id, since: window.counter.start) }
+        holds.update(of: customer.account) { $0.forget(counter: terms.id, since: window.counter.start) }
         // Credits have paid for the last tokens, so those go first.
         window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
         (window.counter.used, window.counter.start) = (used, clock.time)

@@ -14,6 +14,12 @@ struct Bill: Sendable, BitwiseCopyable {
 
         /// False if a request has begun or ended it. No other key has such a window.
         var hasRoundDates: Bool { start % 1_000_000 == 0 && end % 1_000_000 == 0 }
+
+        /// Follows a step of the clock.
+        mutating func move(by whole: Int64, from clock: ClusterClock) {
+            let step: Int64 = clock.part(of: whole, forTimesFrom: start)
+            (start, end) = (start.moved(by: step), end.moved(by: step))
+        }
     }
 
     var current: Window
@@ -65,5 +71,5 @@ struct Slide: Sendable {
 
 extension ClusterClock {
     /// Whether it is past a time in the unit of ``Counter/keptUntil``.
-    func isPast(_ keptUntil: UInt32) -> Bool { time >> 31 > Int64(keptUntil) }
+    func isPast(_ keptUntil: UInt32) -> Bool { retentionTime >> 31 > Int64(keptUntil) }
 }

@@ -78,8 +78,9 @@ struct KeyBooks: Sendable {
         old.bills.forEach { id, known in
             var bill: Bill = known
             bill.keptUntil = kept(known.keptUntil)
-            for date in [\Bill.current.start, \.current.end, \.previous.start, \.previous.end] where !bill.isFixed {
-                bill[keyPath: date] = bill[keyPath: date].moved(by: step)
+            if !bill.isFixed {
+                bill.current.move(by: step, from: clock)
+                bill.previous.move(by: step, from: clock)
             }
             bills.set(id, to: clock.isPast(known.keptUntil) ? nil : bill)
         }

@@ -67,6 +67,41 @@ extension AccountTable {
         return .freed(credits: freed)
     }
 
+    /// Gives a key's counters back the windows that a leap of the clock has displaced. Call it when the leap is undone.
+    mutating func reopenKeptWindows(of account: BucketID) {
+        guard let name = keys.name(of: account, at: clock), let policy = policies[name.rule] else { return }
+        var rest: [KeptWindow] = kept.windows(of: account, at: clock)
+        let plan: PlanID = tier(of: account, in: policy, requested: name.plan).tier.id
+        for terms in allCounters(of: account, by: .rule(name.rule, plan: plan)) where terms.isFixed {
+            func take(ending end: Int64) -> KeptWindow? {
+                let place: Int? = rest.firstIndex { $0.counter == terms.period!.counter && $0.billed.end == end }
+                return place.map { rest.remove(at: $0) }
+            }
+            let window: Window = window(terms, at: clock)
+            guard window.isOpen, window.counter.previousUsed == 0 else { continue }
+            var (counter, bill): (Counter, Bill) = (
+                window.counter, bill(of: window, keptUntil: window.counter.keptUntil)
+            )
+            let current: KeptWindow? = take(ending: counter.end)
+            let previous: KeptWindow? = take(ending: current?.billed.start ?? bill.current.start)
+            guard current != nil || previous != nil else { continue }
+            if let current {
+                counter.used = (Amount(counter.used) + current.used).value
+                (counter.start, bill.current.start) = (current.billed.start, current.billed.start)
+                bill.current.fromCredits = (Amount(bill.current.fromCredits) + current.billed.fromCredits).value
+                // A kept window has its grants only as a part of its limit.
+                if current.billed.plan == plan, let tokens = terms.tokens {
+                    counter.granted = min(Quota.maximumTokens, max(counter.granted, current.billed.limit - tokens))
+                }
+            }
+            if let previous { (counter.previousUsed, bill.previous) = (previous.used, previous.billed) }
+            counter.stamp = 1
+            books.bills.set(terms.id, to: bill)
+            keys.setCounter(terms.id, of: account, to: counter)
+        }
+        store(rest, of: account, policy)
+    }
+
     /// Ends a key's open windows, and begins whole ones. The bill of an ended window stays as it was recorded.
     mutating func beginWindows(of customer: Customer, by limits: AccountLimits) {
         for terms in allCounters(of: customer.account, by: limits) where terms.period?.isSliding == false {
@@ -103,7 +138,7 @@ extension AccountPolicy {
     func span(of window: KeptWindow) -> Int64 { span(ofCounter: window.counter) ?? spans.max() ?? 0 }
 
     func keeps(_ window: KeptWindow, at clock: ClusterClock) -> Bool {
-        clock.time - window.billed.end < span(of: window)
+        clock.retentionTime - window.billed.end < span(of: window)
     }
 }
 

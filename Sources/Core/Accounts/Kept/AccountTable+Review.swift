@@ -54,7 +54,11 @@ extension AccountTable {
             dated.usedUntil = max(extendWindows(of: account, policy), hasDropped ? 0 : name.usedUntil)
             if dated != name { keys.setName(of: account, to: clock.isPast(dated.keptUntil) ? nil : dated) }
         }
-        if isAtEnd { retention.endReview(at: clock.time) } else { retention.review!.last = names.last!.account }
+        if isAtEnd {
+            retention.endReview(at: clock.retentionTime)
+        } else {
+            retention.review!.last = names.last!.account
+        }
     }
 
     /// Keeps a key's windows for as long as its rule says. Returns until when its name is needed for them.

@@ -32,6 +32,13 @@ struct KeptWindowTable: Sendable {
         }
     }
 
+    /// The keys that have a cell, in ascending order.
+    var accounts: [BucketID] {
+        var all: [BucketID] = []
+        cells.forEach { account, _ in all.append(account) }
+        return all
+    }
+
     /// About how many windows a key has.
     func weight(of account: BucketID) -> Int { (cells[account]?.bytes.count ?? 0) / 4 }
 
@@ -56,10 +63,7 @@ struct KeptWindowTable: Sendable {
         let old: KeptWindowTable = self
         old.cells.forEach { account, cell in
             var windows: [KeptWindow] = old.windows(of: account, at: clock)
-            for i in windows.indices where !windows[i].isFixed {
-                windows[i].billed.start = windows[i].billed.start.moved(by: step)
-                windows[i].billed.end = windows[i].billed.end.moved(by: step)
-            }
+            for i in windows.indices where !windows[i].isFixed { windows[i].billed.move(by: step, from: clock) }
             store(windows, of: account, keptUntil: cell.keptUntil.kept(after: step))
         }
     }

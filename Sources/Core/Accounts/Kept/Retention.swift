@@ -97,7 +97,7 @@ struct Retention: Sendable {
         series = series.mapValues { all in
             all.map { one in
                 // Windows of a duration move with the clock, and their gaps with them.
-                let floor: Int64 = max(one.floor, clock.time - one.span).moved(by: max(0, step))
+                let floor: Int64 = max(one.floor, clock.retentionTime - one.span).moved(by: max(0, step))
                 return Series(
                     counter: one.counter, span: one.span, wantedSpan: one.wantedSpan,
                     floor: min(floor, clock.time.moved(by: step)))

@@ -1,7 +1,7 @@
 package import MillraceLimiterCore
 
-// A key gets a notice when what it has spent reaches a share of a quota. Loans and reservations count once they have
-// ended (docs/internals/log.md, "Notices").
+// A key gets a notice when what it has spent reaches a share of a quota. Loans, reservations and waiting calls count
+// once they have ended (docs/internals/log.md, "Notices").
 
 extension AccountTable {
     /// How many notices there have been.
@@ -39,9 +39,10 @@ extension AccountTable {
             for percent in shares where percent > told {
                 let tokens: Int64 = AccountTable.tokens(reaching: percent, of: limit)
                 guard used >= tokens else { break }
-                let open: Unsettled = unsettled(in: window)
+                var open: Unsettled = unsettled(in: window)
+                if semantics.spendsWaitingCalls { open.waiting = 0 }
                 guard open.spent(of: used) >= tokens else {
-                    if open.lent > 0 { notices.awaited.insert(account) }
+                    if open.lent > 0 || open.waiting > 0 { notices.awaited.insert(account) }
                     break
                 }
                 let notice = Notice(
@@ -52,8 +53,8 @@ extension AccountTable {
         }
     }
 
-    /// Gives the notices for tokens that count as spent because nobody has returned them in time. A loan's end is in no
-    /// entry, so the keys that wait for one are looked at once a second.
+    /// Gives the notices for tokens that count as spent because nobody has returned them in time. The end of a loan
+    /// or of a wait is in no entry, so the keys that wait for one are looked at once a second.
     mutating func giveNotices(since before: ClusterClock, expired: [Reserved]) {
         for reserved in expired where hasNotices { for part in reserved.parts { giveNotices(to: part.account) } }
         guard !notices.awaited.isEmpty, before.steady >> 30 != clock.steady >> 30 else { return }

@@ -11,8 +11,12 @@ struct NoticeLog: Sendable {
         var isFixed: Bool
     }
 
-    /// Oldest first, and numbered from 1. The numbers of erased keys are missing.
-    private var entries: ArraySlice<(number: UInt64, notice: Notice)> = []
+    /// Oldest first, and numbered from 1. Those that have gone are nil, until they are half of the list.
+    private var entries: [(number: UInt64, notice: Notice?)] = []
+    private var marks: [NameMark] = []
+    /// The place of the oldest notice, and the number of all that are there.
+    private var first: Int = 0
+    private var keptCount: Int = 0
     /// The number of the last notice.
     private(set) var count: UInt64 = 0
     /// The number of the last one that has gone for lack of room, and of the last one before a backup was restored.
@@ -21,16 +25,20 @@ struct NoticeLog: Sendable {
     private var keyBytes: Int = 0
     /// By the counters.
     private var told: ShardedTable<Told> = ShardedTable()
-    /// The keys that have reached a share if their open loans are spent.
+    /// The keys that have reached a share if their open loans are spent, or their waiting calls pass.
     var awaited: Set<BucketID> = []
 
     /// Its part of the budget.
     var places: Int { placesOfEntries + (told.count + awaited.count) / 2 }
-    var placesOfEntries: Int { entries.count + 2 * keyBytes / AccountTable.bytesPerPlace }
+    var placesOfEntries: Int { keptCount + 2 * keyBytes / AccountTable.bytesPerPlace }
     /// The number of the notice with which the oldest quarter ends; nil if there is none.
-    var endOfOldestQuarter: UInt64? { entries.dropFirst(entries.count / 4).first?.number }
+    var endOfOldestQuarter: UInt64? { kept.dropFirst(keptCount / 4).first?.number }
     /// About the size of its encoding, and rather more.
-    var expectedBytes: Int { 64 * entries.count + keyBytes + 32 * told.count }
+    var expectedBytes: Int { 64 * keptCount + keyBytes + 32 * told.count }
+
+    private var kept: [(number: UInt64, notice: Notice)] {
+        entries[first...].compactMap { entry in entry.notice.map { (entry.number, $0) } }
+    }
 
     /// The highest share that the open window with this end has had a notice for; 0 if it has had none.
     func share(toldOf counter: BucketID, ending end: Int64) -> Int {
@@ -40,26 +48,47 @@ struct NoticeLog: Sendable {
     mutating func add(_ notice: Notice, of counter: BucketID, isFixed: Bool) {
         told.set(counter, to: Told(percent: notice.percent, end: notice.end, isFixed: isFixed))
         count &+= 1
-        entries.append((count, notice))
-        keyBytes += notice.key.count
-        if entries.count > Notice.maximumCount { drop(through: entries.first!.number) }
+        append(notice, as: count)
+        if keptCount > Notice.maximumCount { drop(through: entries[first].number) }
+    }
+
+    private mutating func append(_ notice: Notice, as number: UInt64) {
+        entries.append((number, notice))
+        marks.append(NameMark(notice.key, rule: notice.rule))
+        (keptCount, keyBytes) = (keptCount + 1, keyBytes + notice.key.count)
     }
 
     /// Lets the oldest notices go.
     mutating func drop(through last: UInt64) {
-        while let (number, notice) = entries.first, number <= last {
-            (lastDropped, keyBytes) = (number, keyBytes - notice.key.count)
-            entries.removeFirst()
+        while first < entries.count, entries[first].number <= last {
+            lastDropped = entries[first].number
+            remove(at: first)
         }
+        compact()
+    }
+
+    private mutating func remove(at place: Int) {
+        (keptCount, keyBytes) = (keptCount - 1, keyBytes - entries[place].notice!.key.count)
+        (entries[place].notice, marks[place]) = (nil, .none)
+        while first < entries.count, entries[first].notice == nil { first += 1 }
+    }
+
+    private mutating func compact() {
+        guard entries.count > 2 * keptCount else { return }
+        marks = entries.indices.filter { entries[$0].notice != nil }.map { marks[$0] }
+        entries.removeAll { $0.notice == nil }
+        first = 0
     }
 
     /// Lets a counter's next window have its notices, even if it has the same end.
     mutating func forgetShares(of counter: BucketID) { if told.contains(counter) { told.set(counter, to: nil) } }
 
     mutating func forget(_ key: [UInt8], ofRule rule: String) {
-        let before: Int = entries.count
-        entries.removeAll { $0.notice.key == key && $0.notice.rule == rule }
-        keyBytes -= (before - entries.count) * key.count
+        for place in marks.places(of: NameMark(key, rule: rule))
+        where entries[place].notice?.key == key && entries[place].notice?.rule == rule {
+            remove(at: place)
+        }
+        compact()
     }
 
     /// Notes that the notices go to a new cluster. The old one may give others the same numbers.
@@ -73,7 +102,7 @@ struct NoticeLog: Sendable {
         page.missed = isForeign || last < lastDropped
         // Numbers rise by at least one, so no earlier entry can be new.
         let news = Int(clamping: count - min(count, last))
-        for (number, notice) in entries.suffix(news) where number > last && isWanted(notice.rule) {
+        for case (let number, let notice?) in entries.suffix(news) where number > last && isWanted(notice.rule) {
             guard page.notices.count < top else {
                 page.next = Notice.Cursor(cluster: cluster, count: number - 1)
                 break
@@ -102,7 +131,7 @@ struct NoticeLog: Sendable {
 
     func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
         for number in [count, lastDropped, lastRestored] { writer.write(number) }
-        writer.write(each: Array(entries)) { writer, entry in
+        writer.write(each: kept) { writer, entry in
             writer.write(entry.number)
             writer.write(entry.notice.rule)
             writer.write(counted: entry.notice.key)
@@ -128,8 +157,7 @@ struct NoticeLog: Sendable {
                 rule: reader.readString(limit: Rule.maximumNameLength),
                 key: Array(reader.readCounted(limit: Rule.maximumKeyBytes)), period: reader.readPlainPeriod(),
                 end: reader.readVarying(), percent: Int(reader.readVarying(upTo: highest)), at: reader.readVarying())
-            entries.append((number, notice))
-            keyBytes += notice.key.count
+            append(notice, as: number)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 26, for: &told)) {
             let (counter, percent): (BucketID, Int64) = try (reader.readBucketID(), reader.readVarying(upTo: highest))

@@ -54,7 +54,7 @@ extension AccountTable {
         return .open(
             RateRuling(
                 rates.bucket(of: request.account, in: keys, at: now), or: full, under: standing,
-                inherited: inherited, at: clock.refill))
+                inherited: inherited, at: clock.refill, semantics))
     }
 
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.
@@ -70,7 +70,7 @@ extension AccountTable {
         let stored: Int? = storedPlan(of: account).flatMap(policy.index)
         let tier: AccountPolicy.Tier = policy.tiers[stored ?? policy.tiers.firstIndex { $0.id.number == plan } ?? 0]
         guard let rate = rate(of: account, in: policy, tier: tier) else { return }
-        bucket.putInForce(TokenTime(rate.terms))
+        bucket.putInForce(TokenTime(rate.terms), semantics)
         bucket.cell.plan = tier.id.number
     }
 

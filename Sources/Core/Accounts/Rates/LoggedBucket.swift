@@ -36,6 +36,9 @@ struct LoggedBucket: Sendable {
         while let loan = self.pledges.loans.first, loan.until <= now {
             add(cell.rate.time(of: self.pledges.loans.removeFirst().tokens), at: loan.until)
         }
+        if pledges.areTurnsApart {
+            for turn in pledges.turns where turn.due <= now { add(turn.time, at: turn.due) }
+        }
         self.cell.tat = min(max(self.cell.tat, now), now + 2 * Limit.maximumTolerance)
         self.pledges.dropPassed(at: now)
     }
@@ -45,24 +48,37 @@ struct LoggedBucket: Sendable {
     }
 
     /// The virtual time of the tokens that are used and have not drained.
-    var used: Int64 { cell.tat - now }
+    var used: Int64 { drainedAt - now }
     var lent: Int64 { cell.rate.time(of: pledges.loans.reduce(0) { (Amount($0) + $1.tokens).value }) }
     var hasTurns: Bool { !pledges.turns.isEmpty }
-    var hasRoomForPlace: Bool { pledges.places.count < Pledges.maximumPlaces }
+    var hasRoomForPlace: Bool { pledges.placeCount < Pledges.maximumPlaces }
+
+    /// The `tat` with the turns that are apart. The tokens of each begin to drain only when it is due.
+    private var drainedAt: Int64 {
+        guard pledges.areTurnsApart else { return cell.tat }
+        let end: Int64 = pledges.turns.reduce(cell.tat) { (Amount(max($0, $1.due)) + $1.time).value }
+        return min(end, now + 2 * Limit.maximumTolerance)
+    }
 
     /// The cell to store. It stays until its loans would have drained.
     var stored: RateCell {
         var kept: RateCell = cell
-        kept.keptUntil = max(cell.keptUntil, (Amount(max(cell.tat, pledges.loans.last?.until ?? 0)) + lent).value)
+        kept.keptUntil = max(cell.keptUntil, (Amount(max(drainedAt, pledges.loans.last?.until ?? 0)) + lent).value)
         return kept
     }
 
-    /// Converts the bucket to another rate. Waiting turns keep their due times, and their tokens stay used.
-    mutating func putInForce(_ rate: TokenTime) {
+    /// Converts the bucket to another rate. Waiting turns keep their due times, and go apart from the `tat`. A faster
+    /// rate would otherwise drain their tokens before they are spent.
+    mutating func putInForce(_ rate: TokenTime, _ semantics: Semantics) {
         guard rate != cell.rate else { return }
         let (old, now): (TokenTime, Int64) = (cell.rate, now)
-        let turns: Set<UInt64> = Set(pledges.turns.takeAll().map(\.id))
-        (cell.tat, cell.rate) = (now + old.convert(used, to: rate), rate)
+        let turns: Set<UInt64> = pledges.areTurnsApart ? [] : Set(pledges.turns.map(\.id))
+        if semantics.forgetsTurnsAtNewRate { pledges.turns = [] }
+        for i in pledges.turns.indices {
+            if !pledges.areTurnsApart { cell.tat = max(now, cell.tat - pledges.turns[i].time) }
+            pledges.turns[i].time = old.convert(pledges.turns[i].time, to: rate)
+        }
+        (cell.tat, cell.rate, pledges.areTurnsApart) = (now + old.convert(cell.tat - now, to: rate), rate, hasTurns)
         pledges.places.removeAll { turns.contains($0.id) }
         pledges.places = pledges.places.map { .init(id: $0.id, end: now + old.convert($0.end - now, to: rate)) }
         pledges.shares = Shares()
@@ -85,16 +101,21 @@ struct LoggedBucket: Sendable {
         if hasRoomForPlace { pledges.places.append(.init(id: id, end: cell.tat)) }
     }
 
-    /// Notes that the tokens that were just taken are due later.
+    /// Takes tokens that are due later.
     mutating func addTurn(_ turn: Pledges.Turn) {
         precondition(hasRoomForPlace, "tokens could come back ahead of a turn that nobody knows")
-        keepPlace(as: turn.id)
+        if !pledges.areTurnsApart {
+            take(turn.time)
+            keepPlace(as: turn.id)
+        }
         pledges.turns.append(turn)
     }
 
     /// The first dead turn that a request can have. The request gets the turn unchanged, so no later turn moves.
     func deadTurn(for time: Int64, tolerance: Int64, within wait: Int64, run: UInt64) -> Int? {
-        pledges.turns.firstIndex {
+        // A turn that another rate has given may be too early for this one.
+        guard !pledges.areTurnsApart else { return nil }
+        return pledges.turns.firstIndex {
             $0.isDead && $0.run == run && time <= $0.time && $0.tolerance == tolerance && $0.due - now <= wait
         }
     }
@@ -128,6 +149,7 @@ struct LoggedBucket: Sendable {
         }
         pledges.turns[at].isDead = true
         while let last = pledges.turns.last, last.isDead { free(pledges.turns.removeLast().time, of: last.id) }
+        if !hasTurns { pledges.areTurnsApart = false }
     }
 
     /// Takes back tokens that a caller returns by their number alone.

@@ -21,6 +21,16 @@ struct Pledges: Sendable {
         var run: UInt64
         /// Whether its caller has left while a later turn waits.
         var isDead: Bool = false
+        /// Nil for a turn from before log format 14.
+        var counted: Counted?
+    }
+
+    /// What a waiting call has taken of its key's quotas. It is not spent yet, so refunds and notices leave it alone.
+    struct Counted: Sendable {
+        let tokens: Int64
+        let credits: Int64
+        /// The ``Period/counter`` in which the credits have paid.
+        let payer: UInt64
     }
 
     /// Tokens that a holder may spend without asking.
@@ -38,24 +48,28 @@ struct Pledges: Sendable {
     var turns: [Turn] = []
     var loans: [Loan] = []
     var shares = Shares()
+    /// Whether the rate has changed while the turns wait. Then their tokens are not in the `tat`, and have no places.
+    var areTurnsApart: Bool = false
 
     /// The maximum number of a key's places. Beyond it, the key gives no turn, and the rest of a reservation stays
     /// used.
     static let maximumPlaces: Int = 16_384
     static let maximumLoans: Int = 1_024
 
-    var count: Int { places.count + loans.count + shares.members.count }
+    var placeCount: Int { places.count + (areTurnsApart ? turns.count : 0) }
+    var count: Int { placeCount + loans.count + shares.members.count }
 
     mutating func dropPassed(at now: Int64) {
         guard count > 0 else { return }
         if places.first?.end ?? .max <= now { places.removeFirst(places.prefix { $0.end <= now }.count) }
         if turns.contains(where: { $0.due <= now }) { turns.removeAll { $0.due <= now } }
+        if turns.isEmpty { areTurnsApart = false }
         shares.dropSatisfied(at: now)
     }
 
     // MARK: Snapshots
 
-    func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
         writer.write(each: places) { writer, place in
             writer.write(place.id)
             writer.write(place.end)
@@ -65,17 +79,23 @@ struct Pledges: Sendable {
             for time in [turn.time, turn.tolerance, turn.due] { writer.write(varying: time) }
             writer.write(turn.run)
             writer.write(turn.isDead)
+            guard semantics.storesLedger else { return }
+            writer.write(turn.counted != nil)
+            guard let counted = turn.counted else { return }
+            for number in [counted.tokens, counted.credits] { writer.write(varying: number) }
+            writer.write(counted.payer)
         }
         writer.write(each: loans) { writer, loan in
             for number in [loan.id, loan.tokens, loan.until] { writer.write(varying: number) }
             writer.write(loan.borrower)
         }
         shares.encode(into: &writer)
+        if semantics.storesLedger { writer.write(areTurnsApart) }
     }
 }
 
 extension Pledges {
-    init(from reader: inout ByteReader) throws(DecodingFailure) {
+    init(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(limit: Pledges.maximumPlaces, bytesEach: 16)) {
             places.append(try Place(id: reader.read(), end: reader.readRefillTime()))
         }
@@ -84,6 +104,9 @@ extension Pledges {
                 try Turn(
                     id: reader.read(), time: reader.readVarying(), tolerance: reader.readVarying(),
                     due: reader.readVarying(), run: reader.read(), isDead: reader.readBool()))
+            guard semantics.storesLedger, try reader.readBool() else { continue }
+            turns[turns.count - 1].counted = try Counted(
+                tokens: reader.readVarying(), credits: reader.readVarying(), payer: reader.read())
         }
         for _ in 0..<(try reader.readCount(limit: Pledges.maximumLoans, bytesEach: 11)) {
             loans.append(
@@ -92,6 +115,7 @@ extension Pledges {
                     until: reader.readVarying(upTo: ByteReader.latestEnd), borrower: reader.read()))
         }
         shares = try Shares(from: &reader)
+        if semantics.storesLedger { areTurnsApart = try reader.readBool() }
     }
 }
 

@@ -30,11 +30,14 @@ struct RateRuling: Sendable {
     private static let longestLoanBeforeTurns: Int64 = 1_000_000_000
 
     /// Opens a key's bucket under a rate. `full` is its cell if it has used nothing.
-    init(_ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at clock: RefillClock) {
+    init(
+        _ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at clock: RefillClock,
+        _ semantics: Semantics
+    ) {
         bucket = known ?? LoggedBucket(full, at: clock.time)
         (standing, isNew, now, run) = (rate, known == nil, clock.time, clock.run)
         isOtherRate = (bucket.cell.rate, bucket.cell.rule, bucket.cell.plan) != (full.rate, full.rule, full.plan)
-        bucket.putInForce(full.rate)
+        bucket.putInForce(full.rate, semantics)
         (bucket.cell.rule, bucket.cell.plan) = (full.rule, full.plan)
         if !bucket.cell.wasReset { bucket.inherit(inherited) }
         standing.lent = bucket.lent
@@ -111,6 +114,14 @@ struct RateRuling: Sendable {
         }
     }
 
+    /// Notes what the call that has just got a turn has taken of the quotas.
+    mutating func note(_ counted: Pledges.Counted, of answer: AccountAnswer) {
+        guard case let at = deadTurn ?? bucket.pledges.turns.count - 1, at >= 0,
+            bucket.pledges.turns[at].id == UInt64(answer.time)
+        else { return }
+        bucket.pledges.turns[at].counted = counted
+    }
+
     private mutating func spend(_ answer: AccountAnswer, to request: AccountRequest) {
         let id = UInt64(answer.time)
         if let deadTurn {
@@ -118,10 +129,9 @@ struct RateRuling: Sendable {
             (standing.dueIn, standing.usage) = (bucket.pledges.turns[deadTurn].due - now, max(0, standing.usage - time))
             return
         }
-        bucket.take(Int64(answer.admitted) * time)
         let tolerance: Int64 = standing.terms.tolerance
         standing.dueIn = max(0, standing.usage + Int64(answer.admitted) * time - tolerance)
-        guard standing.dueIn > 0, request.purpose == .take else { return }
+        guard standing.dueIn > 0, request.purpose == .take else { return bucket.take(Int64(answer.admitted) * time) }
         bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn, run: run))
     }
 }

@@ -43,7 +43,7 @@ struct RateTable: Sendable {
 
     // MARK: Snapshots
 
-    func encode(into writer: inout ByteWriter, ratesOf keys: KeyImage, at now: Int64) {
+    func encode(into writer: inout ByteWriter, ratesOf keys: KeyImage, at now: Int64, _ semantics: Semantics) {
         writer.write(keys.rates, where: { $0.keptUntil > now }) { writer, cell in
             writer.write(cell.tat)
             writer.write(cell.keptUntil)
@@ -55,12 +55,14 @@ struct RateTable: Sendable {
         }
         writer.write(each: pledges.sorted { $0.key < $1.key }) { writer, entry in
             writer.write(entry.key)
-            entry.value.encode(into: &writer)
+            entry.value.encode(into: &writer, semantics)
         }
         writer.write(each: changedRules.sorted()) { $0.write($1) }
     }
 
-    mutating func read(from reader: inout ByteReader, ratesInto keys: inout KeyStore) throws(DecodingFailure) {
+    mutating func read(from reader: inout ByteReader, ratesInto keys: inout KeyStore, _ semantics: Semantics)
+        throws(DecodingFailure)
+    {
         let count: Int = try reader.readCount(bytesEach: 47)
         keys.reserve(rates: count)
         for _ in 0..<count {
@@ -74,7 +76,7 @@ struct RateTable: Sendable {
             keys.setRate(of: account, to: cell)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 32)) {
-            let (account, own): (BucketID, Pledges) = (try reader.readBucketID(), try Pledges(from: &reader))
+            let (account, own): (BucketID, Pledges) = (try reader.readBucketID(), try Pledges(from: &reader, semantics))
             pledgeCount += own.count - (pledges.updateValue(own, forKey: account)?.count ?? 0)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 8)) { changedRules.insert(try reader.read()) }

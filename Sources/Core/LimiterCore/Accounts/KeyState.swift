@@ -36,20 +36,22 @@ public struct PastKeyChange: Hashable, Sendable {
     /// The index of the log entry with the change.
     public var version: UInt64
     public var rule: String
-    /// The key, cut off after ``maximumKeyBytes``. It is empty for an erasure.
+    /// The key, cut off after ``maximumKeyBytes``. It is empty once the key is erased.
     public var key: [UInt8]
     /// A refund has the tokens that it has returned.
     public var action: KeyRequest.Action
-    /// How many more changes the same request made. Only the first of a long list is remembered.
+    /// How many more changes the same request made. Of a long list, the first and the gifts are remembered.
     public var others: Int
     public var origin: ChangeOrigin
-    /// For a reset or an import, the usage that it forgot: the tokens of each period that had any.
+    /// For a reset, an import or an erasure, the usage that it forgot: the tokens of each period that had any.
     public var forgotten: [Quota] = []
 
     /// How much of a key is remembered.
     public static let maximumKeyBytes: Int = 256
     /// How many resets are remembered, how many refunds, and how many other changes.
     public static let maximumCount: Int = 4_096
+    /// How many grants and changes of credits are remembered beside those. The largest request fits in.
+    public static let maximumGifts: Int = 20_480
 
     public init(
         version: UInt64, rule: String, item: KeyRequest.Item, others: Int = 0, origin: ChangeOrigin

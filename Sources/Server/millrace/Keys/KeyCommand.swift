@@ -238,9 +238,9 @@ struct KeyCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show who changed which key and when, newest first.",
             discussion: """
-                The cluster remembers the last \(PastKeyChange.maximumCount) resets, and as many other changes. Of a \
-                request with many keys, it \
-                remembers the first.
+                The cluster remembers the last \(PastKeyChange.maximumCount) resets, as many refunds and other changes, \
+                and \(PastKeyChange.maximumGifts) grants and changes of credits. Of a request with many changes, it \
+                remembers the first, and all of that last kind.
                 """)
 
         @Argument(help: "Only the keys of this rule.")
