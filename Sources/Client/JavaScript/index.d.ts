@@ -14,7 +14,7 @@ export class Client {
   acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
   /** Holds tokens until the work's real cost is known. All of them count if the reservation expires. */
   reserve(rule: string, key: string, cost: number, options?: ReserveOptions): Promise<Reservation | Refusal>;
-  /** Holds the tokens of up to 16 permits, or none. Commit one number for all, or a list in their order. */
+  /** Holds the tokens of up to 16 permits, or none. Commit a list with a number for each. */
   reserveAll(permits: readonly Permit[], options?: ReserveAllOptions): Promise<Reservation | Refusal>;
   /** Runs `work` with a reservation, and cancels it if `work` ends without a commit. A refusal throws `Refused`. */
   withReservation<T>(
@@ -91,6 +91,12 @@ export interface ClientOptions {
    * than a third of the call's `timeoutMs`. Lists and `setKeys` always get that third.
    */
   attemptTimeoutMs?: number | undefined;
+  /**
+   * How many calls may be under way at a time. The default is 64. Another call waits up to its `timeoutMs` for a place,
+   * and then has that time again. Without `timeoutMs` and `failFast`, it waits up to two minutes while other calls get
+   * verdicts. Calls with `waitMs`, and the renewals and releases of slots, need no place.
+   */
+  maxInFlight?: number | undefined;
 }
 
 export interface CallOptions {
@@ -118,9 +124,17 @@ export interface DetailsOption {
   details?: boolean | undefined;
 }
 
+export interface FailFastOption {
+  /**
+   * Throws `Unavailable` at once while the cluster is known to be away: from the time when a call with this option has
+   * run out of time and no other call has had a verdict, until a node decides again. Middleware always sets it.
+   */
+  failFast?: boolean | undefined;
+}
+
 export interface ChargeOptions extends ChangeOptions, DetailsOption {}
 
-export interface AcquireAllOptions extends ChangeOptions, DetailsOption {
+export interface AcquireAllOptions extends ChangeOptions, DetailsOption, FailFastOption {
   priority?: Priority | undefined;
   /** Replaces the client's `exactlyOnce`. */
   exactlyOnce?: boolean | undefined;
@@ -139,7 +153,7 @@ export interface Permit extends PlanOption {
   cost?: number | undefined;
 }
 
-export interface ReserveAllOptions extends ChangeOptions, DetailsOption {
+export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFastOption {
   /** How long the reservation lasts. The default is a minute, and the maximum an hour. */
   ttlMs?: number | undefined;
   priority?: Priority | undefined;
@@ -210,18 +224,22 @@ export interface Decision {
   limit: number;
   /** The tokens that are left. This is an estimate while the key is busy. */
   remaining: number;
-  /** When the same call could pass; null if it costs more than the key's limits ever admit, or no slot is free. */
+  /** When the same call could pass; null if it costs more than the limits ever admit, or lacks credits or a slot. */
   retryAfterMs: number | null;
   /** When the bucket is full, or the window ends. */
   resetAfterMs: number;
   /** Why the refusal has no `retryAfterMs`. */
   detail?: string;
+  /** The key is prepaid, and only more credits can let the call pass. */
+  needsCredits?: boolean;
   /** How long the call has waited for its turn. */
   waitedMs?: number;
-  /** The kind of limit that has refused. A refusal with `noRoom`, or without a `retryAfterMs`, has none. */
+  /** The kind of limit that has refused. There is none with `noRoom`, or for a cost that can never pass. */
   refusedBy?: "rate" | "quota" | "block";
   /** The period of the quota that has refused, such as "month". */
   per?: string;
+  /** In a refusal, the items of the `RateLimit` field that have refused, such as "api/month". */
+  violatedPolicies?: string[];
   /** In a call with permits, the rule of the permit that the numbers describe. */
   rule?: string;
   /** In a refusal of a call with permits, the index of the permit that has refused. */
@@ -247,7 +265,7 @@ export interface Decision {
   headers: Record<string, string>;
 }
 
-export type PermitDecision = Omit<Decision, "permit" | "permits" | "replayed" | "headers">;
+export type PermitDecision = Omit<Decision, "permit" | "permits" | "violatedPolicies" | "replayed" | "headers">;
 
 export interface Refusal extends Decision {
   allowed: false;
@@ -262,7 +280,8 @@ export interface Reservation {
   readonly decision: Decision;
   /**
    * Counts `actual` tokens: unused ones go back, and those above the reservation are charged.
-   * For several permits, `actual` is one number for all, or a list in their order. A list gets a list of results.
+   * For several permits, `actual` is a list in their order, which gets a list of results. One number counts for each
+   * permit, and prints a warning if their costs differ.
    *
    * After an error, it is safe to call this again with the same `actual`. It throws `InvalidCall` if the reservation
    * has expired: all its tokens count then. It throws `Refused` if a key cannot owe the tokens above the reservation:
@@ -422,10 +441,13 @@ export class Unavailable extends MillraceError {
   readonly idempotencyKey: string | undefined;
 }
 
+/** The nodes answer, but this client has more calls than it can send in time. The call was not sent. */
+export class Overloaded extends Unavailable {}
+
 /** The call is wrong, and a repeat would not help. The message says what to do. */
 export class InvalidCall extends MillraceError {
   constructor(message: string, code?: string, reason?: "settled" | "expired");
-  /** The problem's name, such as "unknown-rule". The client's own checks give "invalid-key" or "invalid-argument". */
+  /** The node's problem, such as "unknown-rule", or the client's: "invalid-key", "invalid-argument", "no-address". */
   readonly code: string;
   /** With the code "no-open-reservation": how the reservation has ended, if the cluster still knows. */
   readonly reason: "settled" | "expired" | undefined;
@@ -452,7 +474,8 @@ export class NoticesMissed extends MillraceError {}
 
 /**
  * Middleware for Express and Connect. It takes tokens for each request, sets the `RateLimit` fields, and answers a
- * refusal with 429. The next handler finds the decision in `response.locals.rateLimit`.
+ * refusal with 429. The next handler finds the decision in `response.locals.rateLimit`. A browser's preflight passes
+ * uncounted.
  */
 // biome-ignore lint/suspicious/noExplicitAny: the package cannot name Express's type without depending on it
 export function rateLimit<Request = any>(
@@ -460,14 +483,19 @@ export function rateLimit<Request = any>(
   options: RateLimitOptions<Request>,
 ): (request: Request, response: ServerResponse, next: (error?: unknown) => void) => Promise<void>;
 
-export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs"> {
+export interface RateLimitOptions<Request>
+  extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs">,
+    AddressOptions {
   rule: string;
-  /** Finds the key. With null or undefined the request is not limited. An empty or overlong key gets 400. */
-  key: FromRequest<Request, string | null | undefined>;
+  /**
+   * Finds the key. The default is `addressKey`. With null the request is not limited; undefined does the same, with a
+   * warning. An empty or overlong key gets 400.
+   */
+  key?: FromRequest<Request, string | null | undefined>;
   cost?: number | FromRequest<Request, number> | undefined;
   /** Never let visitors choose their plan. */
   plan?: string | FromRequest<Request, string | null | undefined> | undefined;
-  /** Lets requests pass uncounted while the cluster is unavailable. By default they get 503. */
+  /** Lets requests pass uncounted while the cluster is unavailable. By default, and if `Overloaded`, they get 503. */
   failOpen?: boolean | undefined;
   /** Is told of each request that got no verdict, for example to log it. */
   onUnavailable?: ((error: Unavailable, request: Request) => unknown) | undefined;
@@ -475,12 +503,57 @@ export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priorit
 
 export type FromRequest<Request, Value> = (request: Request) => Value | Promise<Value>;
 
+/**
+ * Middleware for `Request` and `Response`, as in Next.js, Hono and Deno. It answers a refusal itself. Otherwise it calls
+ * `next`, and adds the `RateLimit` fields to that response. `next` gets no decision if the request was not counted.
+ *
+ * A `Request` has no address, so it needs `proxies` or `key`. The functions in the options also get `context`.
+ */
+export function rateLimitFetch<Incoming extends Request = Request, Context = unknown>(
+  client: Pick<Client, "acquire">,
+  options: FetchLimitOptions<Incoming, Context>,
+): (
+  request: Incoming,
+  next: (decision: Decision | undefined) => Response | Promise<Response>,
+  context?: Context,
+) => Promise<Response>;
+
+export interface FetchLimitOptions<Request, Context> extends Omit<RateLimitOptions<Request>, "key" | "cost" | "plan"> {
+  key?: FromFetch<Request, Context, string | null | undefined>;
+  cost?: number | FromFetch<Request, Context, number> | undefined;
+  plan?: string | FromFetch<Request, Context, string | null | undefined> | undefined;
+}
+
+export type FromFetch<Request, Context, Value> = (request: Request, context: Context) => Value | Promise<Value>;
+
+/**
+ * The key of a request's visitor, or of an address: "192.0.2.7", or for IPv6 the network, such as "2001:db8:0:1::/64".
+ * It throws `InvalidCall` with the code "no-address" if there is none.
+ */
+export function addressKey(request: AddressedRequest | string, options?: AddressOptions): string;
+
+export interface AddressOptions {
+  /**
+   * The number of proxies in front of the application, each of which appends to `X-Forwarded-For`. With 0, the default,
+   * the address is Express's `request.ip`, or else that of the connection.
+   */
+  proxies?: number | undefined;
+}
+
+/** A request of Node, of Express or of `fetch`. */
+export interface AddressedRequest {
+  readonly headers: object;
+  readonly ip?: string | undefined;
+  readonly socket?: { readonly remoteAddress?: string | undefined };
+}
+
 /** The part of Node's response that the middleware uses. */
 export interface ServerResponse {
   statusCode: number;
   readonly headersSent: boolean;
   readonly destroyed: boolean;
   locals?: object;
+  getHeader?(name: string): unknown;
   appendHeader(name: string, value: string): unknown;
   setHeader(name: string, value: string): unknown;
   once(event: "close", listener: () => void): unknown;

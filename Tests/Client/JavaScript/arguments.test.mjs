@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { all } from "./support/helpers.mjs";
+import { all, run } from "./support/helpers.mjs";
 import { allowed, hangUp, inTurn, mockNode, patient, problem } from "./support/mock.mjs";
-import { Client, MillraceError } from "./support/package.mjs";
+import { Client, entry, MillraceError } from "./support/package.mjs";
 
 const invalid = { name: "InvalidCall", code: "invalid-argument" };
 
@@ -89,6 +89,7 @@ test("wrong settings fail at once", () => {
     ["a:1", { ca: "authority.pem" }],
     ["a:1", { token: "" }],
     ["a:1", { timeoutMs: 0 }],
+    ["a:1", { maxInFlight: 0 }],
     ["a:1", { exactly_once: true }],
   ]) {
     assert.throws(() => new Client(nodes, options), invalid, inspect([nodes, options]));
@@ -149,6 +150,30 @@ test("a list goes on after an empty page, and warns that keys are missing", asyn
   assert.match(warn.mock.calls[0].arguments[0], /the list of 'api' lacks keys/);
   assert.deepEqual(keys, ["a\\x41%", "\\xff"]);
   assert.equal(node.calls[1].line, "GET /v1/rules/api/usage?window=previous&after=x%2By");
+});
+
+test("an export warns once of the calls that a restore has lost", async (t) => {
+  const restored = { backupAt: "2027-01-30T12:00:00Z", at: "2027-02-02T09:00:00Z" };
+  const node = await mockNode(
+    t,
+    inTurn(...["x", null].map((next) => ({ body: { usage: [{ key: "a" }], next, restored } }))),
+  );
+  const warn = t.mock.method(console, "warn", () => {});
+  assert.equal((await all(new Client(node.address, patient).usage("api"))).length, 2);
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(warn.mock.calls[0].arguments[0], /lacks the calls from 2027-01-30T12:00:00Z to 2027-02-02T09:00:00Z/);
+});
+
+test("on Bun and an earlier Deno, which may drop them from the path, the keys . and .. are refused", async (t) => {
+  const node = await mockNode(t);
+  for (const runtime of ["bun", "deno"]) {
+    const script = `
+      process.versions.${runtime} = "1.3.0";
+      const { Client } = await import("${entry}");
+      await new Client("${node.address}").keyUsage("api", "..").next().catch((error) => console.log(error.code));`;
+    assert.equal((await run(process.execPath, ["--input-type=module", "-e", script])).stdout, "invalid-key\n");
+  }
+  assert.deepEqual(node.calls, []);
 });
 
 test("a change whose new state could not be read returns null", async (t) => {

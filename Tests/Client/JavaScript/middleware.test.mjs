@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually, serve } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
-import { Client, express, rateLimit, Unavailable } from "./support/package.mjs";
+import { Client, express, Overloaded, rateLimit, rateLimitFetch, Unavailable } from "./support/package.mjs";
 
 /** An application with one middleware for each of `settings`, and a node that gives this answer. */
 async function setUp(t, answer, ...settings) {
@@ -17,7 +17,7 @@ async function setUp(t, answer, ...settings) {
   app.use((_, response) => response.json(served.push(response.locals.rateLimit)));
   const address = await serve(t, app);
   const visit = (headers = { "x-user": "ann" }, signal = null) => fetch(`http://${address}/`, { headers, signal });
-  return { node, served, visit };
+  return { node, served, visit, address };
 }
 
 test("a request passes with the fields of all its rules, and none of its own fields reach the cluster", async (t) => {
@@ -63,13 +63,22 @@ test("a mistake of the application gets 500, and never passes", async (t) => {
     const { served, visit } = await setUp(t, problem(401, "unauthorized"), { failOpen: true, ...options });
     assert.deepEqual([(await visit()).status, served], [500, []]);
   }
-  assert.throws(() => rateLimit(null, { rule: "api" }), /needs a rule and a key/);
+  for (const options of [{}, { rule: "api", key: "ip" }, { rule: "api", key: undefined }]) {
+    assert.throws(() => rateLimit(null, options), /needs a rule.*'key' must be a function/);
+  }
+  assert.throws(() => rateLimit(null, { rule: "api", key: String, proxies: 1 }), /use addressKey/);
+  assert.throws(() => rateLimit(null, { rule: "api", proxies: true }), /'proxies' must be a whole number/);
   assert.throws(() => rateLimit(null, { rule: "api", key: String, failopen: true }), /no option 'failopen'/);
 });
 
 test("a request without a key is not limited, and one with an impossible key gets 400", async (t) => {
   const { node, visit } = await setUp(t, allowed(), { failOpen: true });
-  assert.equal((await visit({})).status, 200);
+  const warn = t.mock.method(console, "warn", () => {});
+  assert.equal((await (await setUp(t, refused, { key: () => null })).visit()).status, 200);
+  assert.equal(warn.mock.callCount(), 0);
+  for (const _ of [1, 2]) assert.equal((await visit({})).status, 200);
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(warn.mock.calls[0].arguments[0], /returned undefined. Return null.*'proxies'/);
   for (const key of ["", "a".repeat(4_097)]) assert.equal((await visit({ "x-user": key })).status, 400);
   assert.equal(node.calls.length, 0);
   assert.equal((await visit({ "x-user": "a".repeat(4_096) })).status, 200);
@@ -84,4 +93,126 @@ test("a visitor who leaves while waiting gives the turn back", async (t) => {
   await assert.rejects(visiting);
   await eventually(() => node.calls[0].isClosed);
   assert.deepEqual(served, []);
+});
+
+test("a flood does not open the limit", async (t) => {
+  const node = await mockNode(t, () => silence);
+  const client = new Client(node.address, { ...patient, maxInFlight: 1 });
+  const blocker = new AbortController();
+  client.acquire("api", "ann", { signal: blocker.signal }).catch(() => {});
+  t.after(() => blocker.abort());
+  const errors = [];
+  const options = { rule: "api", failOpen: true, timeoutMs: 20, onUnavailable: (error) => errors.push(error) };
+  const address = await serve(t, express().use(rateLimit(client, options)));
+  assert.equal((await fetch(`http://${address}`)).status, 503);
+  assert.ok(errors[0] instanceof Overloaded);
+});
+
+test("once an outage is known, requests get their answer without a call", async (t) => {
+  for (const [failOpen, status] of [
+    [true, 200],
+    [false, 503],
+  ]) {
+    const { node, visit } = await setUp(t, busy, { failOpen, timeoutMs: 100 });
+    await visit();
+    for (let i = 0; i < 5; i++) assert.equal((await visit({ "x-user": "bob" })).status, status);
+    assert.deepEqual(
+      node.calls.filter(({ body }) => body.key === "bob" && body.cost !== 0),
+      [],
+    );
+  }
+});
+
+test("a preflight passes uncounted, but a request that only resembles one counts", async (t) => {
+  const { node, address } = await setUp(t, refused, { key: () => "ann" });
+  const headers = { Origin: "http://a.test", "Access-Control-Request-Method": "PUT" };
+  const statusOf = async (request) => (await fetch(`http://${address}`, request)).status;
+  assert.deepEqual([await statusOf({ method: "OPTIONS", headers }), node.calls], [200, []]);
+  for (const request of [
+    { method: "GET", headers },
+    { method: "OPTIONS", headers: { Origin: headers.Origin } },
+    { method: "OPTIONS", headers, body: "work" },
+    { method: "OPTIONS", headers, body: new Blob(["work"]).stream(), duplex: "half" },
+  ]) {
+    assert.equal(await statusOf(request), 429);
+  }
+});
+
+/** The rule "7" has 7 tokens left of 70, and the rule "7!" refuses with as many. */
+function byName({ body: { rule } }) {
+  const left = Number.parseInt(rule, 10);
+  const headers = { RateLimit: `"${rule}";r=${left}`, "X-RateLimit-Limit": left * 10, "X-RateLimit-Remaining": left };
+  return { ...(rule.endsWith("!") ? refused : allowed()), headers };
+}
+const numbersOf = ({ headers }) => `${headers.get("x-ratelimit-remaining")} of ${headers.get("x-ratelimit-limit")}`;
+
+test("of two limits, the fields describe the nearer one, or the one that refuses", async (t) => {
+  for (const [outer, inner, numbers] of [
+    ["2", "10", "2 of 20"],
+    ["10", "2", "2 of 20"],
+    ["2", "10!", "10 of 100"],
+  ]) {
+    const { node, visit } = await setUp(t, byName, { rule: outer }, { rule: inner });
+    const [first, second] = [outer, inner].map((rule) =>
+      rateLimitFetch(new Client(node.address, patient), { rule, key: () => "ann" }),
+    );
+    const request = new Request("http://a.test");
+    for (const response of [await visit(), await first(request, () => second(request, () => new Response()))]) {
+      assert.equal(numbersOf(response), numbers);
+      assert.equal(response.headers.get("ratelimit").split(", ").length, 2);
+    }
+  }
+});
+
+test("a handler's own fields stay only if its limit is nearer", async (t) => {
+  const client = new Client((await mockNode(t, byName)).address, patient);
+  const fieldsOf = ({ params: { left } }) => ({ "x-ratelimit-remaining": left, "x-ratelimit-limit": "99" });
+  const app = express().use(rateLimit(client, { rule: "5" }));
+  app.get("/set/:left", (request, response) => response.set(fieldsOf(request)).end());
+  app.get("/head/:left", (request, response) => response.writeHead(200, "Fine", fieldsOf(request)).end());
+  app.get("/flat/:left", (request, response) =>
+    response.writeHead(200, Object.entries(fieldsOf(request)).flat()).end(),
+  );
+  const address = await serve(t, app);
+  for (const way of ["set", "head", "flat"]) {
+    assert.equal(numbersOf(await fetch(`http://${address}/${way}/3`)), "3 of 99");
+    assert.equal(numbersOf(await fetch(`http://${address}/${way}/30`)), "5 of 50");
+  }
+});
+
+test("the middleware for fetch passes the context and the decision on, and copes with immutable responses", async (t) => {
+  const node = await mockNode(t, byName);
+  const options = { rule: "5", key: (_, context) => context.user, cost: (request) => request.url.length };
+  const limit = rateLimitFetch(new Client(node.address, patient), options);
+  const next = (decision) => Response.redirect(`http://a.test/${decision.remaining}`, 307);
+  const response = await limit(new Request("http://a.test/"), next, { user: "ann" });
+  assert.deepEqual([response.status, response.headers.get("location")], [307, "http://a.test/4"]);
+  assert.equal(numbersOf(response), "5 of 50");
+  assert.deepEqual(node.calls[0].body, { rule: "5", key: "ann", cost: 14 });
+});
+
+test("the middleware for fetch needs an address, refuses, lets preflights pass, and gives a turn back", async (t) => {
+  const node = await mockNode(t, () => refused);
+  const client = new Client(node.address, patient);
+  assert.throws(() => rateLimitFetch(client, { rule: "api" }), { code: "no-address", message: /'proxies'/ });
+  const limit = rateLimitFetch(client, { rule: "api", proxies: 1, waitMs: 60_000, failOpen: true });
+  const visit = (init) => limit(new Request("http://a.test", init), () => new Response("served"));
+  await assert.rejects(visit(), { code: "no-address" });
+  const headers = { "X-Forwarded-For": "192.0.2.7", Origin: "http://b.test", "Access-Control-Request-Method": "PUT" };
+  assert.equal(await (await visit({ method: "OPTIONS", headers })).text(), "served");
+  const refusal = await visit({ headers });
+  assert.deepEqual([refusal.status, refusal.headers.get("content-type")], [429, "application/problem+json"]);
+  assert.deepEqual(
+    node.calls.map((call) => call.body.key),
+    ["192.0.2.7"],
+  );
+
+  node.answer = () => silence;
+  const visitor = new AbortController();
+  const request = new Request("http://a.test", { headers, signal: visitor.signal });
+  const visiting = limit(request, assert.fail);
+  await eventually(() => node.calls.length === 2);
+  visitor.abort();
+  assert.equal((await visiting).status, 499);
+  await eventually(() => node.calls[1].isClosed);
 });

@@ -71,6 +71,24 @@ test("a cost that can never pass names its permit", async (t) => {
   assert.deepEqual([refusal.allowed, refusal.rule, refusal.permit], [false, "api", 0]);
 });
 
+test("a refusal that needs credits has no retry time", async (t) => {
+  const body = { ...refused.body, needsCredits: true, retryAfterMs: 0 };
+  const node = await mockNode(t, () => ({ status: 429, body: { ...body, permits: [body] } }));
+  const refusal = await new Client(node.address, patient).acquire("api", "ann");
+  assert.deepEqual([refusal.retryAfterMs, refusal.permits[0].retryAfterMs], [null, null]);
+  assert.equal(refusal.detail, "the key needs credits");
+});
+
+test("fetch is told to cache nothing, and gets no call that may wait longer than it does", async (t) => {
+  const client = new Client((await mockNode(t)).address, patient);
+  const { mock } = t.mock.method(globalThis, "fetch");
+  for (const waitMs of [200_000, 301_000]) assert.ok((await client.acquire("api", "ann", { waitMs })).allowed);
+  assert.deepEqual(
+    mock.calls.map((call) => call.arguments[1].cache),
+    ["no-store"],
+  );
+});
+
 test("a refusal and a wrong call are not repeated", async (t) => {
   const node = await mockNode(t, inTurn(refused, problem(422, "cost-above-burst"), problem(404, "unknown-rule")));
   const client = new Client(node.address, patient);

@@ -77,6 +77,16 @@ test("each permit is charged its own rest", async (t) => {
   );
 });
 
+test("one number for permits of different costs gets a warning", async (t) => {
+  const { client } = await setUp(t);
+  const warn = t.mock.method(console, "warn", () => {});
+  await client.withReservationAll([permits[0], permits[0]], (reservation) => reservation.commit(300));
+  await client.withReservationAll(permits, (reservation) => reservation.commit([300, 1]));
+  assert.equal(warn.mock.callCount(), 0);
+  await client.withReservationAll(permits, (reservation) => reservation.commit(300));
+  assert.match(warn.mock.calls[0].arguments[0], /counts 300 for each of the permits of 900 and 1; pass a list/);
+});
+
 test("a wrong list of costs counts nothing, and leaves the reservation open", async (t) => {
   const { client, steps } = await setUp(t);
   for (const actual of [[], [1_000], [1_000, 4, 5], [1_000, -1], [1_000, null], Array(2)]) {

@@ -31,6 +31,20 @@ for (const [name, renewal] of Object.entries({ "is refused": problem(404, "no-sl
   });
 }
 
+test("renewals and releases need no place", async (t) => {
+  const node = await mockNode(t, ({ line }) => (line.includes("slots") ? lease(3_000) : silence));
+  const client = new Client(node.address, { ...patient, maxInFlight: 1 });
+  const slot = await client.takeSlot("render", "gpu");
+  const blocker = new AbortController();
+  const blocking = client.acquire("api", "ann", { signal: blocker.signal });
+  await eventually(() => linesOf(node).includes("PUT /v1/slots/ab") || !slot.held);
+  assert.equal(slot.held, true);
+  await slot.release();
+  assert.ok(linesOf(node).includes("DELETE /v1/slots/ab"));
+  blocker.abort();
+  await assert.rejects(blocking);
+});
+
 test("a silent node leaves time to renew at another one", async (t) => {
   let renewals = 0;
   const node = await mockNode(t, ({ line }) => (line.startsWith("PUT") && ++renewals === 1 ? silence : lease(6_000)));

@@ -38,7 +38,11 @@ export function decisionOf(answer) {
     const cause = permit === undefined ? {} : { rule, permit };
     return { allowed: false, ...numbers, ...cause, detail, replayed: false, headers: {} };
   }
-  const { id: _, ...decision } = bodyOf(answer);
+  // A refusal is a problem document, since only that names the violated policies.
+  const { id, type, title, status, "violated-policies": violatedPolicies, ...decision } = bodyOf(answer);
+  if (violatedPolicies) decision.violatedPolicies = violatedPolicies;
+  if (decision.needsCredits) decision.detail = "the key needs credits";
+  for (const each of [decision, ...(decision.permits ?? [])]) if (each.needsCredits) each.retryAfterMs = null;
   const fields = FIELDS.map((name) => [name, answer.headers.get(name)]).filter(([, value]) => value !== null);
   return { ...decision, replayed: isReplayed(answer), headers: Object.fromEntries(fields) };
 }

@@ -35,12 +35,13 @@ export class Client {
 
   /** @type {API.Client["acquire"]} */
   async acquire(rule, key, options = {}) {
-    return this.#acquire({ rule, key: checkKey(key) }, options);
+    const permit = { rule, key: checkKey(key) };
+    return this.#acquire(permit, permit, options);
   }
 
   /** @type {API.Client["acquireAll"]} */
   async acquireAll(permits, options = {}) {
-    return this.#acquire({ permits: checkPermits(permits) }, options);
+    return this.#acquire({ permits: checkPermits(permits) }, permits[0], options);
   }
 
   /** @type {API.Client["reserve"]} */
@@ -180,12 +181,18 @@ export class Client {
     return notices(this.#cluster, options);
   }
 
-  /** @type {(subject: object, options: API.AcquireOptions) => Promise<API.Decision>} */
-  async #acquire(subject, options) {
-    const { signal, timeoutMs, waitMs, idempotencyKey, exactlyOnce, ...fields } = checkOptions(options);
+  /**
+   * @param {object} subject One permit, or a list of `permits`.
+   * @param {API.Permit | undefined} permit The first one.
+   * @param {API.AcquireOptions} options
+   * @returns {Promise<API.Decision>}
+   */
+  async #acquire(subject, permit, options) {
+    const { signal, timeoutMs, waitMs, idempotencyKey, exactlyOnce, failFast, ...fields } = checkOptions(options);
     const id = idempotencyKey ?? ((exactlyOnce ?? this.#exactlyOnce) ? crypto.randomUUID() : undefined);
     const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { ...fields, ...subject } };
-    return decisionOf(await this.#cluster.ask({ ...call, idempotencyKey: id, waitMs, signal, timeoutMs }));
+    const sending = { idempotencyKey: id, waitMs, signal, timeoutMs, failFast: failFast && permit };
+    return decisionOf(await this.#cluster.ask({ ...call, ...sending }));
   }
 
   /**
@@ -195,13 +202,14 @@ export class Client {
    * @returns {Promise<API.Reservation | API.Refusal>}
    */
   async #reserve(subject, permits, options) {
-    const { call, fields } = splitChange(options);
+    const { failFast, ...others } = checkOptions(options);
+    const { call, fields } = splitChange(others);
     const { signal } = call;
     signal?.throwIfAborted();
     const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], body: { ...fields, ...subject } };
-    // The call goes on after an abort. Otherwise nobody would learn the reservation's id, and all of it would count.
+    // Once sent, the call goes on. Otherwise nobody would learn the reservation's id, and all of it would count.
     const reserving = this.#cluster
-      .ask({ ...request, ...call, signal: undefined })
+      .ask({ ...request, ...call, outlivesAbort: true, failFast: failFast && permits[0] })
       .then((answer) => (answer.status === 200 ? new Reservation(this.#cluster, permits, answer) : refusalOf(answer)));
     try {
       return await unlessAborted(reserving, signal);

@@ -1,12 +1,17 @@
-/** @import { CallOptions, ClientOptions } from "millrace-client" */
+/** @import { CallOptions, ClientOptions, Permit } from "millrace-client" */
 /** @import { Node } from "./nodes.js" */
 /** @import { Request } from "./transport.js" */
-import { checkCount, checkNoOthers, checkTimeout, idempotencyField, json } from "./encoding.js";
-import { InvalidCall, Unavailable } from "./errors.js";
+import { checkCount, checkNoOthers, checkTimeout, idempotencyField, json, utf8 } from "./encoding.js";
+import { InvalidCall, Overloaded, Unavailable } from "./errors.js";
 import { Health, Nodes } from "./nodes.js";
+import { Outage } from "./outage.js";
+import { Places } from "./places.js";
 import { pause } from "./signals.js";
 import { Transport } from "./transport.js";
 
+const TIMEOUT_MS = 10_000;
+/** How many timeouts a call may wait for a place, if nobody has asked for haste and the nodes keep deciding. */
+const PATIENT_WAITS = 12;
 const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 1_000;
 /** Nodes let no call wait longer than this. */
@@ -23,6 +28,11 @@ const HOUR_MS = 3_600_000;
  * @property {Node} [node] The only node that can answer.
  * @property {boolean} [large] A healthy node may need longer for it than `attemptTimeoutMs`.
  * @property {boolean} [background] The pauses between attempts do not keep the process alive.
+ * @property {"first" | "free"} [lane] It gets the next place before other calls, or it needs no place.
+ * @property {boolean} [outlivesAbort] Its signal ends only the wait for a place.
+ * @property {Permit | false} [failFast] It fails at once in a known outage. The probes may ask about this permit.
+ *
+ * @typedef {Call & CallOptions & { headers: Record<string, string>, text?: string }} Invocation
  *
  * @typedef {object} Answer A node's verdict: a success, a refusal or a problem with the call.
  * @property {number} status
@@ -39,6 +49,8 @@ const HOUR_MS = 3_600_000;
 export class Cluster {
   #nodes;
   #transport;
+  #places;
+  #outage = new Outage((permit) => this.#probe(permit));
   #timeoutMs;
   #attemptTimeoutMs;
   /** Processes that make only one call do not all ask the same node. */
@@ -48,9 +60,11 @@ export class Cluster {
    * @param {string | readonly string[]} addresses
    * @param {Omit<ClientOptions, "exactlyOnce">} options
    */
-  constructor(addresses, { token, ca, timeoutMs = 10_000, attemptTimeoutMs = 2_000, ...others }) {
+  constructor(addresses, { token, ca, timeoutMs, attemptTimeoutMs = 2_000, maxInFlight = 64, ...others }) {
     checkNoOthers(others);
-    this.#timeoutMs = checkTimeout("timeoutMs", timeoutMs);
+    if (checkCount("maxInFlight", maxInFlight) === 0) throw new InvalidCall("'maxInFlight' must be at least 1");
+    this.#places = new Places(maxInFlight);
+    this.#timeoutMs = timeoutMs === undefined ? undefined : checkTimeout("timeoutMs", timeoutMs);
     this.#attemptTimeoutMs = Math.min(checkTimeout("attemptTimeoutMs", attemptTimeoutMs), HOUR_MS);
     this.#transport = new Transport(token, ca);
     this.#nodes = new Nodes(addresses, ca !== undefined, (url) => this.#health(url));
@@ -60,11 +74,49 @@ export class Cluster {
    * Throws `Unavailable` if there is no verdict in time.
    * @type {(call: Call & CallOptions) => Promise<Answer>}
    */
-  async ask(call) {
-    const { signal, timeoutMs = this.#timeoutMs } = call;
+  async ask(asked) {
+    const call = prepare(asked);
+    const { signal, timeoutMs = this.#timeoutMs ?? TIMEOUT_MS } = call;
+    checkTimeout("timeoutMs", timeoutMs);
+    signal?.throwIfAborted();
+    this.#failIfAway(call);
+    // A call that waits at the node would hold its place for all that time.
+    if (checkCount("waitMs", call.waitMs ?? 0) > 0 || call.lane === "free") return this.#repeat(call, timeoutMs);
+
+    await this.#takePlace(call, timeoutMs);
+    try {
+      signal?.throwIfAborted();
+      // The call keeps its place through its repeats, so that they add no load.
+      return await this.#repeat(call.outlivesAbort ? { ...call, signal: undefined } : call, timeoutMs);
+    } finally {
+      this.#places.giveBack();
+    }
+  }
+
+  /** @type {(call: Invocation, timeoutMs: number) => Promise<void>} */
+  async #takePlace(call, timeoutMs) {
+    const isPatient = !call.failFast && (call.timeoutMs ?? this.#timeoutMs) === undefined;
+    let { verdicts } = this.#outage;
+    let waits = 0;
+    const waitsAgain = () => {
+      if (++waits === PATIENT_WAITS || !isPatient || verdicts === this.#outage.verdicts) return false;
+      verdicts = this.#outage.verdicts;
+      return true;
+    };
+    if (await this.#places.take(call.lane === "first", timeoutMs, waitsAgain, call.signal)) return;
+    const problem = `the call was not sent: others of this client took all places for ${Math.round(waits * timeoutMs)} ms`;
+    if (!this.#nodes.hasReady) throw this.#unavailable(call, verdicts, `${problem}, and no node is ready`);
+    const remedy = "make fewer calls at once, or raise 'timeoutMs' or 'maxInFlight'";
+    throw new Overloaded(`${problem}; ${remedy}`, call.idempotencyKey);
+  }
+
+  /** @type {(call: Invocation, timeoutMs: number) => Promise<Answer>} */
+  async #repeat(call, timeoutMs) {
+    const { signal } = call;
+    const { verdicts } = this.#outage;
     let now = performance.now();
-    const waitEnd = now + Math.min(checkCount("waitMs", call.waitMs ?? 0), HOUR_MS);
-    const deadline = waitEnd + checkTimeout("timeoutMs", timeoutMs);
+    const waitEnd = now + Math.min(call.waitMs ?? 0, HOUR_MS);
+    const deadline = waitEnd + timeoutMs;
     // A silent node must leave time for the others.
     const attemptTimeoutMs = Math.min(call.large ? HOUR_MS : this.#attemptTimeoutMs, timeoutMs / 3);
     const turn = this.#turn++;
@@ -73,28 +125,12 @@ export class Cluster {
 
     for (let attempt = 0; now < deadline; attempt++, now = performance.now()) {
       signal?.throwIfAborted();
+      this.#failIfAway(call);
       const node = call.node ?? this.#nodes.choose(turn + attempt);
       const waitMs = Math.max(0, Math.round(waitEnd - now));
-      const request = encode(call, waitMs);
-      const sentAt = { steady: now, wall: Date.now() };
-      const patienceMs = Math.min(waitMs + attemptTimeoutMs, deadline - now);
-      try {
-        const response = await this.#transport.send(node.url, request, patienceMs, signal);
-        const body = parseObject(response.text);
-        const isVerdict = hasVerdict(call, response.status, body);
-        this.#nodes.note(node, isVerdict ? Health.ready : Health.notReady);
-        if (isVerdict) return { ...response, body, problem: problemIn(body), node, sentAt };
-        failures.set(node.url.host, `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`);
-      } catch (error) {
-        if (signal?.aborted) {
-          // Callers that always give up before the attempt does would never find a silent node.
-          this.#nodes.check(node);
-          throw signal.reason;
-        }
-        if (error instanceof InvalidCall) throw error;
-        this.#nodes.note(node, Health.silent);
-        failures.set(node.url.host, reasonOf(error));
-      }
+      const outcome = await this.#attempt(call, node, waitMs, Math.min(attemptTimeoutMs, deadline - now));
+      if (typeof outcome !== "string") return outcome;
+      failures.set(node.url.host, outcome);
       // Each node gets one attempt at once. After that, the pauses grow.
       const repeats = attempt + 1 - (call.node ? 1 : this.#nodes.count);
       if (repeats < 0) continue;
@@ -104,10 +140,56 @@ export class Cluster {
       if (pauseMs >= leftMs) break;
     }
     const reasons = Array.from(failures, ([host, reason]) => `${host}: ${reason}`).join("; ");
-    throw new Unavailable(
-      `no node gave a verdict within ${Math.round(timeoutMs)} ms (${reasons})`,
-      call.idempotencyKey,
-    );
+    throw this.#unavailable(call, verdicts, `no node gave a verdict within ${Math.round(timeoutMs)} ms (${reasons})`);
+  }
+
+  /**
+   * The node's verdict, or the reason why it gave none.
+   * @type {(call: Invocation, node: Node, waitMs: number, timeoutMs: number) => Promise<Answer | string>}
+   */
+  async #attempt(call, node, waitMs, timeoutMs) {
+    const { signal } = call;
+    const request = encode(call, waitMs, node);
+    const sentAt = { steady: performance.now(), wall: Date.now() };
+    try {
+      const response = await this.#transport.send(node.url, request, timeoutMs, signal);
+      const body = parseObject(response.text);
+      const isVerdict = hasVerdict(call, response.status, body);
+      this.#nodes.note(node, isVerdict ? Health.ready : Health.notReady);
+      if (!isVerdict) return `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`;
+      this.#outage.noteVerdict();
+      return { ...response, body, problem: problemIn(body), node, sentAt };
+    } catch (error) {
+      if (signal?.aborted) {
+        // Callers that always give up before the attempt does would never find a silent node.
+        this.#nodes.check(node);
+        throw signal.reason;
+      }
+      if (error instanceof InvalidCall) throw error;
+      this.#nodes.note(node, Health.silent);
+      return reasonOf(error, node.url);
+    }
+  }
+
+  /** @type {(call: Call) => void} */
+  #failIfAway({ failFast, idempotencyKey }) {
+    const reasons = failFast && this.#outage.reasonsFor(failFast);
+    if (reasons) throw new Unavailable(`the cluster is still away; for an earlier call, ${reasons}`, idempotencyKey);
+  }
+
+  /** @type {(call: Call, verdictsAtStart: number, message: string) => Unavailable} */
+  #unavailable({ failFast, idempotencyKey }, verdictsAtStart, message) {
+    if (failFast) this.#outage.noteTimeout(failFast, verdictsAtStart, message);
+    return new Unavailable(message, idempotencyKey);
+  }
+
+  /**
+   * Looks at a key, which counts nothing. `/readyz` would not do: a node that is cut off may decide by `onIsolation`.
+   * @type {(permit: Permit) => Promise<unknown>}
+   */
+  #probe({ rule, key }) {
+    const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { rule, key, cost: 0 } };
+    return this.#attempt(prepare(call), this.#nodes.choose(this.#turn++), 0, this.#attemptTimeoutMs).catch(() => {});
   }
 
   /** @type {(url: URL) => Promise<number>} */
@@ -119,15 +201,29 @@ export class Cluster {
   }
 }
 
-/** @type {(call: Call, waitMs: number) => Request} */
-function encode(call, waitMs) {
+/**
+ * Checks and copies what all attempts share, since the caller may change its objects while the call waits.
+ * @type {(call: Call & CallOptions) => Invocation}
+ */
+function prepare(call) {
   /** @type {Record<string, string>} */
   const headers = {};
   if (call.idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyField(call.idempotencyKey);
   if (call.body) headers["Content-Type"] = "application/json";
-  const body = call.body && json(call.waitMs === undefined ? call.body : { ...call.body, waitMs });
-  const wait = call.body || call.waitMs === undefined ? "" : `${call.path.includes("?") ? "&" : "?"}waitMs=${waitMs}`;
-  return { method: call.method, path: call.path + wait, headers, body };
+  return { ...call, headers, text: call.body && json(call.body) };
+}
+
+/** @type {(call: Invocation, waitMs: number, node: Node) => Request} */
+function encode(call, waitMs, node) {
+  let { path, text, headers } = call;
+  if (call.waitMs !== undefined) {
+    if (text) text = `${text.slice(0, -1)},"waitMs":${waitMs}}`;
+    else path += `${path.includes("?") ? "&" : "?"}waitMs=${waitMs}`;
+  }
+  // One address may stand for several nodes. `fetch` cannot close the connection that has brought a 503, and would go
+  // on using it. So the next request does that.
+  if (node.health === Health.notReady) headers = { ...headers, Connection: "close" };
+  return { method: call.method, path, headers, body: text ? utf8(text) : undefined, waitMs };
 }
 
 /** @type {(text: string) => any} */
@@ -154,9 +250,11 @@ function hasVerdict(call, status, body) {
 
 /**
  * `fetch` keeps the real reason in `cause`, and the error for a name with several addresses has only a code.
- * @type {(error: any) => string}
+ * @type {(error: any, node: URL) => string}
  */
-function reasonOf(error) {
+function reasonOf(error, node) {
   const cause = error.cause ?? error;
-  return String(cause.message || cause.code).trim();
+  const reason = String(cause.message || cause.code).trim();
+  const maySpeakTLS = node.protocol === "http:" && /^(ECONNRESET|UND_ERR_SOCKET|HPE_)/.test(cause.code);
+  return maySpeakTLS ? `${reason}; if the node speaks TLS, set 'ca' or write https:// before its address` : reason;
 }

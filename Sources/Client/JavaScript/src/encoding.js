@@ -4,8 +4,10 @@ import { InvalidCall } from "./errors.js";
 
 const MAXIMUM_KEY_BYTES = 4_096;
 
+const encoder = new TextEncoder();
+
 /** @type {(text: string) => Uint8Array<ArrayBuffer>} */
-const utf8 = (text) => new TextEncoder().encode(text);
+export const utf8 = (text) => encoder.encode(text);
 
 /**
  * The UTF-8 of a text, with one character for each byte. Header fields are written that way.
@@ -41,7 +43,7 @@ export function checkPermits(permits) {
  * JSON would turn an invalid date into null, which cancels a plan's end.
  * @type {(name: string, date: Date) => string}
  */
-function timeText(name, date) {
+export function timeText(name, date) {
   if (Number.isNaN(date.getTime())) throw new InvalidCall(`'${name}' is an invalid Date`);
   return date.toISOString();
 }
@@ -86,9 +88,9 @@ export function checkNoOthers(others) {
   if (name !== undefined) throw new InvalidCall(`there is no option '${name}' here`);
 }
 
-/** @type {(body: object) => Uint8Array<ArrayBuffer>} */
+/** @type {(body: object) => string} */
 export function json(body) {
-  const text = JSON.stringify(body, function (name, value) {
+  return JSON.stringify(body, function (name, value) {
     // `value` is what the date's own `toJSON` has returned.
     if (this[name] instanceof Date) return timeText(name, this[name]);
     // The node decides where a number may be negative.
@@ -100,7 +102,6 @@ export function json(body) {
       throw new InvalidCall("use an object or an array, not a Map or a Set");
     return value;
   });
-  return utf8(text);
 }
 
 /** @type {(rule: string) => string} */

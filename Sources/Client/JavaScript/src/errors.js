@@ -17,6 +17,10 @@ export class Unavailable extends MillraceError {
   }
 }
 
+export class Overloaded extends Unavailable {
+  name = "Overloaded";
+}
+
 /** It has no `status`: Express would send a node's 401 or 404 on to the visitor. */
 export class InvalidCall extends MillraceError {
   name = "InvalidCall";
@@ -65,4 +69,16 @@ export class UsageMissing extends MillraceError {
 
 export class NoticesMissed extends MillraceError {
   name = "NoticesMissed";
+}
+
+/**
+ * Returns a function that prints only its first warning, since a mistake repeats with each request.
+ * @type {() => (message: string) => void}
+ */
+export function warnOnce() {
+  let hasWarned = false;
+  return (message) => {
+    if (!hasWarned) console.warn(`millrace-client: ${message}`);
+    hasWarned = true;
+  };
 }

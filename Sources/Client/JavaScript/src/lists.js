@@ -21,6 +21,7 @@ export async function* rows(cluster, { rule, path, name }, options) {
   const call = { method: "GET", expects: [name], large: true, signal, timeoutMs };
   let after = null;
   let isIncomplete = false;
+  let restored;
   /** @type {string[]} */
   const gaps = [];
   do {
@@ -28,10 +29,15 @@ export async function* rows(cluster, { rule, path, name }, options) {
     for (const row of page[name]) yield { ...row, key: keyFromList(row.key) };
     after = page.next;
     isIncomplete ||= page.incomplete;
+    restored ??= page.restored;
     if (page.missingUntil) gaps.push(page.missingUntil);
   } while (after);
   if (isIncomplete) {
     console.warn(`millrace-client: the list of '${rule}' lacks keys that release 0.2.0 has stored without names`);
+  }
+  if (restored) {
+    const gap = `the calls from ${restored.backupAt} to ${restored.at}`;
+    console.warn(`millrace-client: the cluster was restored from a backup, so the usage of '${rule}' lacks ${gap}`);
   }
   const [missingUntil] = gaps.sort((a, b) => Date.parse(b) - Date.parse(a));
   if (missingUntil && options.since) {

@@ -1,88 +1,140 @@
+// Middleware for Node's requests and responses, and for those of `fetch`.
 /** @import * as API from "millrace-client" */
-import { checkNoOthers, checkOptions } from "./encoding.js";
-import { InvalidCall, Unavailable } from "./errors.js";
+/** @import { Outcome } from "./gate.js" */
+import { InvalidCall } from "./errors.js";
+import { addFields, gate } from "./gate.js";
 
-const REGISTERED = "https://iana.org/assignments/http-problem-types#";
-
-/** What visitors are told (RFC 9457). It says nothing about the cluster. */
-const PROBLEMS = {
-  400: { type: "about:blank", title: "Bad Request", detail: "the key is empty, too long or not valid text" },
-  429: { type: `${REGISTERED}quota-exceeded`, title: "Too many requests" },
-  503: { type: `${REGISTERED}temporary-reduced-capacity`, title: "The limit cannot be checked now" },
-};
+/** The reason of the abort when a visitor of Node's server hangs up. */
+const GONE = new Error("the visitor has hung up");
 
 /** @type {typeof API.rateLimit} */
 export function rateLimit(client, options) {
-  const { rule, key, cost, plan, priority, waitMs, timeoutMs, failOpen, onUnavailable, ...others } =
-    checkOptions(options);
-  checkNoOthers(others);
-  if (typeof rule !== "string" || typeof key !== "function") {
-    throw new InvalidCall('the middleware needs a rule and a key, such as { rule: "api", key: (req) => req.ip }');
-  }
+  const decide = gate(client, options);
 
   /**
-   * Whether the request may pass. If not, it has been answered. Nothing else of a request reaches the cluster: with a
-   * visitor's `Idempotency-Key`, one id would buy endless requests.
-   * @type {(request: Parameters<typeof key>[0], response: API.ServerResponse) => Promise<boolean>}
+   * Whether the request may pass. If not, it has been answered.
+   * @type {(request: any, response: API.ServerResponse) => Promise<boolean>}
    */
   async function admit(request, response) {
-    const found = await key(request);
-    if (found === undefined || found === null) return true;
-    const asked = {
-      cost: typeof cost === "function" ? await cost(request) : cost,
-      plan: (typeof plan === "function" ? await plan(request) : plan) || undefined,
-    };
-    // A visitor who leaves the queue gives the turn back. Other calls finish, so that what is counted is also served.
-    const signal = waitMs ? whenClosed(response) : undefined;
-    try {
-      const decision = await client.acquire(rule, found, { ...asked, priority, waitMs, timeoutMs, signal });
-      if (response.locals) Object.assign(response.locals, { rateLimit: decision });
-      setFields(response, decision.headers);
-      if (decision.allowed) return true;
-      const remedy = decision.retryAfterMs === null ? "the request costs more than the limit" : "try again later";
-      const { refusedBy, per } = decision;
-      return reject(response, 429, { detail: remedy, "violated-policies": [rule], refusedBy, per });
-    } catch (error) {
-      if (signal?.aborted) return false;
-      // A visitor can cause a wrong text. A key of another type is the application's mistake.
-      const isWrongKey = error instanceof InvalidCall && error.code === "invalid-key";
-      if (isWrongKey && typeof found === "string") return reject(response, 400);
-      if (!(error instanceof Unavailable)) throw error;
-      await onUnavailable?.(error, request);
-      if (failOpen) return true;
-      setFields(response, { "Retry-After": "1" });
-      return reject(response, 503);
+    const outcome = await decide({
+      given: [request],
+      method: request?.method,
+      field: (name) => request.headers?.[name],
+      whenGone: () => whenClosed(request, response),
+    });
+    const { decision, rejection } = outcome;
+    if (decision && response.locals) Object.assign(response.locals, { rateLimit: decision });
+    // Other middleware, such as a timeout, may have answered meanwhile.
+    if (response.headersSent) return !rejection;
+    setFields(response, response.statusCode, outcome);
+    if (rejection) {
+      response.statusCode = rejection.status;
+      response.end(rejection.body);
+    } else if (decision) {
+      keepFields(response, outcome);
     }
+    return !rejection;
   }
 
   // Express 4 does not look at the promise, so errors go to `next`.
-  return (request, response, next) => admit(request, response).then((passes) => (passes ? next() : undefined), next);
+  return (request, response, next) =>
+    admit(request, response).then(
+      (passes) => (passes ? next() : undefined),
+      (error) => (error === GONE ? undefined : next(error)),
+    );
 }
 
-/** @type {(response: API.ServerResponse) => AbortSignal} */
-function whenClosed(response) {
+/** @type {(request: any, response: API.ServerResponse) => AbortSignal} */
+function whenClosed(request, response) {
   const closed = new AbortController();
-  if (response.destroyed) closed.abort();
-  response.once("close", () => closed.abort());
+  if (response.destroyed || request?.socket?.destroyed) closed.abort(GONE);
+  response.once("close", () => closed.abort(GONE));
   return closed.signal;
 }
 
-/** @type {(response: API.ServerResponse, fields: Record<string, string>) => void} */
-function setFields(response, fields) {
-  // Other middleware, such as a timeout, may have answered meanwhile.
-  if (response.headersSent) return;
-  for (const [name, value] of Object.entries(fields)) {
-    // These two are lists, with an item for each rule that the request has met.
-    if (name.startsWith("RateLimit")) response.appendHeader(name, value);
-    else response.setHeader(name, value);
-  }
+/** @type {(response: API.ServerResponse, status: number, outcome: Outcome) => void} */
+function setFields(response, status, outcome) {
+  /** @type {Parameters<typeof addFields>[0]} */
+  const target = {
+    get: (name) => response.getHeader?.(name),
+    set: (name, value) => response.setHeader(name, value),
+    append: (name, value) => response.appendHeader(name, value),
+  };
+  addFields(target, status, outcome);
 }
 
-/** @type {(response: API.ServerResponse, status: keyof typeof PROBLEMS, members?: object) => false} */
-function reject(response, status, members) {
-  if (response.headersSent) return false;
-  response.statusCode = status;
-  response.setHeader("Content-Type", "application/problem+json");
-  response.end(JSON.stringify({ ...PROBLEMS[status], status, ...members }));
-  return false;
+/**
+ * A handler may replace the fields with those of a limit of its own. So they are compared again when the head is
+ * written. Node has no event for that.
+ * @type {(response: any, outcome: Outcome) => void}
+ */
+function keepFields(response, outcome) {
+  const { writeHead } = response;
+  if (!writeHead) return;
+  /** @type {(status: number, ...rest: any[]) => unknown} */
+  response.writeHead = (status, ...rest) => {
+    if (response.headersSent) return writeHead.call(response, status, ...rest);
+    if (typeof rest.at(-1) === "object" && rest.at(-1) !== null) {
+      const pairs = pairsOf(rest.pop());
+      for (const [name] of pairs) response.removeHeader(name);
+      for (const [name, value] of pairs) response.appendHeader(name, value);
+    }
+    setFields(response, status, outcome);
+    return writeHead.call(response, status, ...rest);
+  };
+}
+
+/**
+ * `writeHead` takes an object, a list of pairs, or a list in which names and values alternate.
+ * @type {(fields: any) => [string, unknown][]}
+ */
+function pairsOf(fields) {
+  if (!Array.isArray(fields)) return Object.entries(fields);
+  return Array.isArray(fields[0]) ? fields : fields.flatMap((name, i) => (i % 2 ? [] : [[name, fields[i + 1]]]));
+}
+
+/** @type {typeof API.rateLimitFetch} */
+export function rateLimitFetch(client, options) {
+  const decide = gate(client, options);
+  if (!options.key && !options.proxies) {
+    throw new InvalidCall(
+      "a Request has no address: behind a proxy that sets X-Forwarded-For, set 'proxies' to the number of proxies, " +
+        "such as { proxies: 1 }; otherwise give a function 'key', in which addressKey can take the server's address " +
+        "of the visitor",
+      "no-address",
+    );
+  }
+  return async (request, next, context) => {
+    /** @type {Outcome} */
+    let outcome;
+    try {
+      outcome = await decide({
+        given: [request, context],
+        method: request.method,
+        field: (name) => request.headers.get(name),
+        whenGone: () => request.signal,
+      });
+    } catch (error) {
+      // Nobody reads this response, but a server would log an error. nginx's logs use this status too.
+      if (request.signal.aborted && error === request.signal.reason) return new Response(null, { status: 499 });
+      throw error;
+    }
+    const { decision, rejection } = outcome;
+    const response = rejection ? new Response(rejection.body, { status: rejection.status }) : await next(decision);
+    return withFields(response, outcome);
+  };
+}
+
+/** @type {(response: Response, outcome: Outcome) => Response} */
+function withFields(response, outcome) {
+  try {
+    addFields(response.headers, response.status, outcome);
+    return response;
+  } catch {
+    // The fields of a redirect and of a result of `fetch` cannot be changed. A WebSocket's 101 cannot even be copied.
+    if (response.status < 200) return response;
+    const copy = new Response(response.body, response);
+    addFields(copy.headers, copy.status, outcome);
+    return copy;
+  }
 }

@@ -47,6 +47,10 @@ export class Nodes {
     return this.#all.length;
   }
 
+  get hasReady() {
+    return this.#all.some((node) => node.health === Health.ready);
+  }
+
   /**
    * One of the healthiest nodes. Successive turns go round them.
    * @type {(turn: number) => Node}

@@ -2,11 +2,15 @@
 /** @import { Answer, Cluster } from "./cluster.js" */
 import { bodyOf, chargeOf, decisionOf, reasonFor } from "./answers.js";
 import { checkCount } from "./encoding.js";
-import { InvalidCall, Refused } from "./errors.js";
+import { InvalidCall, Refused, warnOnce } from "./errors.js";
+
+const warn = warnOnce();
 
 /**
  * The ids of the commit, of the charge above it and of the cancel follow from the reservation's own. So each counts
  * once, even if another process repeats the reservation with its idempotency key and commits again.
+ *
+ * These calls go before others that wait for a place, since a reservation that expires is billed in full.
  * @implements {API.Reservation}
  */
 export class Reservation {
@@ -40,6 +44,12 @@ export class Reservation {
   /** @type {API.Reservation["commit"]} */
   async commit(actual, { signal, timeoutMs } = {}) {
     const isList = Array.isArray(actual);
+    if (!isList && this.#permits.some((permit) => permit.cost !== this.cost)) {
+      const costs = this.#permits.map((permit) => permit.cost).join(" and ");
+      warn(
+        `commit(${actual}) counts ${actual} for each of the permits of ${costs}; pass a list with a number for each`,
+      );
+    }
     const each = await this.#commit(isList ? actual : this.#permits.map(() => actual), { signal, timeoutMs });
     return /** @type {any} */ (isList ? each : greatestOf(each));
   }
@@ -93,14 +103,20 @@ export class Reservation {
   #settle(step, body, options) {
     const path = `/v1/reserve/${encodeURIComponent(this.id)}/${step}`;
     const call = { method: "POST", path, expects: ["returned"], body };
-    return this.#cluster.ask({ ...call, idempotencyKey: `${step}-${this.id}`, node: this.#node, ...options });
+    return this.#cluster.ask({
+      ...call,
+      idempotencyKey: `${step}-${this.id}`,
+      node: this.#node,
+      lane: "first",
+      ...options,
+    });
   }
 
   /** @type {(permits: API.Permit[], options: API.CallOptions) => Promise<API.Charge<unknown> | API.Refusal>} */
   async #charge(permits, options) {
     const body = permits.length > 1 ? { permits } : permits[0];
     const call = { method: "POST", path: "/v1/charge", expects: ["charged"], body };
-    return chargeOf(await this.#cluster.ask({ ...call, idempotencyKey: `rest-${this.id}`, ...options }));
+    return chargeOf(await this.#cluster.ask({ ...call, idempotencyKey: `rest-${this.id}`, lane: "first", ...options }));
   }
 }
 

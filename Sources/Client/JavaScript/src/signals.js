@@ -33,6 +33,34 @@ export function unlessAborted(promise, signal) {
   });
 }
 
+/** The longest step in which `afterAttentiveMs` counts, and the least number of steps. */
+const [STEP_MS, STEPS] = [100, 10];
+
+/**
+ * Calls `listener` once this process has waited for `waitMs`, and then been able to read for `ms`. The returned function
+ * cancels that.
+ *
+ * After the event loop was blocked, it runs timers before it reads. One timer would therefore end an attempt whose
+ * answer has arrived, or whose request has not even left. So this counts steps, and a late step counts only once.
+ * @type {(waitMs: number, ms: number, listener: () => void) => () => void}
+ */
+export function afterAttentiveMs(waitMs, ms, listener) {
+  let steps = Math.max(STEPS, Math.ceil(ms / STEP_MS));
+  const stepMs = ms / steps;
+  let timer = setTimeout(step, waitMs + stepMs);
+  function step() {
+    if (--steps > 0) timer = setTimeout(step, stepMs);
+    else listener();
+  }
+  return () => clearTimeout(timer);
+}
+
+/**
+ * Lets the process end before this timer does.
+ * @type {(timer: any) => void}
+ */
+export const unref = (timer) => timer.unref?.();
+
 /**
  * A pause in the `background` does not keep the process alive.
  * @type {(ms: number, signal: AbortSignal | undefined, background?: boolean) => Promise<void>}
@@ -43,6 +71,6 @@ export function pause(ms, signal, background) {
   const over = new Promise((resolve) => {
     timer = setTimeout(resolve, ms);
   });
-  if (background) /** @type {{ unref?(): void }} */ (timer).unref?.();
+  if (background) unref(timer);
   return unlessAborted(over, signal).finally(() => clearTimeout(timer));
 }

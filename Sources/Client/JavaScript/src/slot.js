@@ -2,7 +2,7 @@
 /** @import { Answer, Cluster, Instant } from "./cluster.js" */
 import { bodyOf } from "./answers.js";
 import { SlotLost } from "./errors.js";
-import { pause } from "./signals.js";
+import { pause, unref } from "./signals.js";
 
 /**
  * The steady clock stands still while the machine sleeps, and the wall clock can be set back. The longer time is safe.
@@ -72,7 +72,7 @@ export class Slot {
     const wasHeld = this.held;
     this.#ended.abort();
     const call = { method: "DELETE", path: this.#path, expects: ["givenBack"] };
-    const releasing = this.#cluster.ask({ ...call, background: !wasHeld }).catch(() => {});
+    const releasing = this.#cluster.ask({ ...call, lane: "free", background: !wasHeld }).catch(() => {});
     // A lost slot may still be ours at the cluster, but its caller need not wait for nodes that did not answer before.
     if (wasHeld) await releasing;
   }
@@ -91,7 +91,10 @@ export class Slot {
       while (true) {
         await pause(Math.max(0, this.#msUntilRenewal), signal, true);
         if (!this.held) return;
-        await this.#renew({ signal, timeoutMs: this.#msLeft, background: true });
+        // A busy process gives its attempts more time, but the lease gets none.
+        const expiry = setTimeout(() => this.#lose("its lease could not be renewed"), this.#msLeft);
+        unref(expiry);
+        await this.#renew({ signal, timeoutMs: this.#msLeft, background: true }).finally(() => clearTimeout(expiry));
       }
     } catch (error) {
       this.#lose("its lease could not be renewed", error);
@@ -100,7 +103,8 @@ export class Slot {
 
   /** @type {(options: API.CallOptions & { background?: boolean }) => Promise<void>} */
   async #renew(options) {
-    const answer = await this.#cluster.ask({ method: "PUT", path: this.#path, expects: ["leaseMs"], ...options });
+    const call = { method: "PUT", path: this.#path, expects: ["leaseMs"] };
+    const answer = await this.#cluster.ask({ ...call, lane: "free", ...options });
     if (answer.problem === "no-slot") throw new SlotLost(`the slot is lost: ${answer.body.detail}`);
     this.#leaseMs = bodyOf(answer).leaseMs;
     this.#sentAt = answer.sentAt;

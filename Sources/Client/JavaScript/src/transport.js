@@ -1,5 +1,5 @@
 import { InvalidCall } from "./errors.js";
-import { onAbort } from "./signals.js";
+import { afterAttentiveMs, onAbort } from "./signals.js";
 
 /**
  * @typedef {object} Request
@@ -7,29 +7,40 @@ import { onAbort } from "./signals.js";
  * @property {string} path With its query, and percent-encoded.
  * @property {Record<string, string>} [headers]
  * @property {Uint8Array<ArrayBuffer>} [body]
+ * @property {number} [waitMs] How long the node may hold it on purpose.
  *
  * @typedef {{ status: number, headers: Headers, text: string }} Response
  */
+
+/** Node's `fetch` ends a request whose answer has not begun after 300 s. */
+const LONGEST_FETCH_MS = 290_000;
+
+const process = Reflect.get(globalThis, "process");
 
 /**
  * Node's own HTTP module. An import would keep the package from loading where there is only `fetch`.
  * @type {(protocol: string) => any}
  */
 function nodeModule(protocol) {
-  const module = Reflect.get(globalThis, "process")?.getBuiltinModule?.(`node:${protocol.slice(0, -1)}`);
-  if (!module) throw new InvalidCall("the option 'ca' and the keys '.' and '..' need Node.js");
+  const module = process?.getBuiltinModule?.(`node:${protocol.slice(0, -1)}`);
+  if (!module) throw new InvalidCall("the option 'ca' needs Node.js");
   return module;
 }
+
+/** Bun imitates Node's modules, but builds them on URLs. Deno's are known to send a path unchanged from 2.9 on. */
+const hasNodeModules =
+  Boolean(process?.getBuiltinModule) && !process.versions?.bun && !/^(1|2\.[0-8])\./.test(process.versions?.deno);
 
 /**
  * Sends one request to one node. Only this class keeps the token, in a field that `console.log` cannot see.
  *
- * It uses `fetch`, except for two things that `fetch` cannot do: to trust a certificate authority for one client
- * only, and to send the keys `.` and `..`. A URL drops those, so that a change of the key would change its rule.
+ * It uses `fetch`, except for three things that `fetch` cannot do: to trust a certificate authority for one client
+ * only, to wait for over five minutes, and to send the keys `.` and `..`. A URL drops those, so that a change of the
+ * key would change its rule.
  */
 export class Transport {
   /** @type {Record<string, string>} */
-  #headers = {};
+  #headers = { Accept: "application/json, application/problem+json" };
   /** @type {object | undefined} */
   #agent;
 
@@ -56,31 +67,35 @@ export class Transport {
   /**
    * @param {URL} node
    * @param {Request} request
-   * @param {number} timeoutMs
+   * @param {number} timeoutMs Beyond the request's `waitMs`.
    * @param {AbortSignal} [signal]
    * @returns {Promise<Response>}
    */
-  async send(node, request, timeoutMs, signal) {
+  async send(node, { waitMs = 0, ...request }, timeoutMs, signal) {
+    const path = node.pathname.replace(/\/$/, "") + request.path;
+    const hasDots = /\/\.\.?([/?]|$)/.test(path);
+    if (hasDots && !hasNodeModules)
+      throw new InvalidCall("this runtime cannot send '.' or '..' in a path; use Node.js", "invalid-key");
+    const needsNode = this.#agent !== undefined || hasDots || (hasNodeModules && waitMs + timeoutMs > LONGEST_FETCH_MS);
     const attempt = new AbortController();
     const forget = onAbort(signal, () => attempt.abort());
-    const timer = setTimeout(() => attempt.abort(new Error(`no answer within ${Math.round(timeoutMs)} ms`)), timeoutMs);
-    const path = node.pathname.replace(/\/$/, "") + request.path;
+    const giveUp = () => attempt.abort(new Error(`no answer within ${Math.round(waitMs + timeoutMs)} ms`));
+    const stopClock = afterAttentiveMs(waitMs, timeoutMs, giveUp);
     const whole = { ...request, path, headers: { ...this.#headers, ...request.headers } };
     try {
-      const needsNode = this.#agent !== undefined || /\/\.\.?([/?]|$)/.test(path);
       return await (needsNode ? this.#request(node, whole, attempt.signal) : this.#fetch(node, whole, attempt.signal));
     } catch (error) {
       throw attempt.signal.reason ?? error;
     } finally {
-      clearTimeout(timer);
+      stopClock();
       forget();
     }
   }
 
   /** @type {(node: URL, request: Request, signal: AbortSignal) => Promise<Response>} */
   async #fetch(node, { path, ...request }, signal) {
-    // Nodes never redirect, and the token must go nowhere else.
-    const response = await fetch(node.origin + path, { ...request, signal, redirect: "manual" });
+    // Nodes never redirect, and the token must go nowhere else. Next.js may cache what lacks "no-store".
+    const response = await fetch(node.origin + path, { ...request, signal, redirect: "manual", cache: "no-store" });
     return { status: response.status, headers: response.headers, text: await response.text() };
   }
 

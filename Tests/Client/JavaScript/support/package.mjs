@@ -2,6 +2,7 @@ import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
 export * from "../../../../Sources/Client/JavaScript/src/index.js";
+export { cluster as testCluster } from "../../../../Sources/Client/JavaScript/src/testing.js";
 
 export const root = fileURLToPath(new URL("../../../../", import.meta.url));
 export const entry = new URL("../../../../Sources/Client/JavaScript/src/index.js", import.meta.url).href;

@@ -1,12 +1,29 @@
 // What a user of the package may write, and what the types must refuse.
-import { Client, type Decision, Refused, rateLimit, Unavailable } from "millrace-client";
+import { addressKey, Client, type Decision, Refused, rateLimit, rateLimitFetch, Unavailable } from "millrace-client";
+import { cluster } from "millrace-client/testing";
 
 const limiter = new Client(["a:8081"], { token: undefined, exactlyOnce: true });
 
 export const middleware = [
   rateLimit(limiter, { rule: "api", key: (request) => request.ip }),
+  rateLimit(limiter, { rule: "api", proxies: 1 }),
+  rateLimit(limiter, { rule: "api", key: (request) => request.user ?? addressKey(request) }),
   rateLimit(limiter, { rule: "api", key: (request: { user: string }) => request.user, cost: (r) => r.user.length }),
 ];
+
+const limit = rateLimitFetch(limiter, { rule: "api", key: (_, info: { address: string }) => addressKey(info.address) });
+export const handler = (request: Request): Promise<Response> =>
+  limit(request, (decision) => Response.json([decision?.remaining, addressKey(request, { proxies: 1 })]), {
+    address: "::1",
+  });
+
+export async function inATest(): Promise<Client> {
+  await using nodes = await cluster({ rules: "rules.yaml", date: "2027-01-31" });
+  await nodes.skip("2d");
+  // @ts-expect-error: there is no such option
+  nodes.client({ exactly_once: true });
+  return nodes.client({ exactlyOnce: true });
+}
 
 export async function use(): Promise<number | string | null | undefined> {
   const decision: Decision = await limiter.acquire("api", "ann", { cost: 1, signal: AbortSignal.timeout(5) });

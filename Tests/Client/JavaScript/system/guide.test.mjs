@@ -44,6 +44,8 @@ test("the guide does what it says", async (t) => {
   const home = makeHome();
   const env = {
     ...environment,
+    // With this, the guide's own `node --test` would run nothing.
+    NODE_TEST_CONTEXT: undefined,
     HOME: home,
     PATH: `${dirname(binary)}:${process.env.PATH}`,
     MILLRACE_URL: cluster.addresses[0],

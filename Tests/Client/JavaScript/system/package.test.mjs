@@ -16,7 +16,16 @@ before(async () => {
 });
 
 test("the tarball has only what users need, and the program's version", () => {
-  assert.deepEqual(readdirSync(installed).sort(), ["LICENSE", "README.md", "index.d.ts", "package.json", "src"]);
+  assert.deepEqual(readdirSync(installed).sort(), [
+    "LICENSE",
+    "README.md",
+    "index.d.cts",
+    "index.d.ts",
+    "package.json",
+    "src",
+    "testing.d.cts",
+    "testing.d.ts",
+  ]);
   const { version } = JSON.parse(readFileSync(join(installed, "package.json")));
   const source = readFileSync(join(root, "Sources/Server/MillraceServer/Node+Version.swift"), "utf8");
   assert.equal(version, source.match(/let version: String = "(.+)"/)[1]);
@@ -25,6 +34,7 @@ test("the tarball has only what users need, and the program's version", () => {
 test("require and import give the same classes, without a warning", async (t) => {
   const script = `
     const { Client } = require("millrace-client");
+    require("millrace-client/testing").cluster.call;
     import("millrace-client").then(async (imported) => {
       const decision = await new Client("${(await mockNode(t)).address}").acquire("api", "ann");
       console.log(imported.Client === Client, decision.allowed);
@@ -40,6 +50,9 @@ test("a TypeScript program type-checks, as a module and as CommonJS", async () =
   const files = ["consumer.mts", "consumer.cts"];
   for (const file of files) copyFileSync(new URL("consumer.ts", import.meta.url), join(cwd, file));
   const checks = "--noEmit --skipDefaultLibCheck --strict --exactOptionalPropertyTypes";
-  const flags = `${checks} --module nodenext --target es2022 --lib es2022,dom`;
-  await run("tsc", [...flags.split(" "), ...files], { cwd });
+  for (const module of ["nodenext", "node16"]) {
+    await run("tsc", [...`${checks} --module ${module} --target es2022 --lib es2022,dom`.split(" "), ...files], {
+      cwd,
+    });
+  }
 });

@@ -35,6 +35,11 @@ test("only the client that was given the authority trusts it", async () => {
   await Promise.all([undefined, cluster.otherCA].map((ca) => assert.rejects(ask(ca), untrusted)));
 });
 
+test("a client without the authority is told that the nodes may speak TLS", async () => {
+  const asking = new Client(cluster.addresses, { timeoutMs: 2_000 }).acquire("api", "ann");
+  await assert.rejects(asking, { name: "Unavailable", message: /speaks TLS, set 'ca'/ });
+});
+
 test("calls go on when a node dies", async () => {
   const client = clientWith(cluster.tokens.decide);
   for (let i = 0; i < 12; i++) {

@@ -1,0 +1,70 @@
+import { onAbort } from "./signals.js";
+
+/** A longer timer would fire at once. */
+const LONGEST_TIMER_MS = 2 ** 31 - 1;
+
+/** Calls that wait, oldest first. Any of them can leave. */
+class Queue {
+  /** @type {Set<() => void>} */
+  waiting = new Set();
+  /** An iterator also sees later entries. A new one for each call would have to step over all deleted ones. */
+  #cursor = this.waiting.values();
+
+  /** The caller must remove it. */
+  next() {
+    return this.waiting.size > 0 ? this.#cursor.next().value : undefined;
+  }
+}
+
+/**
+ * Bounds the calls in flight. Without a bound, a burst would spend its attempts' time inside this process, and the
+ * client would give up calls that the nodes have counted.
+ */
+export class Places {
+  #free;
+  #urgent = new Queue();
+  #others = new Queue();
+
+  /** @param {number} count */
+  constructor(count) {
+    this.#free = count;
+  }
+
+  /**
+   * Whether the call has got a place in time. If so, it must give the place back.
+   * @param {boolean} isUrgent
+   * @param {number} timeoutMs
+   * @param {() => boolean} waitsAgain Is asked each time that `timeoutMs` has passed.
+   * @param {AbortSignal | undefined} signal
+   * @returns {boolean | Promise<boolean>}
+   */
+  take(isUrgent, timeoutMs, waitsAgain, signal) {
+    if (this.#free > 0) {
+      this.#free--;
+      return true;
+    }
+    const { waiting } = isUrgent ? this.#urgent : this.#others;
+    return new Promise((resolve, reject) => {
+      const forget = onAbort(signal, () => leave(() => reject(signal?.reason)));
+      const timer = setInterval(
+        () => waitsAgain() || leave(() => resolve(false)),
+        Math.min(timeoutMs, LONGEST_TIMER_MS),
+      );
+      const enter = () => leave(() => resolve(true));
+      /** @type {(settle: () => void) => void} */
+      function leave(settle) {
+        waiting.delete(enter);
+        clearInterval(timer);
+        forget();
+        settle();
+      }
+      waiting.add(enter);
+    });
+  }
+
+  giveBack() {
+    const enter = this.#urgent.next() ?? this.#others.next();
+    if (enter) enter();
+    else this.#free++;
+  }
+}

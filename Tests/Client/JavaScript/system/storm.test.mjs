@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { connect, createServer } from "node:net";
+import { after, before, test } from "node:test";
+import { Cluster } from "../support/cluster.mjs";
+import { all, eventually, freePort, serve } from "../support/helpers.mjs";
+import { Client, express, rateLimit } from "../support/package.mjs";
+
+const rules = "rules: [{name: api, quota: 100000000/1000d}]";
+let cluster;
+before(async () => {
+  cluster = await Cluster.start({ rules });
+});
+after(() => cluster?.stop());
+
+/** A busy machine needs long for all calls. They have no ids, so that every needless repeat shows on the bill. */
+const newClient = (options) =>
+  new Client(cluster.addresses, { timeoutMs: 240_000, attemptTimeoutMs: 10_000, ...options });
+const billOf = async (prefix) =>
+  (await all(newClient().usage("api", { prefix }))).reduce((sum, row) => sum + row.used, 0);
+const atOnce = (length, call) => Promise.all(Array.from({ length }, (_, i) => call(i)));
+
+test("10,000 calls at once are all admitted, and each is billed once", async () => {
+  const client = newClient();
+  const decisions = await atOnce(10_000, (i) => client.acquire("api", `burst-${i % 100}`));
+  assert.ok(decisions.every((decision) => decision.allowed));
+  assert.equal(await billOf("burst-"), 10_000);
+});
+
+test("an overloaded client is billed only for the calls that it has admitted", async () => {
+  const client = newClient({ maxInFlight: 1 });
+  const first = client.acquire("api", "overload");
+  const others = atOnce(100, () => client.acquire("api", "overload", { timeoutMs: 1 }).catch((error) => error.name));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+  assert.ok((await first).allowed);
+  assert.deepEqual(new Set(await others), new Set(["Overloaded"]));
+  assert.equal(await billOf("overload"), 1);
+});
+
+test("behind one address, calls leave a node that is cut off; without another, visitors pass until it is back", async (t) => {
+  const other = await Cluster.start({ rules });
+  t.after(() => other.stop());
+  let target = other.addresses[0];
+  const balancer = createServer((socket) => {
+    const [host, port] = target.split(":");
+    const node = connect(port, host);
+    for (const [from, to] of [
+      [socket, node],
+      [node, socket],
+    ])
+      from
+        .on("error", () => to.destroy())
+        .unref()
+        .pipe(to);
+  });
+  const port = await freePort();
+  balancer.listen(port, "127.0.0.1").unref();
+  const behindOne = new Client(`127.0.0.1:${port}`, { exactlyOnce: true, timeoutMs: 60_000, attemptTimeoutMs: 20_000 });
+
+  const errors = [];
+  const options = { rule: "api", failOpen: true, timeoutMs: 3_000, onUnavailable: (error) => errors.push(error) };
+  const app = express().use(rateLimit(new Client(other.addresses, { exactlyOnce: true }), options));
+  const address = await serve(
+    t,
+    app.use((_, response) => response.json("rateLimit" in response.locals)),
+  );
+  const isCounted = async () => (await fetch(`http://${address}`)).json();
+
+  await other.kill(1, 2);
+  await eventually(async () => (await fetch(`http://${target}/readyz`)).status === 503);
+  balancer.once("connection", () => (target = cluster.addresses[0]));
+  assert.ok((await behindOne.acquire("api", "balanced")).allowed);
+  assert.equal(await billOf("balanced"), 1);
+
+  assert.deepEqual([await isCounted(), await isCounted()], [false, false]);
+  assert.match(errors[1].message, /still away/);
+  await other.restart(1, 2);
+  await eventually(isCounted);
+});
