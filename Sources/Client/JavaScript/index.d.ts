@@ -504,8 +504,8 @@ export interface RateLimitOptions<Request>
 export type FromRequest<Request, Value> = (request: Request) => Value | Promise<Value>;
 
 /**
- * Middleware for `Request` and `Response`, as in Next.js, Hono and Deno. It answers a refusal itself. Otherwise it calls
- * `next`, and adds the `RateLimit` fields to that response. `next` gets no decision if the request was not counted.
+ * Middleware for `Request` and `Response`, as in Next.js, Hono and Deno. It answers a refusal itself. Otherwise it
+ * calls `next`, and adds the `RateLimit` fields to that response. `next` gets no decision if nothing was counted.
  *
  * A `Request` has no address, so it needs `proxies` or `key`. The functions in the options also get `context`.
  */

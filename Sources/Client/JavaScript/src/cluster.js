@@ -104,7 +104,7 @@ export class Cluster {
       return true;
     };
     if (await this.#places.take(call.lane === "first", timeoutMs, waitsAgain, call.signal)) return;
-    const problem = `the call was not sent: others of this client took all places for ${Math.round(waits * timeoutMs)} ms`;
+    const problem = `the call was not sent: others took all places for ${Math.round(waits * timeoutMs)} ms`;
     if (!this.#nodes.hasReady) throw this.#unavailable(call, verdicts, `${problem}, and no node is ready`);
     const remedy = "make fewer calls at once, or raise 'timeoutMs' or 'maxInFlight'";
     throw new Overloaded(`${problem}; ${remedy}`, call.idempotencyKey);

@@ -37,8 +37,8 @@ export function unlessAborted(promise, signal) {
 const [STEP_MS, STEPS] = [100, 10];
 
 /**
- * Calls `listener` once this process has waited for `waitMs`, and then been able to read for `ms`. The returned function
- * cancels that.
+ * Calls `listener` once this process has waited for `waitMs`, and then been able to read for `ms`. The returned
+ * function cancels that.
  *
  * After the event loop was blocked, it runs timers before it reads. One timer would therefore end an attempt whose
  * answer has arrived, or whose request has not even left. So this counts steps, and a late step counts only once.
