@@ -214,6 +214,9 @@ extension SystemTests {
                     try browser.wait(for: "Down", in: "#health.down")
                     try browser.wait(for: "Tokens unknown", in: "#followed")
                     try browser.click("#to-cluster")
+                    _ = try browser.picture(width: 390, height: 844, isDark: false)
+                    let nodesComeFirst: String = "return $('nodes-card').offsetTop < $('rules-card').offsetTop"
+                    #expect(try browser.run(nodesComeFirst) as? Bool == true)
                     let survivor = try node.client(timeout: 30)
                     try browser.wait(for: "100 % of requests", in: "#errors-card.failing") {
                         _ = try survivor.ask("MR.ACQUIRE", "api", "bob")
@@ -246,23 +249,22 @@ extension SystemTests {
                 _ = try client.ask("AUTH", "editor", editor.secret)
                 _ = try client.ask("MR.ACQUIRE", "api", "ann", "2")
                 try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
-                    func tryLimit(as token: String) throws {
+                    func logIn(with token: String) throws {
                         try browser.wait(for: "needs a token", in: "#login")
                         try browser.type(token + "\n", into: "#token")
                         try browser.wait(for: "1 per hour, burst 5", in: "#rules")
-                        try browser.type("\n", into: "#trial-details summary")
-                        try browser.type("1\t1h\t2\n", into: "#trial-tokens")
                     }
                     try browser.wait(for: "needs a token", in: "#login")
                     #expect(try browser.console() == [])
-                    try tryLimit(as: reader.secret)
-                    try browser.wait(for: "scope", in: "#trial-result.wrong")
-                    #expect(try node.get("/v1/rules/api-trial").status == 404)
+                    try logIn(with: reader.secret)
+                    #expect(try browser.run("return $('trial-details').checkVisibility()") as? Bool == false)
                     try browser.type("ann\n", into: "#follow-key")
                     try browser.wait(for: "3 of 5 tokens left", in: "#followed")
 
                     _ = try browser.run("sessionStorage.clear(); location.href = '/'")
-                    try tryLimit(as: editor.secret)
+                    try logIn(with: editor.secret)
+                    try browser.type("\n", into: "#trial-details summary")
+                    try browser.type("1\t1h\t2\n", into: "#trial-tokens")
                     let trial: String = "Trial: 1 per hour, burst 2 · counted by the owners\nWould refuse bob"
                     try browser.wait(for: trial, in: "#rules") {
                         _ = try client.ask("MR.ACQUIRE", "api", "bob")

@@ -214,9 +214,9 @@ public struct Holder: ~Copyable {
         for request in watched.takeAll() { store.tell(request) }
     }
 
-    /// The busiest keys whose buckets match.
+    /// The busiest keys whose buckets match. Up to `refused` of them are those with the most refusals.
     package mutating func hotKeys(
-        _ count: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool
+        _ count: Int, refused: Int = 0, now: ClockTime, where matches: (RequestedBucket) -> Bool
     ) -> [(bucket: RequestedBucket, key: [UInt8], tokens: Int64, admittedPerSecond: Double, refusedPerSecond: Double)] {
         var found: [HotKeys.Entry] = []
         keys.updateEach { entry in
@@ -224,7 +224,7 @@ public struct Holder: ~Copyable {
             if matches(entry.bucket) { found.append(entry) }
         }
         found.sort { ($1.traffic.perSecond, $0.bucket.id) < ($0.traffic.perSecond, $1.bucket.id) }
-        return found.prefix(count).map {
+        return found.busiest(count, keeping: refused, by: \.traffic.refusedPerSecond).map {
             (
                 $0.bucket, $0.key.array, $0.traffic.tokens(of: $0.bucket, now: now), $0.traffic.admittedPerSecond,
                 $0.traffic.refusedPerSecond

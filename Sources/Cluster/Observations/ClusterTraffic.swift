@@ -6,7 +6,7 @@ public struct ClusterTraffic: Equatable, Sendable {
     /// The numbers of the nodes that have reported recently.
     public var nodes: [Int] = []
     public var rules: [RuleTraffic] = []
-    /// The busiest keys. Each key's token count comes from its owner, if the owner has reported.
+    /// The busiest keys, and the most refused. Each key's token count comes from its owner, if the owner has reported.
     public var keys: [HotKey] = []
     /// The keys that trial rules would refuse most often.
     public var trialKeys: [HotKey] = []
@@ -33,7 +33,8 @@ public struct ClusterTraffic: Equatable, Sendable {
         }
         self.rules = RuleTraffic.busiest(Array(rules.values))
         for i in self.rules.indices { self.rules[i].tries = trials[self.rules[i].rule] }
-        keys = Array(ClusterTraffic.merge(observations.flatMap(\.keys)).prefix(NodeObservation.maximumKeys))
+        keys = ClusterTraffic.merge(observations.flatMap(\.keys))
+            .busiest(NodeObservation.maximumKeys, keeping: NodeObservation.refusedKeys, by: \.refusedPerSecond)
         let refused = ClusterTraffic.merge(observations.flatMap(\.trialKeys))
         trialKeys = Array(
             refused.sorted { $0.refusedPerSecond > $1.refusedPerSecond }.prefix(NodeObservation.maximumKeys))

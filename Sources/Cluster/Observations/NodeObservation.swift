@@ -21,6 +21,8 @@ public struct NodeObservation: Equatable, Sendable {
     public static let maximumRules = RuleDirectory.maximumRules + 1
     /// The maximum number of busy keys.
     public static let maximumKeys = 32
+    /// How many of those places go to the keys with the most refusals.
+    public static let refusedKeys: Int = 16
     /// The maximum number of events that a node remembers.
     public static let maximumTimeline = 64
     /// The maximum length of a key, in bytes. Longer ones are cut off.

@@ -38,6 +38,7 @@ const unsigned char *millrace_page_js(void) {
 #embed "../HTTPFrontend/Page/Script/key-changes.js" suffix(,)
 #embed "../HTTPFrontend/Page/Script/key-terms.js" suffix(,)
 #embed "../HTTPFrontend/Page/Script/editors.js" suffix(,)
+#embed "../HTTPFrontend/Page/Script/plan-editor.js" suffix(,)
 #embed "../HTTPFrontend/Page/Script/dialog.js" suffix(,)
 #embed "../HTTPFrontend/Page/Script/key-list.js" suffix(,)
 #embed "../HTTPFrontend/Page/Script/main.js" suffix(,)

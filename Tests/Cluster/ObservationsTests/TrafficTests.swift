@@ -51,6 +51,17 @@ private let second: Int64 = 1_000_000_000
         )
     }
 
+    @Test func refusedKeysKeepHalfOfThePlacesAmongBusierOnes() {
+        var node = NodeObservation(node: NodeID(1))
+        node.keys = (1...40).map { key("busy\($0)", tokens: 1, holders: 0, rate: 1_000 + Double($0)) }
+        node.keys += (1...20).map {
+            HotKey(key: "refused\($0)", rule: "api", tokens: 0, limit: 1, holders: 0, perSecond: (0, Double($0)))
+        }
+        let expected: [String] =
+            (25...40).reversed().map { "busy\($0)" } + (5...20).reversed().map { "refused\($0)" }
+        #expect(ClusterTraffic([node]).keys.map(\.key) == expected)
+    }
+
     @Test("The cluster's picture adds traffic, believes owners about tokens, and tells an event once")
     func merge() throws {
         var (one, two) = (NodeObservation(node: NodeID(1)), NodeObservation(node: NodeID(2)))

@@ -10,15 +10,15 @@ import MillraceSlots
 
 extension NodeRuntime {
     /// The keys with the highest recent decision rate at this node: of one rule, or of all rules in force if `rule` is
-    /// nil.
-    public mutating func hotKeys(_ count: Int, rule: String?, now: ClockTime) -> [HotKey] {
+    /// nil. Up to `refused` of them are those with the most refusals.
+    public mutating func hotKeys(_ count: Int, refused: Int = 0, rule: String?, now: ClockTime) -> [HotKey] {
         guard let directory else { return [] }
         var hash: UInt64?
         if let rule {
             guard let at = directory.rules.place(ofRule: rule) else { return [] }
             hash = directory.ruleHashes[at]
         }
-        var keys = hotKeys(count, now: now) { bucket in
+        var keys = hotKeys(count, refused: refused, now: now) { bucket in
             hash.map { bucket.ruleHash == $0 } ?? !directory.isTried(bucket)
         }
         slotDecisions.keys.refresh(now: now)
@@ -32,7 +32,7 @@ extension NodeRuntime {
             }
         }
         keys.sort { $0.admittedPerSecond + $0.refusedPerSecond > $1.admittedPerSecond + $1.refusedPerSecond }
-        return Array(keys.prefix(count))
+        return keys.busiest(count, keeping: refused, by: \.refusedPerSecond)
     }
 
     /// A key whose slots are asked for. If its rule has no rate, free slots take the place of tokens.
@@ -60,10 +60,10 @@ extension NodeRuntime {
     }
 
     private mutating func hotKeys(
-        _ count: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool
+        _ count: Int, refused: Int = 0, now: ClockTime, where matches: (RequestedBucket) -> Bool
     ) -> [HotKey] {
         guard let directory else { return [] }
-        return holder.hotKeys(count, now: now, where: matches).map { hot in
+        return holder.hotKeys(count, refused: refused, now: now, where: matches).map { hot in
             let (tokens, limit, holders) = nearestLimit(of: hot.bucket, key: hot.key, known: hot.tokens, now: now)
             let key = HotKey(
                 key: KeyText.text(of: hot.key),

@@ -28,3 +28,16 @@ public struct HotKey: Decodable, Equatable, Sendable {
         refusedPerSecond = perSecond.refused
     }
 }
+
+extension Array {
+    /// The first `count` of keys that are sorted by their traffic. Up to `refused` places go to the keys with the most
+    /// refusals, since those often have little traffic.
+    package func busiest(_ count: Int, keeping refused: Int, by refusals: (Element) -> Double) -> [Element] {
+        let ranked: [Int] = indices.filter { refusals(self[$0]) > 0 }.sorted {
+            (refusals(self[$1]), $0) < (refusals(self[$0]), $1)
+        }
+        let kept: Set<Int> = Set(ranked.prefix(Swift.min(refused, count)))
+        let others: [Int] = .init(indices.lazy.filter { !kept.contains($0) }.prefix(count - kept.count))
+        return (others + kept).sorted().map { self[$0] }
+    }
+}

@@ -1,5 +1,6 @@
 import HTTPTypes
 import HummingbirdCore
+import MillraceAccessTokens
 import MillraceLimiterCore
 import MillraceObservations
 import NIOCore
@@ -20,6 +21,9 @@ final class EventRoutes: Sendable {
     /// disconnected readers.
     private static let trafficPeriod = Duration.seconds(1)
 
+    /// The header field with the scopes of the reader's token. The page offers only what they allow.
+    private static let scopesField = HTTPField.Name("Millrace-Scopes")!
+
     private let control: any NodeControl
     private let feed: EventFeed
     private let readers = Atomic(0)
@@ -29,12 +33,13 @@ final class EventRoutes: Sendable {
         feed = EventFeed(control: control)
     }
 
-    func events(_ query: [(name: String, value: String)]) throws(Problem) -> Response {
+    func events(_ query: [(name: String, value: String)], for caller: Caller) throws(Problem) -> Response {
         let key = try EventRoutes.followedKey(query)
         guard readers.load(ordering: .relaxed) < EventRoutes.maximumReaders else { throw EventRoutes.tooManyReaders }
         var fields = HTTPFields()
         fields[.contentType] = "text/event-stream"
         fields[.cacheControl] = "no-store"
+        fields[EventRoutes.scopesField] = caller.token?.scopes.map(\.description).joined(separator: " ")
         return Response(
             status: .ok, headers: fields,
             body: ResponseBody { [self] writer in

@@ -121,7 +121,7 @@ struct Router: Sendable {
         case .members: await admin.members()
         case .cluster: await admin.cluster()
         case .keys: try await admin.hotKeys(target.query)
-        case .events: whileAllowed(.read, head, try events.events(target.query))
+        case .events: whileAllowed(.read, head, try events.events(target.query, for: caller))
         case .record: whileAllowed(.admin, head, try await recording.record(target.query))
         case .metrics: await admin.metrics()
         default: throw unknownPath(head)

@@ -161,7 +161,9 @@ struct NodeObserver {
     ) -> NodeObservation {
         var observation = NodeObservation(node: node)
         (observation.rules, observation.delays) = measured
-        observation.keys = runtime.hotKeys(NodeObservation.maximumKeys, rule: nil, now: now).filter {
+        observation.keys = runtime.hotKeys(
+            NodeObservation.maximumKeys, refused: NodeObservation.refusedKeys, rule: nil, now: now
+        ).filter {
             $0.admittedPerSecond + $0.refusedPerSecond > 0
         }.map(\.withShortKey)
         observation.trialKeys = runtime.keysRefusedByTrials(NodeObservation.maximumKeys, now: now).map(\.withShortKey)

@@ -1,6 +1,12 @@
 // Calls to the node's HTTP API, and the access token for them.
 
 let token = sessionStorage.getItem('token') || '';
+// The scopes of that token; undefined if the node needs no token, or is too old to say.
+let scopes;
+
+// Whether the token may change a rule's `keys`, or the rule itself with `rules`.
+const mayChange = (kind, rule) => !scopes || scopes.some(scope => scope === 'admin'
+  || scope.startsWith(kind + ':') && `${kind}:${rule}`.startsWith(scope));
 
 // Without access tokens, the history of changes has this name as their author.
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {'Millrace-User': 'page'};
@@ -21,8 +27,18 @@ const get = async (path, seconds) => (await call(path, {seconds})).json();
 const failure = error => 'That did not work: ' + shown(error.message);
 
 // `\xff` stands for one byte of a key.
-const pathOf = ({rule, key}) => `/v1/rules/${rule}/keys/` + key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
+const encodedKey = key => key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
   .map((part, i) => i % 2 ? '%' + part : encodeURIComponent(part)).join('');
+const pathOf = ({rule, key}) => `/v1/rules/${rule}/keys/` + encodedKey(key);
+
+// A key as the body of a call names it: without escapes.
+function plainKey(key) {
+  try {
+    return decodeURIComponent(encodedKey(key));
+  } catch {
+    throw new Error('this needs a key in UTF-8: choose “Set” beside its usage instead');
+  }
+}
 
 function askForToken(problem) {
   clearTimeout(silence);

@@ -2,10 +2,10 @@
 
 const mostKeys = 32;
 // The order of the rows changes only when the reader asks for it.
-const keyTable = {rows: fewRows, keys: []};
+const keyTable = {rows: fewRows, keys: [], kind: 'all'};
 
 const nameOf = key => key.rule + ' ' + key.key;
-const loadOf = key => key.admittedPerSecond + key.refusedPerSecond;
+const loadOf = key => (keyTable.kind === 'all' ? key.admittedPerSecond : 0) + key.refusedPerSecond;
 
 // Why nobody can say how many tokens a key has. Without its owner, the other nodes report old figures or a full bucket.
 function doubtAbout(key) {
@@ -17,7 +17,7 @@ function doubtAbout(key) {
 
 // Updates the rows of the busiest keys. A key keeps its row until another one is twice as busy.
 function placeKeys() {
-  const current = new Map(traffic.keys.map(key => [nameOf(key), key]));
+  const current = new Map(traffic.keys.toSorted((a, b) => loadOf(b) - loadOf(a)).map(key => [nameOf(key), key]));
   for (const row of keyTable.keys) {
     row.now = current.get(nameOf(row));
     row.load = 0.8 * row.load + 0.2 * (row.now ? loadOf(row.now) : 0);
@@ -26,6 +26,7 @@ function placeKeys() {
   const inUse = $('keys').querySelector('tr:hover, tr:focus-within')?.dataset.name;
   for (const key of current.values()) {
     const row = {rule: key.rule, key: key.key, now: key, load: loadOf(key)};
+    if (row.load === 0) break;
     if (keyTable.keys.length < keyTable.rows) {
       keyTable.keys.push(row);
       continue;
@@ -62,7 +63,10 @@ function showKeys() {
   $('all').classList.toggle('searching', Boolean(filter));
   $('no-keys').hidden = rows.length > 0;
   put('no-keys', outage || !traffic ? 'Unknown.' : filter ? `No busy key contains “${shown(filter)}”. `
-    + '“Look up” finds quiet keys too.' : 'No key has had a request in the last second.');
+    + '“Look up” finds quiet keys too.'
+    : `No key has ${keyTable.kind === 'all' ? 'had a request' : 'been refused'} in the last second.`);
+  $('key-kinds').hidden = Boolean(filter);
+  for (const button of $('key-kinds').children) button.ariaPressed = String(button.value === keyTable.kind);
   $('sort-keys').hidden = Boolean(filter) || rows.length < 2;
   $('more-keys').hidden = Boolean(filter) || rows.length < fewRows;
   put('more-keys', keyTable.rows === fewRows ? 'Show more' : 'Show fewer');
@@ -74,6 +78,10 @@ function sortKeys() {
 }
 
 on('sort-keys', 'click', sortKeys);
+on('key-kinds', 'click', ({target}) => {
+  keyTable.kind = target.value ?? keyTable.kind;
+  sortKeys();
+});
 on('more-keys', 'click', () => {
   keyTable.rows = keyTable.rows === fewRows ? mostKeys : fewRows;
   sortKeys();

@@ -8,8 +8,9 @@ const unconfirmed = new Map();
 // Opens the dialog for the followed key. An editor is a function of the key's status and its rule. It returns
 // {title, about, submit, isDangerous, fields, change}:
 //   fields  each is {name, label, value, options, suggestions, type, isNumber, isRequired}. The functions `when`
-//           and `note` say whether the field is shown, and what its value means
-//   change  makes {method, path or suffix, body, isOnce, question, done, leavesTo} from the fields' values, or throws
+//           and `note` say whether the field is shown, and what its value means. A checkbox is true or false
+//   change  makes {method, path or suffix, body, isOnce, question, done, leavesTo, follow} from the fields' values, or
+//           throws. `follow` gets the answer, makes further changes, and returns {text, hasFailed}
 function openEditor(editorOf) {
   const editor = {fields: [], ...editorOf(followed.status, followedRule())};
   editing = {subject: followed, editor, inputs: editor.fields.map(inputOf)};
@@ -18,6 +19,7 @@ function openEditor(editorOf) {
   put('editor-key', `${shownKey(followed.key)} in ${followed.rule}`);
   put('editor-about', editor.about);
   put('editor-result', '');
+  if (usesOtherToken) $('key-token-field').hidden = false;
   $('editor-fields').replaceChildren(
     ...editor.fields.map(({label}, i) => make('label', '', label, editing.inputs[i], make('span'))));
   showEditor();
@@ -35,18 +37,18 @@ function inputOf({name, value, options, suggestions, type = 'text', isNumber, is
     offer($('editor-suggestions'), suggestions.map(text => [text]));
     input.setAttribute('list', 'editor-suggestions');
   }
-  if (value !== undefined) input.value = value;
+  if (value !== undefined) input[type === 'checkbox' ? 'checked' : 'value'] = value;
   return input;
 }
 
-const editorValues = () =>
-  Object.fromEntries(editing.editor.fields.map(({name}, i) => [name, editing.inputs[i].value.trim()]));
+const editorValues = () => Object.fromEntries(editing.editor.fields.map(({name, type}, i) =>
+  [name, type === 'checkbox' ? editing.inputs[i].checked : editing.inputs[i].value.trim()]));
 
 function showEditor() {
   const {editor, inputs, confirmed} = editing, values = editorValues();
-  editor.fields.forEach(({when = () => true, note = () => ''}, i) => {
+  editor.fields.forEach(({name, when = () => true, note = () => ''}, i) => {
     inputs[i].parentNode.hidden = inputs[i].disabled = !when(values);
-    set(inputs[i].nextSibling, note(inputs[i].value));
+    set(inputs[i].nextSibling, note(values[name], values));
   });
   $('editor-fields').hidden = $('editor-about').hidden = Boolean(confirmed);
   $('editor-question').replaceChildren(
@@ -103,9 +105,10 @@ async function sendChange(subject, {method = 'PUT', suffix = '', path = pathOf(s
   return answer;
 }
 
-async function showOutcome(subject, {done, leavesTo}, answer) {
+async function showOutcome(subject, {done, leavesTo, follow}, answer) {
+  const further = await follow?.(answer);
   subject.edits++;
-  const text = typeof done === 'function' ? done(answer) : done;
+  const text = (typeof done === 'function' ? done(answer) : done) + (further?.text ?? '');
   if (leavesTo && subject === followed) {
     subject.elsewhere?.delete(subject.rule);
     history.replaceState(null, '', leavesTo);
@@ -114,7 +117,7 @@ async function showOutcome(subject, {done, leavesTo}, answer) {
     return scrollTo(0, 0);
   }
   if (answer.limits) takeStatus(subject, answer); else await loadStatus(subject);
-  subject.result = [text, 'done'];
+  subject.result = [text, further?.hasFailed ? 'wrong' : 'done'];
   loadPast(subject);
 }
 

@@ -13,65 +13,6 @@ function downgradeQuestion(after, status, rule, when) {
       + `refused until the window ends${status.credits ? ', once its credits are spent' : ''}.`]};
 }
 
-function planEditor(status, rule) {
-  const [quota] = quotasOf(status).filter(quota => !quota.sliding), zone = zoneOf(rule, status);
-  const plans = {options: [...Object.keys(rule.plans).map(name => [name]), ['No stored plan', '']],
-    note: name => sentence(inWords(limitsUnder(rule, name)))};
-  const beginnings = {
-    now: 'The key keeps what it has used in the current window.',
-    newWindow: 'The current window ends, and stays on the bill. A whole one begins'
-      + (calendarOf(rule, status, 'month') ? ', and today becomes the billing day.' : '.'),
-    windowEnd: quota?.resetsAt && `It keeps its plan until ${dayAndClock(quota.resetsAt, zone)}.`,
-  };
-  const isNow = ({begins}) => begins !== 'windowEnd';
-  return {
-    title: 'Change the plan', submit: 'Store',
-    about: status.quota ? 'This key has its own quota, which holds under every plan.' : '',
-    fields: [
-      {name: 'plan', label: 'Plan', ...plans, value: status.planStored ? status.plan : ''},
-      {name: 'begins', label: 'Begins', note: begins => beginnings[begins], options: [['Now', 'now'],
-        hasWindows(rule) && ['Now, with a new window', 'newWindow'],
-        beginnings.windowEnd && ['When the window ends', 'windowEnd']]},
-      {name: 'ends', label: 'Ends', when: isNow, value: 'never',
-        note: ends => ends === 'planned' ? dayAndClock(status.until, zone)
-          : ends === 'never' && status.until ? `This cancels the planned end on ${dayAndClock(status.until, zone)}.` : '',
-        options: [['Never', 'never'], status.until && ['As planned', 'planned'], ['After some days', 'days'],
-          ['On a date', 'date'], hasWindows(rule) && ['When the window ends', 'windowEnd']]},
-      {name: 'days', label: 'Days', value: '14', isNumber: true, isRequired: true,
-        when: values => isNow(values) && values.ends === 'days'},
-      {name: 'date', label: `When this day begins in ${zone}`, type: 'date', isRequired: true,
-        when: values => isNow(values) && values.ends === 'date'},
-      {name: 'next', label: 'Then', ...plans, value: status.then ?? '',
-        when: values => isNow(values) && values.ends !== 'never'},
-    ],
-    change: values => isNow(values) ? planChange(values, status, rule) : {
-      body: {until: 'windowEnd', then: values.plan || null},
-      question: downgradeQuestion(limitsUnder(rule, values.plan, status.quota), status, rule, 'When the window ends'),
-      done: `When the window ends, it gets ${planName(values.plan)}.`,
-    },
-  };
-}
-
-function planChange({plan, begins, ends, days, date, next}, status, rule) {
-  const zone = zoneOf(rule, status), body = {plan: plan || null};
-  let done = plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.';
-  if (ends !== 'never') {
-    body.until = ends === 'days' ? wholeNumber(days, 1) + 'd' : ends === 'date' ? startOfDay(date, zone)
-      : ends === 'planned' ? status.until : ends;
-    body.then = next || null;
-  }
-  if (begins === 'newWindow') {
-    body.newWindow = true;
-    // A whole month needs today as its billing day.
-    if (calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
-    done += ' A new window has begun' + (body.startDay ? `, and its billing day is ${body.startDay}.` : '.');
-  }
-  const ask = (name, from, when) => downgradeQuestion(limitsUnder(rule, name, status.quota), from, rule, when);
-  const question = ask(plan, body.newWindow ? {...status, limits: []} : status)
-    ?? (body.until && ask(next, {...status, plan}, 'When the plan ends'));
-  return {body, done, isOnce: body.newWindow, question};
-}
-
 function quotaEditor(status, rule) {
   const periods = [...new Set(allQuotasOf(rule).map(quota => quota.per))];
   const own = limitsUnder({}, null, status.quota).quota;
@@ -148,7 +89,7 @@ const takeBackEditor = amountEditor('Take credits back', 'Take back',
 
 const refundEditor = amountEditor('Refund tokens', 'Refund',
   'A refund takes tokens off the current windows and their bill. Credits that were spent in them come back first.',
-  cost => ({path: '/v1/refund', body: {rule: followed.rule, key: followed.key, cost},
+  cost => ({path: '/v1/refund', body: {rule: followed.rule, key: plainKey(followed.key), cost},
     done: ({returned}) => `Refunded ${plural(returned, 'token')}.`
       + (returned < cost ? ' It had spent no more in its current windows.' : '')}));
 

@@ -78,6 +78,7 @@ async function read() {
     return;
   }
   ruleChanges = undefined;
+  scopes = response.headers.get('Millrace-Scopes')?.split(' ');
   const stream = response.body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {

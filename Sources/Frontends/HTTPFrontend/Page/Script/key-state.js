@@ -57,11 +57,13 @@ async function refreshFollowed() {
   subject.isLoading = false;
 }
 
-// Opens the first rule that knows the key, and puts that rule into the link.
+// Opens the rule that refuses the key, or else the first one that knows it, and puts that rule into the link.
 async function chooseRule(subject) {
   await loadOtherRules(subject);
   const busy = traffic?.keys.find(({key}) => key === subject.key);
-  subject.rule = [...subject.elsewhere.keys()][0] ?? busy?.rule ?? rulesOfKeys()[0]?.name;
+  const rank = ([rule, status]) => refusalOf(ruleNamed(rule), subject.key, status)?.rank ?? Number.MAX_VALUE;
+  const [first] = [...subject.elsewhere].sort((a, b) => rank(a) - rank(b));
+  subject.rule = first?.[0] ?? busy?.rule ?? rulesOfKeys()[0]?.name;
   if (subject !== followed || subject.rule === undefined) return;
   history.replaceState(null, '', placeOfKey(subject.key, subject.rule));
   reading.abort();
@@ -113,16 +115,16 @@ async function loadOtherRules(subject) {
   }));
 }
 
-// A rule knows a key that has a state or past usage there, or that somebody has changed there.
+// A rule knows a key that has a state or past usage there, that it refuses, or that somebody has changed there.
 async function findRules(subject) {
   const {key} = subject, isReadable = !whyNoPath(key) && !isDown();
   const read = path => isReadable ? get(path, silentSeconds).catch(() => undefined) : undefined;
   const changes = (await read('/v1/keys/history?' + new URLSearchParams({key, top: mostChanges})))?.changes ?? [];
-  const isChanged = ({name}) => changes.some(change => change.rule === name);
-  const probed = rulesOfKeys().filter((rule, i) => i < probedRules || isChanged(rule)).slice(0, 2 * probedRules);
+  const isNamed = ({name}) => changes.some(change => change.rule === name) || refusalsOf(name, key) > 0;
+  const probed = rulesOfKeys().filter((rule, i) => i < probedRules || isNamed(rule)).slice(0, 2 * probedRules);
   const answers = await Promise.all(probed.map(async rule => {
     const path = pathOf({rule: rule.name, key}), status = await read(path);
-    const isKnown = status && (!isBlank(status) || isChanged(rule)
+    const isKnown = status && (!isBlank(status) || isNamed(rule)
       || hasWindows(rule) && (await read(path + '/usage'))?.usage.length > 0);
     return isKnown ? [[rule.name, status]] : [];
   }));

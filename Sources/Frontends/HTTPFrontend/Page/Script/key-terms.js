@@ -3,6 +3,10 @@
 const inWindowOf = per => per === 'day' ? 'today' : /^\d/.test(per) ? 'in this window of ' + lasting(per)
   : 'this ' + per;
 
+// Whether the reader has chosen to give a second access token in the dialog, one that may change keys.
+let usesOtherToken = false;
+const mayChangeKeys = rule => usesOtherToken || mayChange('keys', rule);
+
 // The rows that apply to a key in this rule. Each is {name, value, note, buttons: {text: editor}}.
 function termsOf(status, rule) {
   const zone = zoneOf(rule, status), windows = quotasOf(status).filter(quota => !quota.sliding);
@@ -30,19 +34,25 @@ function termsOf(status, rule) {
 
 function showTerms(status) {
   const rule = followedRule();
-  $('terms-card').hidden = !status || !rule;
-  if (!status || !rule) return;
+  // A change of plan also offers the key's other rules.
+  $('terms-card').hidden = !status || !rule || !followed.elsewhere;
+  if ($('terms-card').hidden) return;
+  const isEditable = mayChangeKeys(rule.name);
+  $('key-actions').hidden = !isEditable;
+  $('read-only').hidden = isEditable;
+  put('read-only-text', `To change this key, an access token needs the scope “keys:${rule.name}”.`);
   list($('terms'), termsOf(status, rule), term => term.name, term => make('li', '',
     make('span', 'label', term.name), make('span', 'value', make('span'), make('span', 'note')), make('span', 'line'),
   ), (row, term) => {
     const [, value, buttons] = row.children;
     set(value.firstChild, term.value);
     set(value.lastChild, term.note ?? '');
-    list(buttons, Object.entries(term.buttons), ([text]) => text, ([text, editor]) => Object.assign(
+    list(buttons, isEditable ? Object.entries(term.buttons) : [], ([text]) => text, ([text, editor]) => Object.assign(
       make('button', 'small', text), {ariaLabel: `${term.name}: ${text}`, onclick: () => openEditor(editor)}));
   });
   put('key-result', ...followed.result ?? ['']);
 }
 
+on('other-token', 'click', () => usesOtherToken = true);
 on('reset', 'click', () => openEditor(resetEditor));
 on('erase', 'click', () => openEditor(eraseEditor));

@@ -8,13 +8,15 @@ function showKeyView() {
 }
 
 // A few words about a key in one rule, such as "pro · 85 % used".
-function summaryOf(status) {
+function summaryOf(status, refusal) {
   const [quota] = quotasOf(status);
-  const usage = status.blockedUntil ? 'blocked' : quota?.usedPercent !== undefined
-    ? `${quota.usedPercent} % used` : status.remaining === null ? 'unlimited'
+  const usage = refusal ? 'refused: ' + refusal.brief
+    : quota?.usedPercent !== undefined ? `${quota.usedPercent} % used` : status.remaining === null ? 'unlimited'
     : count(status.remaining) + ' left';
   return [status.plan, usage].filter(Boolean).join(' · ');
 }
+
+const refusalIn = (rule, status) => refusalOf(ruleNamed(rule), followed.key, status);
 
 function showRulesOfKey(status) {
   const known = new Map(followed.elsewhere);
@@ -25,7 +27,9 @@ function showRulesOfKey(status) {
     return tab;
   }, (tab, [rule, status]) => {
     tab.ariaCurrent = rule === followed.rule ? 'page' : null;
-    set(tab.lastChild, status && !outage && !isDown() ? summaryOf(status) : '\u00a0');
+    const isKnown = status && !outage && !isDown(), refusal = isKnown && refusalIn(rule, status);
+    tab.className = refusal ? 'refuses' : '';
+    set(tab.lastChild, isKnown ? summaryOf(status, refusal) : '\u00a0');
   });
   const others = rulesOfKeys().map(rule => rule.name).filter(name => !known.has(name));
   offer($('other-rule'), [['In another rule', ''], ...others.map(name => [name])]);
@@ -73,12 +77,11 @@ const nameOfQuota = quota => `Quota per ${period(quota.per)}${quota.sliding ? ',
 
 // The view leads with the longest quota, since that is what a customer pays for. A key without one leads with its rate.
 function showStanding(status) {
-  const quotas = quotasOf(status), [quota] = quotas, left = followedTokens(), doubt = doubtAboutFollowed();
-  const isUnlimited = status?.limits.length === 0, spent = quotas.find(quota => quota.remaining === 0);
+  const [quota] = quotasOf(status), left = followedTokens(), doubt = doubtAboutFollowed();
+  const isUnlimited = status?.limits.length === 0, refusal = refusalIn(followed.rule, status);
   put('h-standing', quota ? nameOfQuota(quota) : left && !isUnlimited ? 'Rate' : 'Limits');
   put('followed-alarm', status?.blockedUntil ? 'Blocked until ' + dayAndClock(status.blockedUntil, followedZone())
-    : !spent || followedRule()?.shadow ? ''
-    : `Its requests are refused: the quota per ${period(spent.per)} is used up.`);
+    : refusal ? `Its requests are refused: ${refusal.text}.` : '');
   if (quota?.tokens === 0) put('followed-tokens', plural(quota.credits ?? 0, 'credit') + ' left', '');
   else if (quota) put('followed-tokens', `${exact(quota.used)} of ${exact(quota.tokens)} used`, '');
   else if (isUnlimited) put('followed-tokens', 'Unlimited', '');

@@ -53,6 +53,28 @@ const quotasOf = status => (status?.limits ?? []).filter(limit => limit.kind ===
   .map(limit => ({...limit, tokens: limit.limit - (limit.credits ?? 0) - (limit.fromCredits ?? 0)}))
   .sort((a, b) => lengthOf(b.per) - lengthOf(a.per));
 
+// Why a rule refuses a key, as {brief, text, rank}; undefined if it does not. A lower rank lasts longer. A key with
+// tokens left is refused too if its requests cost more, which only the traffic shows.
+function refusalOf(rule, key, status) {
+  if (!status || !rule || rule.shadow) return undefined;
+  const spent = quotasOf(status).find(quota => quota.remaining === 0), perSecond = refusalsOf(rule.name, key);
+  const isNearRate = status.limits.find(limit => limit.remaining === status.remaining)?.kind === 'rate';
+  const reasons = [
+    status.blockedUntil && ['blocked', 'it is blocked'],
+    spent && (spent.tokens === 0 ? ['no credits', 'it has no credits']
+      : ['quota used up', `the quota per ${period(spent.per)} is used up`]),
+    perSecond > 0 && rule.concurrency && status.remaining !== 0 && ['no slots', 'it has too few slots or tokens left'],
+    isNearRate && (status.remaining === 0 || perSecond > 0) && ['over its rate', 'it is over its rate'],
+    perSecond > 0 && status.remaining !== null
+      && ['too few tokens', `they cost more than the ${plural(status.remaining, 'token')} that it has left`],
+  ];
+  const rank = reasons.findIndex(Boolean);
+  return rank < 0 ? undefined : {brief: reasons[rank][0], text: reasons[rank][1], rank};
+}
+
+const refusalsOf = (rule, key) =>
+  traffic?.keys.find(busy => busy.rule === rule && busy.key === key)?.refusedPerSecond ?? 0;
+
 const toneOf = ({remaining, usedPercent}) => remaining === 0 ? 'errors' : usedPercent >= 80 ? 'refused' : '';
 
 // Whether a key has no usage, stored plan, block or terms, like one that was mistyped.

@@ -1,19 +1,17 @@
 // The table of rules, with their traffic.
 
 // How many rows a table has before and after "Show more".
-const fewRows = 8, mostRules = 200, fewPlans = 6;
+const fewRows = 8, mostRules = 200;
 // The order of the rows changes only when the reader asks for it.
 const ruleTable = {rows: fewRows, ranks: undefined};
 
 function plansOf(rule) {
-  const plans = Object.entries(rule.plans ?? {});
-  const lines = plans.slice(0, fewPlans).map(([name, plan]) => {
+  return Object.entries(rule.plans ?? {}).map(([name, plan]) => {
     const parts = plan.unlimited ? ['unlimited'] : limitsOf(plan);
     if (plan.quota?.length === 0) parts.push('no quota');
     if (plan.addresses?.length) parts.push('for ' + plural(plan.addresses.length, 'address range'));
-    return `Plan ${name}: ${parts.join(', ') || 'the same limits'}`;
+    return `${name}: ${parts.join(', ') || 'the same limits'}`;
   });
-  return [...lines, ...plans.length > fewPlans ? [plural(plans.length - fewPlans, 'more plan')] : []].join('\n');
 }
 
 function limitOf(rule) {
@@ -63,7 +61,7 @@ function showRules() {
     .flatMap(rule => [rule, ...trials.filter(trial => trial.tries === rule.name)]);
   list($('rules'), matching.slice(0, ruleTable.rows), rule => rule.name, () => make('tr', '',
     make('td', '', make('span', 'name'), make('span', 'note limit'), make('span', 'note whom'),
-      make('span', 'note plans')),
+      make('details', 'note plans', make('summary'), make('div'))),
     make('td'), make('td'), make('td'),
   ), (row, rule) => {
     const [name, allowed, refused, errors] = row.children;
@@ -72,7 +70,10 @@ function showRules() {
     set(name.children[0], (rule.tries ? '↳ ' : '') + rule.name);
     set(name.children[1], (rule.tries ? 'Trial: ' : '') + limitOf(rule) + homeOf(rule));
     set(name.children[2], name.children[2].title = rule.tries ? refusedByTrial(rule) : '');
-    set(name.children[3], plansOf(rule));
+    const folded = name.lastChild, plans = plansOf(rule);
+    folded.hidden = plans.length === 0;
+    set(folded.firstChild, plural(plans.length, 'plan'));
+    set(folded.lastChild, plans.join('\n'));
     setRate(allowed, rate('allowedPerSecond'));
     setRate(refused, rate(rule.shadow || rule.tries ? 'shadowedPerSecond' : 'limitedPerSecond'),
       rule.shadow || rule.tries ? 'zero' : 'refused');

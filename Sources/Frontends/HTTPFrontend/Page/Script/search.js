@@ -31,7 +31,8 @@ async function keysLike(text) {
 // What the reader may have meant by a key that is unknown: "acm", "Acme" and "acmw" all find "acme".
 async function keysMeantBy(key) {
   const text = trimmed(key), small = text.toLowerCase();
-  for (const guess of new Set([text, small, small.slice(0, -1)])) {
+  // In "CORP\xdeploy", the backslash may be meant as itself.
+  for (const guess of new Set([text, text.replaceAll('\\x', '\\x5cx'), small, small.slice(0, -1)])) {
     const keys = guess.length > 1 ? (await keysLike(guess)).filter(other => other !== key) : [];
     if (keys.length > 0) return keys;
   }

@@ -1,13 +1,16 @@
 // The form that tries another limit beside a rule.
 
+const trialName = rule => rules.find(trial => trial.tries === rule.name)?.name ?? rule.name.slice(0, 58) + '-trial';
+
 function showTrialChoices() {
-  const names = (rules ?? []).filter(rule => rule.rate && !rule.tries).map(rule => rule.name);
+  const names = (rules ?? []).filter(rule => rule.rate && !rule.tries && mayChange('rules', trialName(rule)))
+    .map(rule => rule.name);
   offer($('trial-rule'), names.map(name => [name]));
   $('trial-details').hidden = names.length === 0;
 }
 
 async function beginTrial(rule, trial) {
-  const name = trial ? trial.name : rule.name.slice(0, 58) + '-trial';
+  const name = trialName(rule);
   if (!trial && ruleNamed(name)) throw new Error(`a rule ${name} exists already`);
   const tokens = wholeNumber($('trial-tokens').value), burst = wholeNumber($('trial-burst').value || String(tokens));
   const rate = {tokens, per: $('trial-per').value.trim()}, {overrides, onLimit, reserveForCritical} = trial || rule;

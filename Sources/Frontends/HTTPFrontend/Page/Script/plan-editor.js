@@ -1,0 +1,108 @@
+// The change of a key's plan, in its rule and in the others that have plans.
+
+function planEditor(status, rule) {
+  const [quota] = quotasOf(status).filter(quota => !quota.sliding), zone = zoneOf(rule, status);
+  const plans = {options: [...Object.keys(rule.plans).map(name => [name]), ['No stored plan', '']],
+    note: name => sentence(inWords(limitsUnder(rule, name)))};
+  const beginnings = {
+    now: 'The key keeps what it has used in the current window.',
+    newWindow: 'The current window ends, and stays on the bill. A whole one begins'
+      + (calendarOf(rule, status, 'month') ? ', and today becomes the billing day.' : '.'),
+    windowEnd: quota?.resetsAt && `It keeps its plan until ${dayAndClock(quota.resetsAt, zone)}.`,
+  };
+  const isNow = ({begins}) => begins !== 'windowEnd', others = otherRulesWithPlans();
+  return {
+    title: 'Change the plan', submit: 'Store',
+    about: status.quota ? 'This key has its own quota, which holds under every plan.' : '',
+    fields: [
+      {name: 'plan', label: 'Plan', ...plans, value: status.planStored ? status.plan : ''},
+      {name: 'begins', label: 'Begins', note: begins => beginnings[begins], options: [['Now', 'now'],
+        hasWindows(rule) && ['Now, with a new window', 'newWindow'],
+        beginnings.windowEnd && ['When the window ends', 'windowEnd']]},
+      {name: 'ends', label: 'Ends', when: isNow, value: 'never',
+        note: ends => ends === 'planned' ? dayAndClock(status.until, zone) : ends === 'never' && status.until
+          ? `This cancels the planned end on ${dayAndClock(status.until, zone)}.` : '',
+        options: [['Never', 'never'], status.until && ['As planned', 'planned'], ['After some days', 'days'],
+          ['On a date', 'date'], hasWindows(rule) && ['When the window ends', 'windowEnd']]},
+      {name: 'days', label: 'Days', value: '14', isNumber: true, isRequired: true,
+        when: values => isNow(values) && values.ends === 'days'},
+      {name: 'date', label: `When this day begins in ${zone}`, type: 'date', isRequired: true,
+        when: values => isNow(values) && values.ends === 'date'},
+      {name: 'next', label: 'Then', ...plans, value: status.then ?? '',
+        when: values => isNow(values) && values.ends !== 'never'},
+      ...others.map(other => alsoField(other, status.plan)),
+    ],
+    change: values => withOtherRules(planChange(values, status, rule), values, others, status),
+  };
+}
+
+function planChange({plan, begins, ends, days, date, next}, status, rule) {
+  if (begins === 'windowEnd') {
+    return {body: {until: 'windowEnd', then: plan || null}, done: `When the window ends, it gets ${planName(plan)}.`,
+      question: downgradeQuestion(limitsUnder(rule, plan, status.quota), status, rule, 'When the window ends')};
+  }
+  const zone = zoneOf(rule, status), body = {plan: plan || null};
+  let done = plan ? `The plan ${plan} is stored.` : 'It has no stored plan now.';
+  if (ends !== 'never') {
+    body.until = ends === 'days' ? wholeNumber(days, 1) + 'd' : ends === 'date' ? startOfDay(date, zone)
+      : ends === 'planned' ? status.until : ends;
+    body.then = next || null;
+  }
+  if (begins === 'newWindow') {
+    body.newWindow = true;
+    // A whole month needs today as its billing day.
+    if (calendarOf(rule, status, 'month')) body.startDay = dayOfMonth(clusterTime(status), zone);
+    done += ' A new window has begun' + (body.startDay ? `, and its billing day is ${body.startDay}.` : '.');
+  }
+  const ask = (name, from, when) => downgradeQuestion(limitsUnder(rule, name, status.quota), from, rule, when);
+  const question = ask(plan, body.newWindow ? {...status, limits: []} : status)
+    ?? (body.until && ask(next, {...status, plan}, 'When the plan ends'));
+  return {body, done, isOnce: body.newWindow, question};
+}
+
+// The other rules with plans, as {rule, status}. The status is undefined if the rule does not know the key.
+function otherRulesWithPlans() {
+  const {elsewhere = new Map()} = followed;
+  return rulesOfKeys().filter((rule, i) => rule.plans && rule.name !== followed.rule
+    && (i < probedRules || elsewhere.has(rule.name))).map(rule => ({rule, status: elsewhere.get(rule.name)}));
+}
+
+// The box that makes the same change in another rule. It begins ticked if the key has the same plan in both rules.
+const alsoField = ({rule, status}, plan) => ({
+  name: 'also-' + rule.name, type: 'checkbox', label: 'Also in ' + rule.name, value: status?.plan === plan,
+  note: (_, values) => (status ? `It has ${planName(status.plan)} there.` : 'It is new there.')
+    + ` It would get ${inWords(limitsUnder(rule, values.plan, status?.quota))}.`,
+  when: ({plan, begins, ends, next}) => mayChangeKeys(rule.name)
+    && [plan, begins !== 'windowEnd' && ends !== 'never' && next].every(name => !name || rule.plans[name]),
+});
+
+// Adds the chosen rules to a change of plan. There the plan ends at the same moment, whatever their windows are.
+function withOtherRules(change, values, others, ownStatus) {
+  const subject = followed, {key} = subject;
+  const chosen = others.filter(other => values['also-' + other.rule.name] && alsoField(other).when(values));
+  const changes = chosen.map(({rule, status = {limits: []}}) => {
+    const begins = values.begins === 'newWindow' && !hasWindows(rule) ? 'now' : values.begins;
+    return {rule: rule.name, ...planChange({...values, begins}, {...status, until: ownStatus.until}, rule)};
+  });
+  const asked = [{rule: subject.rule, ...change}, ...changes].filter(({question}) => question);
+  const question = changes.length === 0 || asked.length === 0 ? change.question : {confirm: 'Downgrade',
+    lines: asked.flatMap(({rule, question}) => [`This is a downgrade in ${rule}.`, ...question.lines.slice(1)])};
+  const unchanged = others.filter(other => other.status && !chosen.includes(other)
+    && (other.status.plan ?? '') !== values.plan).map(({rule, status}) => `${planName(status.plan)} in ${rule.name}`);
+
+  async function follow({until}) {
+    const stored = [], failures = [];
+    for (const {rule, body, isOnce} of changes) {
+      try {
+        const answer = await sendChange({rule, key}, {body: {...body, ...body.until && until && {until}}, isOnce});
+        if (answer.limits) subject.elsewhere?.set(rule, answer);
+        stored.push(rule);
+      } catch (error) {
+        failures.push(` In ${rule}, that did not work: ${shown(error.message)}.`);
+      }
+    }
+    return {hasFailed: failures.length > 0, text: (stored.length > 0 ? ` The same holds in ${stored.join(', ')}.` : '')
+      + (unchanged.length > 0 ? ` It still has ${unchanged.join(', and ')}.` : '') + failures.join('')};
+  }
+  return {...change, question, follow};
+}
