@@ -115,12 +115,14 @@ extension Holder {
     }
 
     /// Counts a decision for its rule. Read-only requests and returned tokens do not count as decisions.
-    private mutating func count(_ outcome: Decision.Outcome, about request: PendingRequest) {
+    private mutating func count(_ outcome: Decision.Outcome, about request: PendingRequest, ofCall: Decision.Outcome) {
         guard request.purpose == .take, request.cost > 0 else { return }
         // The client applies shadow mode to its own requests.
         let isShadow = request.bucket.isShadow || directory?.isShadow(request.bucket) ?? false
         let counted =
             switch outcome {
+            case .allowed where ofCall == .limited: RuleDecisions(limited: 1)
+            case .allowed where ofCall == .unavailable: RuleDecisions(unavailable: 1)
             case .allowed: RuleDecisions(allowed: 1)
             case .limited: isShadow ? RuleDecisions(shadowed: 1) : RuleDecisions(limited: 1)
             case .unavailable: RuleDecisions(unavailable: 1)
@@ -143,13 +145,18 @@ extension Holder {
     }
 
     /// Counts a decision, and adjusts it for the caller. For example, a shadow rule's refusal becomes an admission.
-    mutating func note(_ decision: inout Decision, about request: PendingRequest, tells: Bool, arrived: ClockTime) {
-        switch decision.outcome {
+    ///
+    /// A permit that fits counts as what has become of its call.
+    mutating func note(
+        _ decision: inout Decision, about request: PendingRequest, ofCall: Decision.Outcome = .allowed, tells: Bool,
+        arrived: ClockTime
+    ) {
+        switch decision.isAllowed ? ofCall : decision.outcome {
         case .allowed: counters.admitted += 1
         case .limited: counters.refused += 1
         case .unavailable: counters.unavailable += 1
         }
-        count(decision.outcome, about: request)
+        count(decision.outcome, about: request, ofCall: ofCall)
         decision.omitAccount(ifUnusedBy: request.bucket)
         if request.bucket.isWatched, tells {
             watched.append(WatchedRequest(request, decision, arrived: arrived))

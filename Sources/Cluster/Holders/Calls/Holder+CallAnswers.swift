@@ -42,12 +42,14 @@ extension Holder {
             guard isAdmitted, let (admission, bucket) = call.permits[0].admission else { return }
             return noteAdmission(admission, of: call.waiting, from: bucket, in: call, now: now)
         }
+        let isOver: Bool = refusing.contains { call.permits[$0].outcome == .limited }
+        let outcome: Decision.Outcome = isAdmitted ? .allowed : isOver ? .limited : .unavailable
         let decisions: [Decision] = call.permits.enumerated().map { i, permit in
             // Watchers hear of reserved tokens when those are used, and of a refusal only if this permit alone caused
             // it.
             let tells: Bool = isAdmitted ? call.reservation == nil : refusing == [i]
             var decision: Decision = failure ?? permit.decision(now: now)
-            note(&decision, about: permit.request, tells: tells, arrived: now)
+            note(&decision, about: permit.request, ofCall: outcome, tells: tells, arrived: now)
             return decision
         }
         let joint = JointAnswer(decisions, refusing: refusing)
