@@ -37,6 +37,24 @@ import Testing
         }
     }
 
+    @Test(arguments: ["acquire", "reserve", "charge"]) func anInvalidCallMovesNoRule(path: String) async throws {
+        try await Bench.run { (bench) async throws in
+            let rule: String = #"{"rate":"2/h","plans":{"pro":{"rate":"50/h"}}}"#
+            #expect(try await bench.call("PUT", "/v1/rules/tiers", rule).status == 200)
+            let fitting: String = #"{"rule":"api","key":"k"}"#
+            for permit in [
+                #"{"rule":"api","key":"k","cost":999999999}"#, #"{"rule":"api","key":"k","plan":"gold"}"#,
+                #"{"rule":"tiers","key":"k","plan":"gold"}"#,
+            ] {
+                for body in [permit, #"{"permits":[\#(fitting),\#(permit)]}"#] {
+                    let answer = try await bench.call("POST", "/v1/\(path)", body, headers: id)
+                    #expect(answer.status == 422, "\(body): \(answer)")
+                    #expect(["api", "tiers"].compactMap(bench.handler.home) == [], "\(body)")
+                }
+            }
+        }
+    }
+
     @Test func theListShowsHomesOnRequest() async throws {
         try await Bench.run { (bench) async throws in
             #expect(try await bench.call("POST", "/v1/reserve", #"{"rule":"api","key":"k"}"#).status == 200)

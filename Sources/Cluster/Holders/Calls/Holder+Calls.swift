@@ -10,7 +10,9 @@ extension Holder {
         counters.requests += UInt64(asked.joint?.permits.count ?? 1)
         var request: PendingRequest = asked
         let hasID: Bool = request.idempotencyKey != nil && request.joint?.permits.isEmpty != true
-        if hasID, request.joint == nil { request.bucket = inLog(request.bucket, key: request.keyBytes) }
+        if hasID, request.joint == nil, !request.bucket.isForRepeats {
+            request.bucket = inLog(request.bucket, key: request.keyBytes)
+        }
         let waiting: Waiting = waiting(request, sink: sink, now: now)
         let obstacle: Decision.Cause? =
             waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && !knowsCalls ? .notUpgraded : nil
@@ -47,8 +49,10 @@ extension Holder {
         // A shadow rule refuses nobody, so it moves no other rule.
         let reserves: Bool = if case .reserve = joint.kind { true } else { false }
         let needsLog: Bool = hasID || reserves || joint.permits.count { !$0.bucket.isShadow } > 1
+        // A call that can only be replayed counts nothing, so its rules stay where they are.
+        let mayCount: Bool = !joint.permits.contains(where: \.bucket.isForRepeats)
         return joint.permits.map { permit in
-            let moves: Bool = needsLog || permit.bucket.isShadow && joint.permits.count > 1
+            let moves: Bool = mayCount && (needsLog || permit.bucket.isShadow && joint.permits.count > 1)
             var own = PendingRequest(
                 bucket: moves ? inLog(permit.bucket, key: KeyBytes(permit.key)) : permit.bucket, key: permit.key,
                 cost: min(max(0, permit.cost), Quota.maximumTokens),

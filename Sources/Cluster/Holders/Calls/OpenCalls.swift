@@ -74,7 +74,7 @@ final class OpenCall {
     /// Whether it charges several permits, and the log cannot count them all. An owner could not undo its part.
     var isSplitCharge: Bool {
         waiting.request.joint?.kind == .charge && permits.count { $0.need == .required } > 1
-            && !permits.allSatisfy(\.request.bucket.isInLog)
+            && !permits.allSatisfy(\.request.bucket.isInLog) && !onlyRecalls
     }
 
     /// The permits that keep it from passing.
