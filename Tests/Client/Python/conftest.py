@@ -6,6 +6,7 @@ import uuid
 import pytest
 
 from millrace_client import AsyncClient, AsyncReservation, Client
+from millrace_client._errors import warn_once
 from mock_nodes import MockNodes
 from real_nodes import RealNodes
 
@@ -83,6 +84,11 @@ def cluster(tmp_path_factory):
     with RealNodes(tmp_path_factory.mktemp("cluster"), 3) as nodes:
         nodes.wait_until_ready()
         yield nodes
+
+
+@pytest.fixture(autouse=True)
+def _forget_warnings():
+    warn_once.cache_clear()
 
 
 @pytest.fixture

@@ -3,10 +3,10 @@
 import dataclasses
 import inspect
 
-import millrace_client
+import millrace_client.testing
 
 SPECIAL = {"__init__", "__call__", "__bool__", "__enter__", "__exit__", "__aenter__", "__aexit__"}
-MODULES = [millrace_client]
+MODULES = [millrace_client, millrace_client.testing]
 
 
 def of_function(path, function):

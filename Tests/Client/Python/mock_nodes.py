@@ -48,6 +48,7 @@ class Request:
 
 class MockNodes:
     """The nodes share one list of answers, and repeat its last one. An answer may be a function of the request.
+    Bytes are sent as they are, and then the connection is closed.
 
     Probes are not in `requests`. A node passes them if it is in `ready`.
     """
@@ -97,6 +98,10 @@ class MockNodes:
                 answer = nodes._answer(request)
                 if answer in (DROP, HANG):
                     self.close_connection = True
+                    return
+                if isinstance(answer, bytes):
+                    self.close_connection = True
+                    self.wfile.write(answer)
                     return
                 status, content, headers = (*answer, {})[:3]
                 content = content if isinstance(content, bytes) else json.dumps(content).encode()

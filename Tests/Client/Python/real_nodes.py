@@ -94,6 +94,12 @@ class RealNodes:
             response = connection.getresponse()
             return response.status, json.load(response)
 
+    def check(self, rule, headers):
+        """Counts a visitor, as a reverse proxy does."""
+        with closing(http.client.HTTPConnection(self.addresses[0], timeout=30)) as connection:
+            connection.request("GET", f"/v1/check/{rule}", headers=headers)
+            assert connection.getresponse().status in (200, 204)
+
     def wait_until_ready(self, headers=()):
         def is_ready(node):
             assert self.processes[node].poll() is None, (self._folder / f"node-{node}.log").read_text()

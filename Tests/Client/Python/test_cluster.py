@@ -227,3 +227,11 @@ def test_tokens_and_an_authority_of_ones_own(connect, secured, key):
     assert (no_scope.value.status, unknown.value.status) == (403, 401)
     with pytest.raises(Unavailable, match="certificate verify failed"):
         connect(addresses, token=token, ca=folder / "stranger.pem", timeout=1.5).acquire("api", key)
+
+
+def test_the_error_says_if_only_one_side_speaks_tls(connect, secured, cluster, key):
+    addresses, token, folder = secured
+    with pytest.raises(Unavailable, match="if the node speaks TLS, pass 'ca'"):
+        connect(addresses, token=token, timeout=1.5).acquire("api", key)
+    with pytest.raises(Unavailable, match="does not speak TLS"):
+        connect(cluster.addresses, ca=folder / "authority.pem", timeout=1.5).acquire("api", key)

@@ -6,10 +6,9 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from itertools import islice
 
-import httpcore2
 import pytest
 
-from millrace_client import Unavailable
+from millrace_client import Unavailable, _asyncio_pool, _blocking_pool
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
@@ -127,14 +126,14 @@ def test_a_reader_gets_each_notice_once_while_nodes_are_killed_and_paused(nodes,
 def attempts(monkeypatch):
     """The kind of client and the port of each request that is not a probe."""
     attempts = []
-    for kind, pool in zip(KINDS, [httpcore2.ConnectionPool, httpcore2.AsyncConnectionPool], strict=True):
+    for kind, pool in zip(KINDS, [_blocking_pool.Pool, _asyncio_pool.Pool], strict=True):
 
-        def request(self, method, url, kind=kind, send=pool.request, **options):
-            if url.target != b"/readyz":
-                attempts.append((kind, url.port))
-            return send(self, method, url, **options)
+        def send(self, step, kind=kind, original=pool.send):
+            if not step.request.startswith(b"GET /readyz"):
+                attempts.append((kind, step.endpoint.port))
+            return original(self, step)
 
-        monkeypatch.setattr(pool, "request", request)
+        monkeypatch.setattr(pool, "send", send)
     return attempts
 
 

@@ -43,11 +43,34 @@ def test_nothing_is_missing_from_all_that_is_kept(connect, mock):
     assert mock.paths == ["/v1/rules/api/keys/a%2Fb/usage"]
 
 
+def test_a_restore_is_reported_once_for_a_list(connect, mock, caplog):
+    restored = {"backupAt": "2027-01-30T12:00:00Z", "at": "2027-02-02T09:00:00Z"}
+    mock.answers = [usage("a", "next", restored=restored), usage("b", None, restored=restored)]
+    assert [row.key for row in connect(mock.addresses).usage("api")] == ["a", "b"]
+    assert caplog.text.count("lacks the calls from 2027-01-30T12:00:00Z to 2027-02-02T09:00:00Z") == 1
+
+
+@pytest.mark.parametrize("wrong", [0, -1, True, float("nan"), 1_800_000_000, timedelta(0), [1]], ids=repr)
+def test_a_wrong_duration_is_refused_before_any_request(connect, mock, wrong):
+    for name in ("until", "block_for"):
+        with pytest.raises(InvalidCall, match=f"'{name}' is"):
+            connect(mock.addresses, timeout=1).set_key("api", "ann", **{name: wrong})
+    assert mock.requests == []
+
+
+@pytest.mark.system
+@pytest.mark.parametrize("duration", [400 * 86400, timedelta(days=400)], ids=repr)
+def test_a_plan_and_a_block_end_after_seconds_or_a_timedelta(connect, cluster, key, duration):
+    state = connect(cluster.addresses).set_key("api", key, plan="pro", until=duration, block_for=duration)
+    for end in (state.until, state.blocked_until):
+        assert abs(end - datetime.now(UTC) - timedelta(days=400)) < timedelta(minutes=5)
+
+
 def test_a_time_keeps_its_zone_and_needs_one(connect, mock):
     limiter = connect(mock.addresses)
+    with pytest.raises(InvalidCall, match=r"'until' is .* with a time zone"):
+        limiter.set_key("api", "ann", until=datetime(2027, 1, 1))
     for wrong in (datetime(2027, 1, 1), 14, timedelta(days=14)):
-        with pytest.raises(InvalidCall, match=r"'until' is .* with a time zone"):
-            limiter.set_key("api", "ann", until=wrong)
         with pytest.raises(InvalidCall, match="'since'"):
             list(limiter.usage("api", since=wrong))
     mock.answers = [usage("a", None)]

@@ -21,6 +21,12 @@ def test_a_refusal_is_a_false_decision_and_is_not_repeated(connect, mock):
     assert [request.body for request in mock.requests] == [{"rule": "api", "key": "ann", "cost": 1}]
 
 
+def test_a_key_that_needs_credits_has_no_time_to_try_again(connect, mock):
+    mock.answers = [(429, {**REFUSED[1], "needsCredits": True, "retryAfterMs": 0, "refusedBy": "quota"})]
+    decision = connect(mock.addresses).acquire("api", "ann")
+    assert (decision.needs_credits, decision.retry_after, decision.detail) == (True, None, "the key needs credits")
+
+
 def test_a_wrong_call_is_not_repeated(connect, mock):
     mock.answers = [problem(404, "unknown-rule")]
     with pytest.raises(InvalidCall, match=r"^what is wrong; what to do$") as caught:

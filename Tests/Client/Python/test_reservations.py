@@ -103,6 +103,18 @@ def test_a_wrong_list_of_costs_counts_nothing_and_leaves_the_reservation_open(co
     assert mock.paths == [RESERVE, CANCEL]
 
 
+@pytest.mark.parametrize(
+    ("costs", "actual", "warnings"),
+    [((1, 400), 300, 1), ((1, 400), [1, 300], 0), ((1, 400), 0, 0), ((400, 400), 300, 0)],
+)
+def test_one_number_for_different_costs_gets_one_warning(connect, mock, caplog, key, costs, actual, warnings):
+    answers = {RESERVE: RESERVED, CHARGE: CHARGED, COMMIT: (200, {"returned": [0, 100]})}
+    mock.answers = [lambda request: answers[request.path]]
+    for _ in range(2):
+        connect(mock.addresses).reserve_all([Permit(key, "ann", cost) for cost in costs]).commit(actual)
+    assert caplog.text.count("pass a list") == warnings
+
+
 def test_only_its_own_node_is_asked_to_end_an_isolated_reservation(connect, mock):
     mock.answers = [(200, {**RESERVED[1], "isolated": True}), DROP, DROP, SETTLED]
     connect(mock.addresses).reserve("llm", "ann", 900).commit(5)

@@ -26,10 +26,11 @@ def test_a_full_key_opens_no_block(mock):
 
 def test_a_block_that_fails_gives_its_slot_back_and_ends_its_thread(mock):
     mock.answers = [slot(3_600_000), GIVEN_BACK]
+    before = set(threading.enumerate())
     with Client(mock.addresses) as limiter, pytest.raises(ZeroDivisionError), limiter.take_slot("job", "gpu") as taken:
         raise ZeroDivisionError
     assert (taken.held, methods(mock)[-1], mock.paths[-1]) == (False, "DELETE", "/v1/slots/f00d")
-    eventually(lambda: "millrace-client" not in [thread.name for thread in threading.enumerate()])
+    eventually(lambda: "millrace-client" not in [thread.name for thread in set(threading.enumerate()) - before])
 
 
 def test_a_slot_whose_lease_has_ended_opens_no_block(mock):

@@ -1,6 +1,6 @@
 """Only mypy reads this file. Under --strict, an ignored error that does not occur is an error too."""
 
-from datetime import UTC, date, datetime
+from datetime import UTC, date, datetime, timedelta
 from typing import assert_type
 
 from fastapi import FastAPI, Request
@@ -17,6 +17,7 @@ from millrace_client import (
     Settlement,
     Usage,
     WSGIMiddleware,
+    address_key,
 )
 
 
@@ -30,10 +31,12 @@ def blocking(limiter: Client, app: Flask) -> None:
     assert_type(limiter.refund("api", "ann", 5), Refund)
     assert_type(next(limiter.key_usage("api", "ann", since=date(2027, 1, 1))), Usage)
     limiter.set_key("api", "ann", plan="trial", until=datetime.now(UTC), then=None, new_window=True)
-    limiter.set_key("api", "ann", until=14)  # type: ignore[arg-type]
+    limiter.set_key("api", "ann", until=timedelta(days=14), block_for=60)
+    limiter.set_key("api", "ann", until=[14])  # type: ignore[arg-type]
     limiter.acquire("api", "ann", cost="2")  # type: ignore[arg-type]
     limiter.set_key("api", "ann", start_day="17")  # type: ignore[arg-type]
-    WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: environ["REMOTE_ADDR"])
+    WSGIMiddleware(app.wsgi_app, limiter, rule="api", proxies=1)
+    WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: environ.get("USER") or address_key(environ))
 
 
 async def concurrent(limiter: AsyncClient, app: FastAPI) -> None:

@@ -5,8 +5,9 @@ from ._asyncio import AsyncClient, AsyncReservation, AsyncSlot
 from ._blocking import Client, Reservation, Slot
 from ._calls import Permit
 from ._changes import KeyChange
-from ._errors import InvalidCall, MillraceError, NoticesMissed, Refused, SlotLost, Unavailable, UsageMissing
+from ._errors import InvalidCall, MillraceError, NoticesMissed, Overloaded, Refused, SlotLost, Unavailable, UsageMissing
 from ._middleware import ASGIMiddleware, WSGIMiddleware
+from ._visitors import address_key
 
 __all__ = [
     "ASGIMiddleware",
@@ -22,6 +23,7 @@ __all__ = [
     "MillraceError",
     "Notice",
     "NoticesMissed",
+    "Overloaded",
     "Permit",
     "Refund",
     "Refused",
@@ -33,4 +35,5 @@ __all__ = [
     "Usage",
     "UsageMissing",
     "WSGIMiddleware",
+    "address_key",
 ]

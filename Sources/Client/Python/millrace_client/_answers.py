@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
-from ._cluster import Answer
 from ._encoding import key_from_list
+from ._exchange import Answer
 
 _REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "charge-too-large", "no-free-slot")
 _LIMIT_FIELDS = (
@@ -16,6 +16,7 @@ _LIMIT_FIELDS = (
     "X-RateLimit-Reset",
     "Retry-After",
 )
+_LIMIT_NAMES = {name.lower(): name for name in _LIMIT_FIELDS}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +59,7 @@ class Decision:
     permit: int | None = None
     """In a refusal of a call with permits, the index of the permit that has refused."""
     refused_by: Literal["rate", "quota", "block"] | None = None
-    """The kind of limit that has refused. A refusal with `no_room`, or without a `retry_after`, has none."""
+    """The kind of limit that has refused. A refusal with `no_room`, or of a cost that can never pass, has none."""
     per: str | None = None
     """The period of the quota that has refused, such as "month"."""
     plan: str | None = None
@@ -70,6 +71,8 @@ class Decision:
     """The node was cut off, and the rule's `onIsolation` has decided."""
     no_room: bool = False
     """The key is new, and its limit has no room for more keys."""
+    needs_credits: bool = False
+    """The key is prepaid, and lacks the credits. Waiting does not help, so `retry_after` is None."""
     replayed: bool = False
     """The call's id had succeeded before, so nothing was counted now."""
     limits: tuple[Limit, ...] = ()
@@ -78,6 +81,8 @@ class Decision:
     """A decision for each permit, if the call asked for `details`. In a refusal, an allowed one would have fitted."""
     headers: dict[str, str] = field(default_factory=dict, compare=False)
     """The `RateLimit`, `X-RateLimit` and `Retry-After` fields, for a response of your own."""
+    violated_policies: tuple[str, ...] = field(default=(), compare=False)
+    """In a refusal, the items of `RateLimit-Policy` that have refused, such as "api/month"."""
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -167,16 +172,19 @@ def decision_of(answer: Answer) -> Decision:
     if answer.problem in _REFUSALS_WITHOUT_A_TIME:
         detail, rule, permit = (answer.body.get(name) for name in ("detail", "rule", "permit"))
         return Decision(allowed=False, retry_after=None, detail=detail, rule=rule, permit=permit)
-    headers = {name: answer.headers[name.lower()] for name in _LIMIT_FIELDS if name.lower() in answer.headers}
+    headers = {name: answer.headers[lower] for lower, name in _LIMIT_NAMES.items() if lower in answer.headers}
     return _decision_in(answer.checked(), _is_replayed(answer), headers)
 
 
 def _decision_in(body: dict[str, Any], replayed: bool, headers: dict[str, str]) -> Decision:
+    needs_credits = body.get("needsCredits", False)
     return Decision(
         allowed=body.get("allowed", True),  # A charge that has counted omits the field.
         limit=body.get("limit", 0),
         remaining=body.get("remaining", 0),
-        retry_after=body.get("retryAfterMs", 0) / 1000,
+        retry_after=None if needs_credits else body.get("retryAfterMs", 0) / 1000,
+        detail="the key needs credits" if needs_credits else None,
+        needs_credits=needs_credits,
         reset_after=body.get("resetAfterMs", 0) / 1000,
         waited=body.get("waitedMs", 0) / 1000,
         debt=body.get("debtMs", 0) / 1000,
@@ -194,6 +202,7 @@ def _decision_in(body: dict[str, Any], replayed: bool, headers: dict[str, str]) 
         limits=tuple(map(_limit_of, body.get("limits", ()))),
         permits=tuple(_decision_in(permit, replayed, {}) for permit in body.get("permits", ())),
         headers=headers,
+        violated_policies=tuple(body.get("violated-policies", ())),
     )
 
 

@@ -6,116 +6,21 @@ import asyncio
 import functools
 import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager, suppress
-from dataclasses import dataclass, field
+from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, cast, overload
-
-import httpcore2
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, overload
 
 from ._answers import Settlement
+from ._asyncio_driver import Driver
 from ._calls import Calls
-from ._errors import InvalidCall
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
 from ._slot import BaseSlot, Lease, lost
-from ._steps import NETWORK_ERRORS, POOL_SETTINGS, Send, Sleep, Spawn, Steps, T
+from ._steps import Steps, T
 
 P = ParamSpec("P")
 S = TypeVar("S")
 Block = TypeVar("Block", bound=AbstractAsyncContextManager[Any, None])
-
-
-@dataclass(slots=True)
-class LoopState:
-    """What belongs to one event loop."""
-
-    pool: httpcore2.AsyncConnectionPool
-    chores: set[asyncio.Task[Any]] = field(default_factory=set)
-    """The tasks that must finish."""
-    probes: set[asyncio.Task[Any]] = field(default_factory=set)
-
-
-class Driver:
-    """Performs steps in the running event loop."""
-
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
-        self._tls = tls
-        self._loops: dict[asyncio.AbstractEventLoop, LoopState] = {}
-
-    async def run(self, steps: Steps[T]) -> T:
-        result: object = None
-        while True:
-            try:
-                step = steps.send(result)
-            except StopIteration as end:
-                return cast(T, end.value)
-            result = None
-            match step:
-                case Send():
-                    result = await self._send(step)
-                case Sleep(seconds):
-                    await asyncio.sleep(seconds)
-                case Spawn(background):
-                    _start(self.run(background), self._state().probes)
-
-    async def finish(self, steps: Steps[T]) -> T:
-        """Goes on with the steps even if the caller is cancelled. Then asyncio logs their error, if they have one."""
-        return await _outcome(_start(self.run(steps), self._state().chores))
-
-    async def reserve(self, steps: Steps[Hold]) -> Hold:
-        """If the caller is cancelled, the reservation may still be made. It is then cancelled, or it would count."""
-        chores = self._state().chores
-        task = _start(self.run(steps), chores)
-
-        async def undo() -> None:
-            with suppress(InvalidCall):
-                await self.run((await task).leave(has_failed=True))
-
-        try:
-            return await _outcome(task)
-        except asyncio.CancelledError:
-            _start(undo(), chores)
-            raise
-
-    async def close(self) -> None:
-        state = self._state()
-        while state.chores:
-            await asyncio.wait(state.chores)
-        for probe in state.probes:
-            probe.cancel()
-        await asyncio.gather(*state.probes, return_exceptions=True)
-        await state.pool.aclose()
-
-    async def _send(self, step: Send) -> httpcore2.Response | Exception:
-        try:
-            async with asyncio.timeout(step.timeout):
-                return await self._state().pool.request(step.method, step.url, headers=step.headers, content=step.body)
-        except NETWORK_ERRORS as error:
-            return error
-
-    def _state(self) -> LoopState:
-        """A connection works only in the loop that has opened it. Tests and forked workers bring new loops."""
-        loop = asyncio.get_running_loop()
-        if loop not in self._loops:
-            for other in list(self._loops):
-                if other.is_closed():
-                    self._loops.pop(other, None)
-            self._loops[loop] = LoopState(httpcore2.AsyncConnectionPool(self._tls, **POOL_SETTINGS))
-        return self._loops[loop]
-
-
-def _start(work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[Any]]) -> asyncio.Task[T]:
-    task = asyncio.create_task(work)
-    tasks.add(task)
-    task.add_done_callback(tasks.discard)
-    return task
-
-
-async def _outcome(task: asyncio.Task[T]) -> T:
-    """Unlike `await task`, this does not pass a cancellation on to the task."""
-    await asyncio.wait([task])
-    return task.result()
 
 
 class AsyncReservation(BaseReservation):
@@ -268,8 +173,8 @@ class AsyncClient(BaseClient):
     key_usage = _list(Calls.key_usage)
     notices = _list(Calls.notices)
 
-    def _open(self, tls: ssl.SSLContext | None) -> None:
-        self._driver = Driver(tls)
+    def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+        self._driver = Driver(tls, max_in_flight)
 
     async def aclose(self) -> None:
         """Finishes what cancelled tasks have left, and closes the connections. A later call opens new ones."""

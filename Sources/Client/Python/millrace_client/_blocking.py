@@ -3,81 +3,21 @@
 from __future__ import annotations
 
 import functools
-import os
 import ssl
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import CancelledError
-from contextlib import suppress
-from typing import Concatenate, ParamSpec, Self, TypeVar, cast, overload
-
-import httpcore2
+from typing import Concatenate, ParamSpec, Self, TypeVar, overload
 
 from ._answers import Settlement
+from ._blocking_driver import Driver
 from ._calls import Calls
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
 from ._slot import BaseSlot, Lease, lost
-from ._steps import NETWORK_ERRORS, POOL_SETTINGS, Send, Sleep, Spawn, Steps, T
+from ._steps import Steps, T
 
 P = ParamSpec("P")
 S = TypeVar("S")
-
-
-class Driver:
-    """Performs steps in the calling thread."""
-
-    def __init__(self, tls: ssl.SSLContext | None) -> None:
-        self._tls = tls
-        self._pools: dict[int, httpcore2.ConnectionPool] = {}
-
-    def run(self, steps: Steps[T], stop: threading.Event | None = None) -> T:
-        """Once `stop` is set, the next pause raises `CancelledError`."""
-        result: object = None
-        while True:
-            try:
-                step = steps.send(result)
-            except StopIteration as end:
-                return cast(T, end.value)
-            result = None
-            match step:
-                case Send():
-                    result = self._send(step)
-                case Sleep(seconds) if stop is not None:
-                    if stop.wait(seconds):
-                        raise CancelledError
-                case Sleep(seconds):
-                    time.sleep(seconds)
-                case Spawn(background):
-                    self.spawn(background)
-
-    def spawn(self, steps: Steps[None], stop: threading.Event | None = None) -> None:
-        def work() -> None:
-            with suppress(CancelledError):
-                self.run(steps, stop)
-
-        threading.Thread(target=work, name="millrace-client", daemon=True).start()
-
-    def close(self) -> None:
-        if (pool := self._pools.pop(os.getpid(), None)) is not None:
-            pool.close()
-
-    def _send(self, step: Send) -> httpcore2.Response | Exception:
-        timeouts = dict.fromkeys(("connect", "write", "read"), step.timeout)
-        try:
-            return self._pool().request(
-                step.method, step.url, headers=step.headers, content=step.body, extensions={"timeout": timeouts}
-            )
-        except NETWORK_ERRORS as error:
-            return error
-
-    def _pool(self) -> httpcore2.ConnectionPool:
-        """Each process has its own. After a fork, two processes would read each other's answers from a shared one."""
-        process = os.getpid()
-        if (pool := self._pools.get(process)) is None:
-            pool = self._pools.setdefault(process, httpcore2.ConnectionPool(self._tls, **POOL_SETTINGS))
-        return pool
 
 
 class Reservation(BaseReservation):
@@ -190,8 +130,8 @@ class Client(BaseClient):
     key_usage = _list(Calls.key_usage)
     notices = _list(Calls.notices)
 
-    def _open(self, tls: ssl.SSLContext | None) -> None:
-        self._driver = Driver(tls)
+    def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+        self._driver = Driver(tls, max_in_flight)
 
     def close(self) -> None:
         """Closes the connections. A later call opens new ones."""

@@ -7,12 +7,15 @@ from typing import Any, Literal, Unpack
 
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
 from ._changes import KeyChange, fields_of
-from ._cluster import Call, Cluster
+from ._cluster import Cluster
 from ._encoding import call_id, checked_count, checked_key, checked_seconds, milliseconds, present, target, time_text
+from ._exchange import Call
 from ._lists import notice_pages, pages
 from ._reservation import Hold
 from ._slot import Lease
 from ._steps import Steps
+
+ACQUIRE = target("acquire")
 
 Priority = Literal["normal", "critical"]
 
@@ -47,14 +50,19 @@ class Calls:
         exactly_once: bool | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
+        fail_fast: bool = False,
     ) -> Steps[Decision]:
         """Takes tokens of a key. A cost of 0 only looks.
 
         The call may `wait` that many seconds for its turn. Always set `wait` for a rule with `onLimit: {delay: …}`.
         Without `exactly_once` or an `idempotency_key`, a call whose answer is lost may count more than once.
+
+        With `fail_fast`, the call raises `Unavailable` at once if an earlier such call has found that no node decides,
+        and none has come back since. Use it while a visitor is waiting.
         """
         body = _permit(rule, key, cost, plan) | present(priority=priority, details=details or None)
-        call = Call("POST", target("acquire"), ("allowed",), body, self._id(exactly_once, idempotency_key), wait)
+        own_id = self._id(exactly_once, idempotency_key)
+        call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, fails_fast=fail_fast)
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
     def acquire_all(
@@ -66,10 +74,11 @@ class Calls:
         exactly_once: bool | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
+        fail_fast: bool = False,
     ) -> Steps[Decision]:
         """Takes the tokens of up to 16 permits, or none."""
         body = present(permits=_permits(permits), priority=priority, details=details or None)
-        call = Call("POST", target("acquire"), ("allowed",), body, self._id(exactly_once, idempotency_key))
+        call = Call("POST", ACQUIRE, ("allowed",), body, self._id(exactly_once, idempotency_key), fails_fast=fail_fast)
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
     def reserve(
@@ -84,10 +93,11 @@ class Calls:
         details: bool = False,
         idempotency_key: str | None = None,
         timeout: float | None = None,
+        fail_fast: bool = False,
     ) -> Steps[Hold]:
         """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count."""
         options = present(priority=priority, details=details or None)
-        return self._reserve(_permit(rule, key, cost, plan), options, ttl, idempotency_key, timeout)
+        return self._reserve(_permit(rule, key, cost, plan), options, ttl, idempotency_key, timeout, fail_fast)
 
     def reserve_all(
         self,
@@ -98,10 +108,11 @@ class Calls:
         details: bool = False,
         idempotency_key: str | None = None,
         timeout: float | None = None,
+        fail_fast: bool = False,
     ) -> Steps[Hold]:
-        """Holds the tokens of up to 16 permits, or none. Commit one number for all, or a list in their order."""
+        """Holds the tokens of up to 16 permits, or none. Commit a list with a number for each, in their order."""
         options = present(priority=priority, details=details or None)
-        return self._reserve({"permits": _permits(permits)}, options, ttl, idempotency_key, timeout)
+        return self._reserve({"permits": _permits(permits)}, options, ttl, idempotency_key, timeout, fail_fast)
 
     def charge(
         self,
@@ -321,11 +332,17 @@ class Calls:
         return key_state_of(state, key) if "limits" in state else None
 
     def _reserve(
-        self, subject: dict[str, Any], options: dict[str, Any], ttl: float, given_id: str | None, timeout: float | None
+        self,
+        subject: dict[str, Any],
+        options: dict[str, Any],
+        ttl: float,
+        given_id: str | None,
+        timeout: float | None,
+        fail_fast: bool,
     ) -> Steps[Hold]:
         """The subject is one permit, or has a list of `permits`."""
         body = subject | options | {"ttlMs": milliseconds(checked_seconds("ttl", ttl))}
-        call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id))
+        call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
         return Hold(self._cluster, subject.get("permits", [subject]), (yield from self._cluster.ask(call, timeout)))
 
 

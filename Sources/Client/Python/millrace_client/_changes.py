@@ -1,9 +1,9 @@
 """The fields of a change of a key."""
 
-from datetime import date
+from datetime import date, timedelta
 from typing import Any, TypedDict
 
-from ._encoding import time_text
+from ._encoding import duration_text, time_text
 
 
 class KeyChange(TypedDict, total=False):
@@ -11,14 +11,14 @@ class KeyChange(TypedDict, total=False):
 
     plan: str | None
     """Without `until`, a plan also cancels the planned end."""
-    until: str | date | None
-    """When the plan ends: a duration such as "14d", a datetime, or "windowEnd" of the key's longest quota."""
+    until: str | date | float | timedelta | None
+    """When the plan ends: after "14d", seconds or a timedelta, at a datetime, or at the longest quota's "windowEnd"."""
     then: str | None
     """The plan that follows at `until`. By default the key has no stored plan then."""
     new_window: bool
     """Ends the key's open windows now, keeps their rows for the bill, and begins whole ones."""
-    block_for: str | None
-    """A duration, such as "1h"."""
+    block_for: str | float | timedelta | None
+    """A duration, such as "1h", seconds or a timedelta."""
     start_day: int | None
     time_zone: str | None
     quota: str | list[str] | None
@@ -36,5 +36,8 @@ def fields_of(change: KeyChange) -> dict[str, Any]:
     """The node refuses names that it does not know."""
     fields = {_JSON_NAMES.get(name, name): value for name, value in change.items()}
     if "until" in change:
-        fields["until"] = time_text("until", change["until"])
+        until = change["until"]
+        fields["until"] = time_text("until", until) if isinstance(until, date) else duration_text("until", until)
+    if "block_for" in change:
+        fields["blockFor"] = duration_text("block_for", change["block_for"])
     return fields

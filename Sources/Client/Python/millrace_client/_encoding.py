@@ -5,7 +5,7 @@ import operator
 import re
 import uuid
 from contextlib import suppress
-from datetime import date, datetime
+from datetime import date, datetime, timedelta
 from typing import Any
 from urllib.parse import quote
 
@@ -13,6 +13,8 @@ from ._errors import InvalidCall
 
 MAXIMUM_KEY_BYTES = 4096
 MAXIMUM_ID_BYTES = 255
+MAXIMUM_DURATION = 30 * 366 * 86400
+"""In seconds. A greater number is probably a Unix time."""
 
 
 def _is_text(value: object, maximum_bytes: int) -> bool:
@@ -32,6 +34,8 @@ def checked_key(key: str) -> str:
 
 def checked_count(name: str, count: Any, *, may_be_negative: bool = False) -> int:
     """A number of tokens. It may also be a whole float, or an integer of a library such as NumPy."""
+    if type(count) is int and count >= 0:
+        return count
     with suppress(TypeError):
         whole = int(count) if isinstance(count, float) and count.is_integer() else operator.index(count)
         if (whole >= 0 or may_be_negative) and not isinstance(count, bool):
@@ -46,6 +50,16 @@ def time_text(name: str, time: str | date | None) -> str | None:
     if not isinstance(time, date) or (isinstance(time, datetime) and time.utcoffset() is None):
         raise InvalidCall(f"'{name}' is {time!r}: use a str, a date, or a datetime with a time zone")
     return time.isoformat()
+
+
+def duration_text(name: str, duration: str | float | timedelta | None) -> str | None:
+    """The node checks a text."""
+    if duration is None or isinstance(duration, str):
+        return duration
+    seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
+    if isinstance(seconds, bool) or not (isinstance(seconds, int | float) and 0 < seconds <= MAXIMUM_DURATION):
+        raise InvalidCall(f"'{name}' is {duration!r}: use a str, or a timedelta or seconds above 0 and up to 30 years")
+    return f"{milliseconds(seconds)}ms"
 
 
 def call_id(given: str | None) -> str:

@@ -2,6 +2,7 @@
 
 import logging
 from datetime import datetime
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -9,6 +10,12 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("millrace_client")
 """Gets the failures that no exception can report."""
+
+
+@lru_cache(maxsize=256)
+def warn_once(message: str) -> None:
+    """For a likely mistake in the program, which every call would report again."""
+    log.warning("%s", message)
 
 
 class MillraceError(Exception):
@@ -27,6 +34,10 @@ class Unavailable(MillraceError):
     def __init__(self, message: str, idempotency_key: str | None = None) -> None:
         super().__init__(message)
         self.idempotency_key = idempotency_key
+
+
+class Overloaded(Unavailable):
+    """This process makes more calls than the cluster answers. The call got no place in time, and was not sent."""
 
 
 class InvalidCall(MillraceError):

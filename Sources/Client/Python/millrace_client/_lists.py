@@ -8,9 +8,10 @@ from datetime import datetime
 from typing import Any
 
 from ._answers import Notice, notice_of
-from ._cluster import Call, Cluster
+from ._cluster import Cluster
 from ._encoding import target
 from ._errors import NoticesMissed, UsageMissing, log
+from ._exchange import Call
 from ._steps import Steps, T
 
 NOTICE_WAIT = 20
@@ -28,13 +29,18 @@ def pages(
     rule, name = path[0], path[-1]
     cursor: str | None = None
     gaps: list[datetime] = []
+    has_warned = False
 
     def page() -> Steps[list[T]]:
-        nonlocal cursor
+        nonlocal cursor, has_warned
         call = Call("GET", target("rules", *path, **query, after=cursor), (name,), is_large=True)
         body = (yield from cluster.ask(call, timeout)).checked()
         if body.get("incomplete"):
             log.warning("the list of the rule %r lacks keys that release 0.2.0 or earlier has stored", rule)
+        if (restored := body.get("restored")) and not has_warned:
+            has_warned = True
+            message = "the cluster was restored from a backup: the usage of %r lacks the calls from %s to %s"
+            log.warning(message, rule, restored["backupAt"], restored["at"])
         if "missingUntil" in body:
             gaps.append(datetime.fromisoformat(body["missingUntil"]))
         cursor = body["next"]

@@ -1,8 +1,9 @@
 """Middleware that takes tokens for each HTTP request. It never passes a visitor's `Idempotency-Key` on."""
 
 import inspect
-import json
+import math
 from collections.abc import Awaitable, Callable, Iterable, MutableMapping
+from contextlib import closing
 from dataclasses import KW_ONLY, dataclass
 from http import HTTPStatus
 from typing import Any, TypeAlias
@@ -12,38 +13,19 @@ from ._answers import Decision
 from ._asyncio import AsyncClient
 from ._blocking import Client
 from ._calls import Priority
-from ._encoding import present
-from ._errors import InvalidCall, Unavailable, log
-from ._steps import T
+from ._encoding import checked_count
+from ._errors import InvalidCall, Overloaded, Unavailable, log, warn_once
+from ._hang_up import Listener, Message, Receive
+from ._responses import Headers, Rejection, problem, refusal, with_limit
+from ._steps import T, now
+from ._visitors import NO_ADDRESS, address_key, is_preflight, peer_of
 
 Scope: TypeAlias = MutableMapping[str, Any]
-Message: TypeAlias = MutableMapping[str, Any]
-Receive: TypeAlias = Callable[[], Awaitable[Message]]
 Send: TypeAlias = Callable[[Message], Awaitable[None]]
 FromScope: TypeAlias = Callable[[Scope], T | Awaitable[T]]
-Headers: TypeAlias = list[tuple[str, str]]
+Outcome: TypeAlias = Decision | InvalidCall | Unavailable
 
-_PROBLEM_TYPES = {
-    HTTPStatus.TOO_MANY_REQUESTS: "https://iana.org/assignments/http-problem-types#quota-exceeded",
-    HTTPStatus.SERVICE_UNAVAILABLE: "https://iana.org/assignments/http-problem-types#temporary-reduced-capacity",
-}
-
-
-@dataclass(frozen=True, slots=True)
-class Rejection:
-    """The response to a request that does not reach the application."""
-
-    status: HTTPStatus
-    headers: Headers
-    body: bytes
-
-
-def _problem(status: HTTPStatus, detail: str, headers: dict[str, str], **members: str) -> Rejection:
-    kind = _PROBLEM_TYPES.get(status, "about:blank")
-    document = {"type": kind, "title": status.phrase, "status": status.value, "detail": detail, **members}
-    body = json.dumps(document).encode()
-    headers = {**headers, "Content-Type": "application/problem+json", "Content-Length": str(len(body))}
-    return Rejection(status, list(headers.items()), body)
+WARNING_INTERVAL = 1.0
 
 
 def _found_key(key: object) -> str | None:
@@ -53,39 +35,53 @@ def _found_key(key: object) -> str | None:
     raise InvalidCall(f"the function 'key' must return a str or None, and not {type(key).__name__}", "invalid-key")
 
 
-def _rejection(outcome: Decision | InvalidCall | Unavailable, fail_open: bool) -> Rejection | None:
-    """None lets the request pass. Visitors never see the errors' own texts, which name nodes and rules."""
-    match outcome:
-        case Decision(allowed=True):
-            return None
-        case Decision():
-            limit = present(refusedBy=outcome.refused_by, per=outcome.per)
-            return _problem(HTTPStatus.TOO_MANY_REQUESTS, "the request is over the limit", outcome.headers, **limit)
-        case InvalidCall(code="invalid-key"):  # A visitor can cause this, so it must not open the limit.
-            return _problem(HTTPStatus.BAD_REQUEST, "the request's key is empty, too long or not valid text", {})
-        case InvalidCall():
-            raise outcome
-        case Unavailable():
-            log.warning("a request %s: %s", "passes without a verdict" if fail_open else "gets 503", outcome)
-            if fail_open:
-                return None
-            return _problem(HTTPStatus.SERVICE_UNAVAILABLE, "the limit cannot be checked now", {"Retry-After": "1"})
+class BaseMiddleware:
+    """What the middleware for WSGI and for ASGI share."""
+
+    rule: str
+    fail_open: bool
+    _warned_at = -math.inf
+
+    def _check(self, key: object, proxies: int) -> None:
+        if checked_count("proxies", proxies) and key is not None:
+            raise InvalidCall("'proxies' has no effect on your own 'key': call address_key(request, proxies) there")
+
+    def _rejection(self, outcome: Outcome) -> Rejection | None:
+        """None lets the request pass."""
+        match outcome:
+            case Decision():
+                return None if outcome.allowed else refusal(outcome, self.rule)
+            case InvalidCall(code="invalid-key"):  # A visitor can cause this, so it must not open the limit.
+                return problem(HTTPStatus.BAD_REQUEST, "the request's key is empty, too long or not valid text", {})
+            case InvalidCall():
+                raise outcome
+            case Unavailable():
+                passes = self.fail_open and not isinstance(outcome, Overloaded)  # Visitors can cause that, too.
+                if now() >= self._warned_at + WARNING_INTERVAL:
+                    self._warned_at = now()
+                    log.warning("a request %s: %s", "passes without a verdict" if passes else "gets 503", outcome)
+                if passes:
+                    return None
+                return problem(HTTPStatus.SERVICE_UNAVAILABLE, "the limit cannot be checked now", {"Retry-After": "1"})
 
 
 @dataclass(eq=False)
-class WSGIMiddleware:
+class WSGIMiddleware(BaseMiddleware):
     """Limits a WSGI application, such as Flask's or Django's.
 
-    `key` finds a request's key; with None, the request is not limited. `cost` and `plan` may be functions too. With
-    `fail_open`, requests pass while the cluster is unavailable; otherwise they get 503. `wait`, `priority` and
-    `timeout` are those of `acquire`. The application finds the decision in `environ["millrace.decision"]`.
+    By default it counts each visitor's address: see `address_key`, also for `proxies`. A function `key` may find
+    another key; if it returns None, the request is not limited. Nor is a browser's preflight. `cost` and `plan` may be
+    functions too. With `fail_open`, requests pass while the cluster is unavailable; otherwise they get 503. `wait`,
+    `priority` and `timeout` are those of `acquire`. The application finds the decision in
+    `environ["millrace.decision"]`.
     """
 
     app: WSGIApplication
     client: Client
     _: KW_ONLY
     rule: str
-    key: Callable[[WSGIEnvironment], str | None]
+    key: Callable[[WSGIEnvironment], str | None] | None = None
+    proxies: int = 0
     cost: int | Callable[[WSGIEnvironment], int] = 1
     plan: str | Callable[[WSGIEnvironment], str | None] | None = None
     wait: float | None = None
@@ -94,48 +90,66 @@ class WSGIMiddleware:
     timeout: float | None = None
 
     def __post_init__(self) -> None:
+        self._check(self.key, self.proxies)
         if isinstance(self.client, AsyncClient):  # Nobody would await its calls, so every request would pass.
             raise InvalidCall("WSGIMiddleware needs a Client, and not an AsyncClient")
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
-        if (key := _found_key(self.key(environ))) is None:
+        if (key := self._key_of(environ)) is None:
             return self.app(environ, start_response)
         cost = self.cost(environ) if callable(self.cost) else self.cost
         plan = self.plan(environ) if callable(self.plan) else self.plan
-        outcome: Decision | InvalidCall | Unavailable
+        outcome: Outcome
         try:
             outcome = self.client.acquire(
-                self.rule, key, cost, plan=plan, wait=self.wait, priority=self.priority, timeout=self.timeout
+                self.rule,
+                key,
+                cost,
+                plan=plan,
+                wait=self.wait,
+                priority=self.priority,
+                timeout=self.timeout,
+                fail_fast=True,
             )
         except (InvalidCall, Unavailable) as error:
             outcome = error
-        if rejection := _rejection(outcome, self.fail_open):
+        if rejection := self._rejection(outcome):
             start_response(f"{rejection.status.value} {rejection.status.phrase}", rejection.headers)
             return [rejection.body]
         if not isinstance(outcome, Decision):
             return self.app(environ, start_response)
         environ["millrace.decision"] = outcome
-        fields = outcome.headers.items()
 
         def start_with_fields(status: str, headers: Headers, exc_info: Any = None, /) -> Callable[[bytes], object]:
-            return start_response(status, [*headers, *fields], exc_info)
+            return start_response(status, with_limit(headers, outcome, status.startswith("429")), exc_info)
 
         return self.app(environ, start_with_fields)
 
+    def _key_of(self, environ: WSGIEnvironment) -> str | None:
+        if is_preflight(environ):
+            return None
+        if self.key is None:
+            return address_key(environ, self.proxies)
+        if (key := _found_key(self.key(environ))) == "" and not peer_of(environ):
+            warn_once(f"the function 'key' has returned an empty text; {NO_ADDRESS}")
+        return key
+
 
 @dataclass(eq=False)
-class ASGIMiddleware:
+class ASGIMiddleware(BaseMiddleware):
     """Limits the HTTP requests of an ASGI application, such as FastAPI's or Starlette's. WebSockets are not limited.
 
     The arguments are those of `WSGIMiddleware`. Its functions get the request's scope, and may be async. The
-    application finds the decision in `scope["millrace.decision"]`.
+    application finds the decision in `scope["millrace.decision"]`. With `wait`, a visitor who hangs up gives up
+    the turn.
     """
 
     app: Callable[[Scope, Receive, Send], Awaitable[None]]
     client: AsyncClient
     _: KW_ONLY
     rule: str
-    key: FromScope[str | None]
+    key: FromScope[str | None] | None = None
+    proxies: int = 0
     cost: int | FromScope[int] = 1
     plan: str | FromScope[str | None] | None = None
     wait: float | None = None
@@ -144,35 +158,69 @@ class ASGIMiddleware:
     timeout: float | None = None
 
     def __post_init__(self) -> None:
+        self._check(self.key, self.proxies)
         if isinstance(self.client, Client):
             raise InvalidCall("ASGIMiddleware needs an AsyncClient, and not a Client")
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        if scope["type"] != "http" or (key := _found_key(await _resolve(self.key, scope))) is None:
+        if scope["type"] != "http" or (key := await self._key_of(scope)) is None:
             return await self.app(scope, receive, send)
-        cost, plan = await _resolve(self.cost, scope), await _resolve(self.plan, scope)
-        outcome: Decision | InvalidCall | Unavailable
+        if not self.wait:  # The call finishes even if the visitor has left, so that what is counted is also served.
+            return await self._serve(await self._ask(key, scope), scope, receive, send)
+        with closing(Listener(receive)) as listener:
+            if (outcome := await listener.unless_gone(self._ask(key, scope))) is None:
+                # Nobody reads this, but middleware further out may insist on a response.
+                return await _reject(problem(HTTPStatus.TOO_MANY_REQUESTS, "the request gave up its turn", {}), send)
+            return await self._serve(outcome, scope, listener.receive, send)
+
+    async def _key_of(self, scope: Scope) -> str | None:
+        if is_preflight(scope):
+            return None
+        if self.key is None:
+            return address_key(scope, self.proxies)
         try:
-            outcome = await self.client.acquire(
-                self.rule, key, cost, plan=plan, wait=self.wait, priority=self.priority, timeout=self.timeout
+            return _found_key(await _resolve(self.key, scope))
+        except (TypeError, AttributeError) as error:
+            if not peer_of(scope):  # The function has probably tried to read it.
+                error.add_note(NO_ADDRESS)
+            raise
+
+    async def _ask(self, key: str, scope: Scope) -> Outcome:
+        cost, plan = await _resolve(self.cost, scope), await _resolve(self.plan, scope)
+        try:
+            return await self.client.acquire(
+                self.rule,
+                key,
+                cost,
+                plan=plan,
+                wait=self.wait,
+                priority=self.priority,
+                timeout=self.timeout,
+                fail_fast=True,
             )
         except (InvalidCall, Unavailable) as error:
-            outcome = error
-        if rejection := _rejection(outcome, self.fail_open):
-            headers = _encoded(rejection.headers)
-            await send({"type": "http.response.start", "status": rejection.status.value, "headers": headers})
-            return await send({"type": "http.response.body", "body": rejection.body})
+            return error
+
+    async def _serve(self, outcome: Outcome, scope: Scope, receive: Receive, send: Send) -> None:
+        if rejection := self._rejection(outcome):
+            return await _reject(rejection, send)
         if not isinstance(outcome, Decision):
             return await self.app(scope, receive, send)
         scope["millrace.decision"] = outcome
-        fields = _encoded(outcome.headers.items())
 
         async def send_with_fields(message: Message) -> None:
             if message["type"] == "http.response.start":
-                message = {**message, "headers": [*message.get("headers", ()), *fields]}
+                own = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in message.get("headers", ())]
+                message = {**message, "headers": _encoded(with_limit(own, outcome, message["status"] == 429))}
             await send(message)
 
         return await self.app(scope, receive, send_with_fields)
+
+
+async def _reject(rejection: Rejection, send: Send) -> None:
+    headers = _encoded(rejection.headers)
+    await send({"type": "http.response.start", "status": rejection.status.value, "headers": headers})
+    await send({"type": "http.response.body", "body": rejection.body})
 
 
 async def _resolve(setting: object, scope: Scope) -> Any:

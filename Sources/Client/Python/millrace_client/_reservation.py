@@ -4,9 +4,10 @@ from collections.abc import Sequence
 from typing import Any, Literal
 
 from ._answers import Decision, Settlement, decision_of, reason_for
-from ._cluster import Answer, Call, Cluster
-from ._encoding import checked_count, target
-from ._errors import InvalidCall, MillraceError, Refused, log
+from ._cluster import Cluster
+from ._encoding import call_id, checked_count, target
+from ._errors import InvalidCall, MillraceError, Refused, log, warn_once
+from ._exchange import Answer, Call, Lane
 from ._steps import Steps
 
 
@@ -34,7 +35,8 @@ class Hold:
     def commit(self, actual: int | Sequence[int]) -> Steps[Settlement | list[Settlement]]:
         """Counts `actual` tokens. Unused tokens go back, and tokens above the reservation are charged.
 
-        For several permits, `actual` is one number for all, or a list in their order. A list gets a list of results.
+        For several permits, `actual` is a list in their order, which gets a list of results. One number counts for
+        each of the permits.
 
         After `Unavailable`, it is safe to commit again with the same `actual`. Raises `InvalidCall` if the reservation
         has expired: all its tokens count then. Raises `Refused` if a key cannot owe the tokens above the reservation:
@@ -43,6 +45,12 @@ class Hold:
         self.require()
         if isinstance(actual, Sequence) and not isinstance(actual, str | bytes):
             return (yield from self._commit(actual))
+        if actual and len({permit["cost"] for permit in self._permits}) > 1:
+            rules = " and ".join(repr(permit["rule"]) for permit in self._permits)
+            warn_once(
+                f"commit got one number for permits with different costs, and counts it under each of {rules}: "
+                "pass a list with a number for each permit"
+            )
         each = yield from self._commit(len(self._permits) * [actual])
         return Settlement(
             committed=max(one.committed for one in each),
@@ -98,12 +106,16 @@ class Hold:
     def _charge(self, costs: list[int]) -> Steps[Decision]:
         permits = [{**permit, "cost": cost} for permit, cost in zip(self._permits, costs, strict=True)]
         body = {"permits": permits} if len(permits) > 1 else permits[0]
-        call = Call("POST", target("charge"), ("charged", "allowed"), body, f"rest-{self.id}")
+        call = Call("POST", target("charge"), ("charged", "allowed"), body, self._id_of("rest"), lane=Lane.FIRST)
         return decision_of((yield from self._cluster.ask(call)))
 
     def _settle(self, step: str, body: dict[str, Any] | None) -> Steps[dict[str, Any]]:
-        call = Call("POST", target("reserve", str(self.id), step), ("returned",), body, f"{step}-{self.id}")
+        path = target("reserve", str(self.id), step)
+        call = Call("POST", path, ("returned",), body, self._id_of(step), lane=Lane.FIRST)
         return (yield from self._cluster.ask(call, only=self._node)).checked()
+
+    def _id_of(self, step: str) -> str:
+        return call_id(f"{step}-{self.id}")
 
 
 def _listed(counts: list[int]) -> str:

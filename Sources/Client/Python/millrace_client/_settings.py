@@ -5,9 +5,11 @@ import ssl
 from collections.abc import Sequence
 
 from ._calls import Calls
-from ._cluster import Cluster, Node
+from ._cluster import DEFAULT_TIMEOUT, Cluster
 from ._encoding import checked_seconds
 from ._errors import InvalidCall
+from ._exchange import Node
+from ._http import Endpoint
 
 
 class BaseClient:
@@ -20,8 +22,9 @@ class BaseClient:
         token: str | None = None,
         ca: str | os.PathLike[str] | ssl.SSLContext | None = None,
         exactly_once: bool = False,
-        timeout: float = 10,
+        timeout: float = DEFAULT_TIMEOUT,
         attempt_timeout: float = 2,
+        max_in_flight: int = 64,
     ) -> None:
         """Makes a client, and connects to no node yet.
 
@@ -33,25 +36,30 @@ class BaseClient:
             timeout: For how many seconds a call is repeated, beyond its `wait`.
             attempt_timeout: For how many seconds a node may be silent, beyond the call's `wait`. An attempt never
                 gets more than a third of the call's timeout. Lists and `set_keys` always get that third.
+            max_in_flight: How many calls one process or event loop sends at a time. Calls with a `wait` do not count.
+                A further call waits for a place for up to its timeout, which then begins anew. If no timeout is set,
+                it waits for up to two minutes while the calls before it get verdicts.
         """
         addresses = nodes.split(",") if isinstance(nodes, str) else nodes
-        members = [Node(address.strip(), "http" if ca is None else "https") for address in addresses]
+        members = [Endpoint(address.strip(), "http" if ca is None else "https") for address in addresses]
         if not members:
             raise InvalidCall("name at least one node")
-        if ca is not None and any(node.scheme == "http" for node in members):
+        if ca is not None and not all(node.has_tls for node in members):
             raise InvalidCall("with 'ca', no node's address may begin with http://")
         if token is not None:
             token = token.strip()  # It may come from a file.
             if not (token and token.isprintable()):
                 raise InvalidCall("the token is empty, or has a character that is not printable")
         times = checked_seconds("timeout", timeout), checked_seconds("attempt_timeout", attempt_timeout)
-        self._calls = Calls(Cluster(members, token, *times), exactly_once)
+        if not isinstance(max_in_flight, int) or isinstance(max_in_flight, bool) or max_in_flight < 1:
+            raise InvalidCall(f"'max_in_flight' is {max_in_flight!r}: use an int of 1 or more")
+        self._calls = Calls(Cluster([Node(member) for member in members], token, *times, max_in_flight), exactly_once)
         if isinstance(ca, ssl.SSLContext):
-            self._open(ca)
+            self._open(ca, max_in_flight)
         else:
-            has_tls = any(node.scheme == "https" for node in members)
-            self._open(ssl.create_default_context(cafile=ca) if has_tls else None)
+            has_tls = any(node.has_tls for node in members)
+            self._open(ssl.create_default_context(cafile=ca) if has_tls else None, max_in_flight)
 
-    def _open(self, tls: ssl.SSLContext | None) -> None:
+    def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
         """Makes the driver."""
         raise NotImplementedError

@@ -4,9 +4,10 @@ import math
 from contextlib import suppress
 
 from ._answers import Decision, decision_of, reason_for
-from ._cluster import Answer, Call, Cluster
+from ._cluster import Cluster
 from ._encoding import target
 from ._errors import MillraceError, Refused, SlotLost
+from ._exchange import Answer, Call, Lane
 from ._steps import Sleep, Steps, now
 
 
@@ -31,7 +32,7 @@ class Lease:
 
     def keep(self) -> Steps[None]:
         """Renews the lease whenever a third of it has passed. Returns when the lease is lost."""
-        call = Call("PUT", target("slots", self.body["id"]), ("leaseMs",))
+        call = Call("PUT", target("slots", self.body["id"]), ("leaseMs",), lane=Lane.RENEWAL)
         with suppress(MillraceError):
             while True:
                 yield Sleep(max(0, self.seconds_left / 3))
@@ -48,7 +49,7 @@ class Lease:
         """Gives the slot back, and returns whether it was still held. If no node answers, the lease just ends."""
         left, self._ends = self.seconds_left, -math.inf
         if left > 0:
-            call = Call("DELETE", target("slots", self.body["id"]), ("givenBack",))
+            call = Call("DELETE", target("slots", self.body["id"]), ("givenBack",), lane=Lane.FIRST)
             with suppress(MillraceError):
                 yield from self._cluster.ask(call, min(left, self._cluster.timeout))
         return left > 0

@@ -1,28 +1,44 @@
 """What the logic asks of a driver.
 
-Each call is written once, as a generator that yields these steps and does no I/O. `_blocking` performs the steps with
-threads, and `_asyncio` with tasks.
+Each call is written once, as a generator that yields these steps and does no I/O. `_blocking_driver` performs the steps
+with threads, and `_asyncio_driver` with tasks.
 """
 
 import time
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 
-import httpcore2
+from ._http import Endpoint
 
 T = TypeVar("T")
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Send:
-    """Sends one request. The driver answers with the response, or with one of `NETWORK_ERRORS`."""
+    """Sends one request. The driver answers with the `Response`, or with an `OSError`."""
 
-    method: str
-    url: httpcore2.URL
-    headers: list[tuple[bytes, bytes]] = field(repr=False)  # One of them has the token.
-    body: bytes | None
+    endpoint: Endpoint
+    request: bytes = field(repr=False)  # It has the token.
     timeout: float
+    slices: int
+    """The timeout passes in this many slices, and the driver looks for the response in each.
+
+    So a caller that is busy loses one slice, however long it is busy, and does not mistake that for a silent node.
+    """
+
+
+@dataclass(slots=True)
+class TakePlace:
+    """Waits for a place among the calls in flight. The driver answers with a `GiveBack`, or with None if none came."""
+
+    timeout: float
+    goes_first: bool
+    waits_on: Callable[[], bool]
+    """Asked whenever the timeout has passed. If it is true, the call keeps its position for that long again."""
+
+
+GiveBack: TypeAlias = Callable[[], None]
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,18 +48,12 @@ class Sleep:
 
 @dataclass(frozen=True, slots=True)
 class Spawn:
-    """Performs other steps in the background."""
+    """Performs other steps in the background, until they end or the client is closed."""
 
     steps: "Steps[None]"
 
 
-Steps: TypeAlias = Generator[Send | Sleep | Spawn, Any, T]
-
-NETWORK_ERRORS = (httpcore2.NetworkError, httpcore2.TimeoutException, httpcore2.RemoteProtocolError, OSError)
-
-# A node closes a connection that was idle for 75 seconds. There is one connection for each call in flight, so that
-# calls that wait for their turn never hold up the renewal of a slot.
-POOL_SETTINGS: dict[str, Any] = {"max_connections": None, "max_keepalive_connections": 100, "keepalive_expiry": 60}
+Steps: TypeAlias = Generator[Send | TakePlace | Sleep | Spawn, Any, T]
 
 _BOOT_CLOCK: int | None = getattr(time, "CLOCK_BOOTTIME", None)
 

@@ -1,0 +1,154 @@
+"""Performs steps in the running event loop."""
+
+import asyncio
+import ssl
+import weakref
+from collections.abc import Coroutine
+from contextlib import suppress
+from typing import Any, cast
+
+from ._asyncio_pool import Pool
+from ._errors import InvalidCall
+from ._http import MAXIMUM_IDLE_SECONDS
+from ._places import Places
+from ._reservation import Hold
+from ._steps import GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+
+
+class LoopState:
+    """What belongs to one event loop. A connection works only in the loop that has opened it.
+
+    The loop owns this, through a timer, and the driver has only a weak reference. Otherwise the driver would keep every
+    loop alive that a program has dropped without closing it, with all its files.
+    """
+
+    def __init__(self, driver: "Driver", loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
+        self.pool = Pool(driver.tls, loop)
+        self.places = Places(driver.max_in_flight)
+        self.chores: set[asyncio.Task[Any]] = set()
+        """The tasks that must finish."""
+        self.probes: set[asyncio.Task[Any]] = set()
+        self._stay()
+
+    def close(self) -> None:
+        self._timer.cancel()
+        self.pool.close()
+
+    def _stay(self) -> None:
+        self._timer = self.loop.call_later(MAXIMUM_IDLE_SECONDS, self._stay)
+
+
+class Driver:
+    def __init__(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+        self.tls = tls
+        self.max_in_flight = max_in_flight
+        # A state keeps its loop alive, so no other loop can have that id meanwhile.
+        self._states: weakref.WeakValueDictionary[int, LoopState] = weakref.WeakValueDictionary()
+        weakref.finalize(self, _abandon, self._states).atexit = False
+
+    async def run(self, steps: Steps[T]) -> T:
+        result: object = None
+        try:
+            while True:
+                match step := steps.send(result):
+                    case Send():
+                        result = await self._state().pool.send(step)
+                    case TakePlace():
+                        result = await _take_place(self._state(), step)
+                    case Sleep(seconds):
+                        await asyncio.sleep(seconds)
+                    case Spawn(background):
+                        _start(self.run(background), self._state().probes)
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            steps.close()
+
+    async def finish(self, steps: Steps[T]) -> T:
+        """Goes on with the steps even if the caller is cancelled. Then asyncio logs their error, if they have one."""
+        return await _outcome(_start(self.run(steps), self._state().chores))
+
+    async def reserve(self, steps: Steps[Hold]) -> Hold:
+        """If the caller is cancelled, the reservation may still be made. It is then cancelled, or it would count."""
+        chores = self._state().chores
+        task = _start(self.run(steps), chores)
+
+        async def undo() -> None:
+            with suppress(InvalidCall):
+                await self.run((await task).leave(has_failed=True))
+
+        try:
+            return await _outcome(task)
+        except asyncio.CancelledError:
+            _start(undo(), chores)
+            raise
+
+    async def close(self) -> None:
+        state = self._state()
+        while state.chores:
+            await asyncio.wait(state.chores)
+        for probe in state.probes:
+            probe.cancel()
+        await asyncio.gather(*state.probes, return_exceptions=True)
+        self._states.pop(id(state.loop), None)
+        state.close()
+        await asyncio.sleep(0)  # The loop closes the sockets in its next round.
+
+    def _state(self) -> LoopState:
+        loop = asyncio.get_running_loop()
+        if (state := self._states.get(id(loop))) is None:
+            state = self._states[id(loop)] = LoopState(self, loop)
+        return state
+
+
+def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:
+    """Closes the connections of a client that the program has dropped."""
+    for state in list(states.values()):
+        with suppress(RuntimeError):  # The loop is closed.
+            state.loop.call_soon_threadsafe(state.close)
+
+
+async def _take_place(state: LoopState, step: TakePlace) -> GiveBack | None:
+    places = state.places
+    if places.take():
+        return places.give_back
+    turn: asyncio.Future[None] = state.loop.create_future()
+
+    def wake() -> None:
+        if not turn.done() and not state.loop.is_closed():
+            turn.set_result(None)
+
+    timer: asyncio.TimerHandle
+
+    def time_out() -> None:
+        nonlocal timer
+        if step.waits_on():
+            timer = state.loop.call_later(step.timeout, time_out)
+        else:
+            wake()
+
+    timer = state.loop.call_later(step.timeout, time_out)
+    places.join(wake, step.goes_first)
+    try:
+        await turn
+    except BaseException:
+        if places.leave(wake):
+            places.give_back()
+        raise
+    finally:
+        timer.cancel()
+    return places.give_back if places.leave(wake) else None
+
+
+def _start(work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[Any]]) -> asyncio.Task[T]:
+    task = asyncio.create_task(work)
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+    return task
+
+
+async def _outcome(task: asyncio.Task[T]) -> T:
+    """Unlike `await task`, this does not pass a cancellation on to the task."""
+    await asyncio.wait([task])
+    return task.result()

@@ -1,0 +1,180 @@
+"""The connections of one event loop.
+
+Nothing here uses `asyncio.timeout` in the caller's task. Before Python 3.11.3, that raises `CancelledError` in place of
+`TimeoutError` if the task was cancelled earlier.
+"""
+
+import asyncio
+import socket
+import ssl
+from collections import defaultdict
+from contextlib import suppress
+from typing import TypeAlias, cast
+
+from ._http import MAXIMUM_IDLE_CONNECTIONS, MAXIMUM_IDLE_SECONDS, Endpoint, Response, ResponseReader
+from ._lookups import Address, Lookups
+from ._steps import Send, now
+
+Outcome: TypeAlias = "asyncio.Future[Response | OSError]"
+
+
+def _settle(outcome: "Outcome | None", result: Response | OSError) -> None:
+    if outcome is not None and not outcome.done():
+        outcome.set_result(result)
+
+
+class Connection(asyncio.Protocol):
+    def __init__(self, endpoint: Endpoint, idle: "dict[Connection, float]") -> None:
+        self.reader = ResponseReader(endpoint)
+        self._idle = idle
+        self._outcome: Outcome | None = None
+
+    @property
+    def is_reusable(self) -> bool:
+        return self.reader.is_reusable and not (self._transport.is_closing() or self._transport.get_write_buffer_size())
+
+    def send(self, request: bytes, outcome: Outcome) -> None:
+        self._outcome = outcome
+        if self._transport.is_closing():
+            _settle(outcome, self.reader.broken())
+        else:
+            self._transport.write(request)
+
+    def close(self) -> None:
+        self._idle.pop(self, None)
+        self._transport.abort()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+
+    def data_received(self, data: bytes) -> None:
+        if self._outcome is None or self._outcome.done():  # Nobody has asked for this.
+            return self.close()
+        try:
+            if response := self.reader.feed(data):
+                self._outcome.set_result(response)
+        except OSError as error:
+            self._outcome.set_result(error)
+        return None
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._idle.pop(self, None)
+        try:
+            _settle(self._outcome, self.reader.broken() if error else self.reader.end())
+        except OSError as failure:
+            _settle(self._outcome, failure)
+
+
+class Attempt:
+    """One request, and its clock."""
+
+    def __init__(self, step: Send, loop: asyncio.AbstractEventLoop) -> None:
+        self.outcome: Outcome = loop.create_future()
+        self.connection: Connection | None = None
+        self.opening: asyncio.Task[None] | None = None
+        self._slice = step.timeout / step.slices
+        self._timer = loop.call_later(self._slice, self._tick, step.slices - 1)
+
+    def end(self) -> None:
+        self._timer.cancel()
+        if self.opening:
+            self.opening.cancel()
+
+    def _tick(self, slices_left: int) -> None:
+        if slices_left:
+            self._timer = self.outcome.get_loop().call_later(self._slice, self._tick, slices_left - 1)
+        else:
+            _settle(self.outcome, TimeoutError())
+
+
+class Pool:
+    """Each request in flight has a connection to itself."""
+
+    def __init__(self, tls: ssl.SSLContext | None, loop: asyncio.AbstractEventLoop) -> None:
+        self._tls = tls
+        self._loop = loop
+        self._idle: defaultdict[Endpoint, dict[Connection, float]] = defaultdict(dict)
+        """Each connection, with the time since which it is idle."""
+        self._lookups = Lookups()
+        self._is_closed = False
+
+    async def send(self, step: Send) -> Response | OSError:
+        idle, attempt, is_kept = self._idle[step.endpoint], Attempt(step, self._loop), False
+        try:
+            if connection := _take(idle):
+                attempt.connection = connection
+                connection.send(step.request, attempt.outcome)
+            else:
+                attempt.opening = self._loop.create_task(self._open(step, attempt))
+            result = await attempt.outcome
+            if isinstance(result, OSError) or result.status >= 500:
+                _close_all(idle)  # They have probably failed too.
+            else:
+                is_kept = len(idle) < MAXIMUM_IDLE_CONNECTIONS and not self._is_closed
+            return result
+        finally:
+            attempt.end()
+            if attempt.connection and is_kept and attempt.connection.is_reusable:
+                idle[attempt.connection] = now()
+            elif attempt.connection and not self._loop.is_closed():
+                attempt.connection.close()
+
+    def close(self) -> None:
+        self._is_closed = True
+        for idle in self._idle.values():
+            _close_all(idle)
+
+    async def _open(self, step: Send, attempt: Attempt) -> None:
+        endpoint = step.endpoint
+        tls = self._tls if endpoint.has_tls else None
+        try:
+            _, connection = await self._loop.create_connection(
+                lambda: Connection(endpoint, self._idle[endpoint]),
+                sock=await self._connect(step),
+                ssl=tls,
+                server_hostname=endpoint.host if tls else None,
+            )
+        except OSError as error:
+            _settle(attempt.outcome, error)
+        except Exception as error:
+            if not attempt.outcome.done():
+                attempt.outcome.set_exception(error)
+        else:
+            if attempt.outcome.done():
+                connection.close()
+            else:
+                attempt.connection = connection
+                connection.send(step.request, attempt.outcome)
+
+    async def _connect(self, step: Send) -> socket.socket:
+        lookup = self._lookups.addresses(step.endpoint)
+        *others, last = lookup.result() if lookup.done() else await asyncio.wrap_future(lookup)
+        for address in others:
+            with suppress(OSError):
+                async with asyncio.timeout(step.timeout / (len(others) + 1)):
+                    return await self._dial(address)
+        return await self._dial(last)
+
+    async def _dial(self, address: Address) -> socket.socket:
+        stream = socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP)
+        try:
+            stream.setblocking(False)
+            await self._loop.sock_connect(stream, address[1])
+        except BaseException:
+            stream.close()
+            raise
+        return stream
+
+
+def _take(idle: dict[Connection, float]) -> Connection | None:
+    while idle:
+        connection, since = idle.popitem()
+        if connection.is_reusable and now() - since <= MAXIMUM_IDLE_SECONDS:
+            return connection
+        connection.close()
+    return None
+
+
+def _close_all(idle: dict[Connection, float]) -> None:
+    for connection in list(idle):
+        connection.close()

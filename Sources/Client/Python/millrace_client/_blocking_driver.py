@@ -1,0 +1,86 @@
+"""Performs steps in the calling thread."""
+
+import os
+import ssl
+import threading
+import time
+from concurrent.futures import CancelledError
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import cast
+
+from ._blocking_pool import Pool
+from ._places import Places
+from ._steps import GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+
+
+@dataclass(slots=True)
+class ProcessState:
+    """What belongs to one process. After a fork, two processes would read each other's answers from a shared pool."""
+
+    pool: Pool
+    places: Places
+    closed: threading.Event = field(default_factory=threading.Event)
+
+
+class Driver:
+    def __init__(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+        self._tls = tls
+        self._max_in_flight = max_in_flight
+        self._processes: dict[int, ProcessState] = {}
+
+    def run(self, steps: Steps[T], stop: threading.Event | None = None) -> T:
+        """Once `stop` is set, the next pause raises `CancelledError`."""
+        result: object = None
+        try:
+            while True:
+                match step := steps.send(result):
+                    case Send():
+                        result = self._state().pool.send(step)
+                    case TakePlace():
+                        result = _take_place(self._state().places, step)
+                    case Sleep(seconds) if stop is not None:
+                        if stop.wait(seconds):
+                            raise CancelledError
+                    case Sleep(seconds):
+                        time.sleep(seconds)
+                    case Spawn(background):
+                        self.spawn(background, self._state().closed)
+        except StopIteration as end:
+            return cast(T, end.value)
+        finally:
+            steps.close()
+
+    def spawn(self, steps: Steps[None], stop: threading.Event) -> None:
+        def work() -> None:
+            with suppress(CancelledError):
+                if not stop.is_set():
+                    self.run(steps, stop)
+
+        threading.Thread(target=work, name="millrace-client", daemon=True).start()
+
+    def close(self) -> None:
+        if (state := self._processes.pop(os.getpid(), None)) is not None:
+            state.closed.set()
+            state.pool.close()
+
+    def _state(self) -> ProcessState:
+        process = os.getpid()
+        if (state := self._processes.get(process)) is None:
+            state = self._processes.setdefault(process, ProcessState(Pool(self._tls), Places(self._max_in_flight)))
+        return state
+
+
+def _take_place(places: Places, step: TakePlace) -> GiveBack | None:
+    if places.take():
+        return places.give_back
+    turn = threading.Event()
+    places.join(turn.set, step.goes_first)
+    try:
+        while not turn.wait(step.timeout) and step.waits_on():
+            pass
+    except BaseException:
+        if places.leave(turn.set):
+            places.give_back()
+        raise
+    return places.give_back if places.leave(turn.set) else None

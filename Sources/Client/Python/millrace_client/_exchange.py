@@ -1,0 +1,120 @@
+"""A call and its answer, as the logic sees them."""
+
+import json
+from dataclasses import dataclass, field
+from enum import Enum, IntEnum
+from typing import Any
+
+from ._encoding import milliseconds, present, target
+from ._errors import InvalidCall
+from ._http import Endpoint
+
+PROBLEM_PREFIX = "urn:millrace:problem:"
+
+_to_json = json.JSONEncoder(separators=(",", ":")).encode
+
+
+class Health(IntEnum):
+    GOOD = 0
+    UNDECIDED = 1
+    """The node answers, but gave no verdict."""
+    SILENT = 2
+
+
+class Node:
+    """A node's address, and what its last request has shown.
+
+    Threads share this without a lock. The worst that a race can cause is one needless probe or attempt.
+    """
+
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.endpoint = endpoint
+        self.health = Health.GOOD
+        self.probe_at = 0.0
+        self.attempts: set[object] = set()
+        """Those under way. Unlike a number, a set needs no lock."""
+
+
+class Lane(Enum):
+    """How a call gets its place among the calls in flight. A call that may wait for its turn needs none."""
+
+    ORDINARY = 0
+    FIRST = 1
+    """It ends a reservation or a slot. Behind a flood of new calls, that would expire."""
+    RENEWAL = 2
+    """It needs no place. Its timeout is the end of a lease, which does not wait for a busy caller."""
+
+
+@dataclass(slots=True)
+class Call:
+    method: str
+    target: str
+    expects: tuple[str, ...]
+    """A success has one of these fields. That tells it from the answer of some other server."""
+    body: dict[str, Any] | None = None
+    idempotency_key: str | None = None
+    wait: float | None = None
+    """How long the call may wait for its turn or for notices, in all its attempts together."""
+    is_large: bool = False
+    """A healthy node may need longer for it than `attempt_timeout`."""
+    lane: Lane = Lane.ORDINARY
+    fails_fast: bool = False
+    """It is not sent while the cluster is known to be unavailable. Its body has one permit, or a list of them."""
+
+    def request(self, node: Node, fields: str, wait: float) -> bytes:
+        """An attempt that may still wait for this long. `fields` are the header lines that all calls have."""
+        target, body = self.target, self.body
+        if self.wait is not None and body is not None:
+            body = {**body, "waitMs": milliseconds(wait)}
+        elif self.wait is not None:
+            target += f"{'&' if '?' in target else '?'}waitMs={milliseconds(wait)}"
+        if self.idempotency_key is not None:
+            fields += f"Idempotency-Key: {self.idempotency_key}\r\n"
+        if body is None:
+            return node.endpoint.request(self.method, target, fields, b"")
+        fields += "Content-Type: application/json\r\n"
+        return node.endpoint.request(self.method, target, fields, _to_json(body).encode())
+
+    def look(self) -> "Call":
+        """A call that counts nothing, for the first permit of this call."""
+        body = self.body or {}
+        permit = (body.get("permits") or [body])[0]
+        subject = present(rule=permit.get("rule"), key=permit.get("key"), plan=permit.get("plan"))
+        return Call("POST", target("acquire"), ("allowed",), subject | {"cost": 0})
+
+
+@dataclass(slots=True)
+class Answer:
+    """A node's verdict: a success, a refusal, or a problem with the call."""
+
+    status: int
+    headers: dict[str, str]
+    """The names are in lower case."""
+    body: dict[str, Any]
+    node: Node
+    sent_at: float
+    problem: str | None = field(init=False, default=None)
+
+    def __post_init__(self) -> None:
+        if isinstance(kind := self.body.get("type"), str) and kind.startswith(PROBLEM_PREFIX):
+            self.problem = kind.removeprefix(PROBLEM_PREFIX)
+
+    def checked(self) -> dict[str, Any]:
+        """The body, unless it describes a problem."""
+        if self.problem is not None:
+            message = f"{self.body.get('detail')}; {self.body.get('remedy')}"
+            raise InvalidCall(message, self.problem, self.status, self.body.get("reason"))
+        return self.body
+
+    def is_verdict_on(self, call: Call) -> bool:
+        if self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects):
+            return True
+        return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
+
+
+def json_object(content: bytes) -> dict[str, Any]:
+    try:
+        body = json.loads(content.decode())
+    except (ValueError, RecursionError):
+        return {}
+    return body if isinstance(body, dict) else {}

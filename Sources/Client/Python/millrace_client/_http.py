@@ -1,0 +1,120 @@
+"""Requests and responses as bytes. `httptools` parses the responses."""
+
+import ssl
+from dataclasses import dataclass
+from urllib.parse import urlsplit
+
+from httptools import HttpParserError, HttpParserUpgrade, HttpResponseParser
+
+from ._errors import InvalidCall
+
+MAXIMUM_RESPONSE_BYTES = 256 << 20
+MAXIMUM_IDLE_CONNECTIONS = 100
+"""For each node."""
+MAXIMUM_IDLE_SECONDS = 60
+"""A node closes a connection that was idle for 75 seconds."""
+
+
+class Endpoint:
+    """Where a node listens."""
+
+    def __init__(self, address: str, default_scheme: str) -> None:
+        try:
+            url = urlsplit(address if "://" in address else f"{default_scheme}://{address}")
+            host, port = (url.hostname or "").encode("idna").decode(), url.port
+            has_more = "@" in url.netloc or url.path.strip("/") or url.query or url.fragment or " " in address
+            is_valid = host and url.scheme in ("http", "https") and address.isprintable() and not has_more
+        except ValueError:
+            is_valid = False
+        if not is_valid:  # The message omits the address, which may contain a password.
+            raise InvalidCall("a node's address must be HOST:PORT, http://HOST:PORT or https://HOST:PORT")
+        self.name = url.netloc
+        self.has_tls = url.scheme == "https"
+        self.host = host
+        self.port = (443 if self.has_tls else 80) if port is None else port
+        self._authority = (f"[{host}]" if ":" in host else host) + ("" if port is None else f":{port}")
+
+    def request(self, method: str, target: str, fields: str, body: bytes) -> bytes:
+        """`fields` are whole lines. The caller has checked that no value in them contains a line break."""
+        length = "" if method == "GET" else f"Content-Length: {len(body)}\r\n"
+        return f"{method} {target} HTTP/1.1\r\nHost: {self._authority}\r\n{fields}{length}\r\n".encode() + body
+
+
+@dataclass(slots=True)
+class Response:
+    status: int
+    headers: dict[str, str]
+    """The names are in lower case."""
+    content: bytes
+
+
+class ResponseReader:
+    """Collects the responses on one connection. Its methods raise `OSError` if there will be no response."""
+
+    def __init__(self, endpoint: Endpoint) -> None:
+        self.is_reusable = False
+        """Whether the connection can take another request."""
+        self._endpoint = endpoint
+        self._parser = HttpResponseParser(self)
+        self._is_new = True
+        self._size = 0
+        self._response: Response | None = None
+        self.on_message_begin()
+
+    def feed(self, data: bytes) -> Response | None:
+        """Returns the response once it is complete."""
+        self._is_new = False
+        self._size += len(data)
+        if self._size > MAXIMUM_RESPONSE_BYTES:
+            raise OSError("the answer is too large")
+        try:
+            self._parser.feed_data(data)
+        except (HttpParserError, HttpParserUpgrade):
+            self.is_reusable = False
+            if self._response is None:
+                raise OSError("the answer is not HTTP: is this the node's port for HTTP?") from None
+        response, self._response = self._response, None
+        return response
+
+    def end(self) -> Response:
+        """The other side has closed the connection. That completes a response which names no length."""
+        if self._status >= 200 and not self._headers.keys() & {"content-length", "transfer-encoding"}:
+            return Response(self._status, self._headers, b"".join(self._parts))
+        raise self.broken()
+
+    def broken(self) -> OSError:
+        reason = "the connection ended before the answer"
+        if self._is_new and not self._endpoint.has_tls:
+            reason += f": if the node speaks TLS, pass 'ca' or write https://{self._endpoint.name}"
+        return OSError(reason)
+
+    # The parser calls the following methods.
+
+    def on_message_begin(self) -> None:
+        self.is_reusable = False
+        self._status = 0
+        self._headers: dict[str, str] = {}
+        self._parts: list[bytes] = []
+
+    def on_header(self, name: bytes, value: bytes) -> None:
+        self._headers[name.decode("latin-1").lower()] = value.decode("latin-1")
+
+    def on_headers_complete(self) -> None:
+        self._status = self._parser.get_status_code()
+
+    def on_body(self, part: bytes) -> None:
+        self._parts.append(part)
+
+    def on_message_complete(self) -> None:
+        if self._status >= 200 and self._response is None:
+            self._response = Response(self._status, self._headers, b"".join(self._parts))
+            # Behind one address, a new connection may reach a node that can decide.
+            self.is_reusable = self._status < 500 and self._parser.should_keep_alive()
+        self._status, self._size, self._parts = 0, 0, []
+
+
+def reason_of(error: OSError) -> str:
+    """Why a node gave no response."""
+    if isinstance(error, ssl.SSLError) and getattr(error, "reason", None) == "WRONG_VERSION_NUMBER":
+        return "the port does not speak TLS"
+    return str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)

@@ -1,0 +1,96 @@
+"""An application's tests start clusters of their own."""
+
+import asyncio
+import socket
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, date, datetime, timedelta
+from unittest.mock import AsyncMock, create_autospec
+
+import pytest
+
+from millrace_client import AsyncClient, InvalidCall, MillraceError
+from millrace_client.testing import cluster
+from real_nodes import BINARY
+
+RULES = {"rules": [{"name": "api", "quota": "100/month"}]}
+
+
+@pytest.fixture(autouse=True)
+def leftovers(monkeypatch, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("temporary")
+    monkeypatch.setenv("MILLRACE_BINARY", BINARY)
+    monkeypatch.setenv("MILLRACE_OF_THE_APPLICATION", "is not for the program")
+    monkeypatch.setattr(tempfile, "tempdir", str(folder))
+    yield
+    assert list(folder.iterdir()) == []
+
+
+@pytest.mark.system
+def test_twenty_tests_at_once_each_see_their_own_month_end():
+    def one_test(cost):
+        with cluster(RULES, date="2027-01-31") as nodes:
+            limiter = nodes.client(exactly_once=True, timeout=90, attempt_timeout=30)
+            left = [limiter.acquire("api", "ann", cost).remaining]
+            nodes.skip("2d")
+            left.append(limiter.acquire("api", "ann", 1).remaining)
+            return left, [(row.start.month, row.used) for row in limiter.key_usage("api", "ann")]
+
+    with ThreadPoolExecutor(20) as threads:
+        results = list(threads.map(one_test, range(1, 21)))
+    assert results == [([100 - cost, 99], [(1, cost), (2, 1)]) for cost in range(1, 21)]
+
+
+@pytest.mark.system
+def test_three_nodes_take_a_file_and_move_their_clock_only_forward(tmp_path):
+    async def acquire(nodes):
+        async with nodes.async_client(timeout=90) as limiter:
+            return await limiter.acquire("api", "ann")
+
+    (tmp_path / "rules.yaml").write_text("rules: [{name: api, quota: 7/day}]")
+    with cluster(rules=tmp_path / "rules.yaml", date=date(2030, 5, 1), nodes=3) as nodes:
+        assert (len(nodes.addresses), asyncio.run(acquire(nodes)).remaining) == (3, 6)
+        nodes.skip_to("2030-05-03")
+        for duration in ("1h30m", 1800, timedelta(hours=1)):
+            nodes.skip(duration)
+        assert timedelta(0) <= nodes.now() - datetime(2030, 5, 3, 3, tzinfo=UTC) < timedelta(minutes=10)
+        for wrong in ("2030-05-02", "tomorrow", "2030-06-01T10:00"):
+            with pytest.raises(InvalidCall):
+                nodes.skip_to(wrong)
+        for wrong in ("2 days", -1, None):
+            with pytest.raises(InvalidCall, match="'duration'"):
+                nodes.skip(wrong)
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection(nodes.addresses[0].split(":"))
+
+
+@pytest.mark.system
+def test_without_a_date_the_clock_begins_now_and_can_skip():
+    with cluster() as nodes:
+        nodes.skip("1d")
+        assert abs(nodes.now() - datetime.now(UTC) - timedelta(days=1)) < timedelta(minutes=10)
+
+
+@pytest.mark.system
+def test_wrong_rules_fail_with_the_programs_message():
+    with pytest.raises(MillraceError, match=r"(?s)did not start.*fortnight"):
+        cluster({"rules": [{"name": "api", "quota": "1/fortnight"}]})
+
+
+def test_a_missing_program_is_explained(monkeypatch, tmp_path):
+    monkeypatch.delenv("MILLRACE_BINARY")
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(MillraceError, match=r"'millrace' was not found.*\.ci/build.*MILLRACE_BINARY"):
+        cluster(RULES)
+
+
+def test_a_mock_of_the_async_client_works_as_the_guide_says():
+    async def main():
+        limiter = create_autospec(AsyncClient, instance=True)
+        async with limiter.reserve("llm", "ann", 900) as reservation:
+            await reservation.commit(5)
+        reservation.commit.assert_awaited_once_with(5)
+        limiter.reserve = AsyncMock(return_value="held")
+        assert await limiter.reserve("llm", "ann", 900) == "held"
+
+    asyncio.run(main())
