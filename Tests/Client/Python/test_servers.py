@@ -1,0 +1,182 @@
+"""The middleware with its default key, in uvicorn and gunicorn, behind nginx, in a browser and in a flood."""
+
+import http.client
+import json
+import math
+import os
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+
+from mock_nodes import eventually
+from real_nodes import ROOT, RealNodes, free_ports
+
+pytestmark = pytest.mark.system
+
+RULES = """
+rules:
+  - {name: api, quota: 100000000/720h}
+  - {name: paced, rate: 1/1m}
+""" + "".join(f"  - {{name: three-{i}, quota: 3/720h}}\n" for i in range(10))
+
+NGINX = """
+daemon off; master_process off; pid nginx.pid; error_log stderr;
+events {}
+http {
+    access_log off;
+    server {
+        listen 127.0.0.1:%d;
+        location / {
+            proxy_pass http://unix:%s;
+            proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+        }
+    }
+}
+"""
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory):
+    with RealNodes(tmp_path_factory.mktemp("nodes"), 3, rules=RULES) as nodes:
+        nodes.wait_until_ready()
+        yield nodes
+
+
+@pytest.fixture
+def rule(_numbers=iter(range(10))):  # noqa: B008
+    """A quota of 3 that no other test uses."""
+    return f"three-{next(_numbers)}"
+
+
+def listens(address):
+    with socket.socket(socket.AF_UNIX if isinstance(address, str) else socket.AF_INET) as probe:
+        return probe.connect_ex(address) == 0
+
+
+class Servers:
+    def __init__(self, nodes, folder):
+        self.nodes, self.folder, self.processes = nodes, folder, []
+
+    @property
+    def log(self):
+        return (self.folder / "log").read_text()
+
+    @property
+    def served(self):
+        return (self.folder / "served").stat().st_size
+
+    def start(self, command, address, **variables):
+        paths = os.pathsep.join([str(ROOT / "Sources/Client/Python"), str(Path(__file__).parent)])
+        environment = {**os.environ, "PYTHONPATH": paths, **variables}
+        with open(self.folder / "log", "a") as log:
+            process = subprocess.Popen(
+                command, cwd=self.folder, env=environment, stdout=log, stderr=log, process_group=0
+            )
+        self.processes.append(process)
+        eventually(lambda: process.poll() is not None or listens(address), within=120)
+        assert process.poll() is None, self.log
+
+    def application(self, server, *, app="asgi", unix=False, settings=None, **options):
+        """Returns its port, or with `unix` that of nginx in front of it."""
+        (port,) = free_ports(1)
+        path = str(self.folder / "app.sock")
+        if server == "uvicorn":
+            arguments = [f"served_apps:{app}", "--no-access-log", f"--uds={path}" if unix else f"--port={port}"]
+        else:
+            bind = f"unix:{path}" if unix else f"127.0.0.1:{port}"
+            arguments = ["served_apps:wsgi", "--preload", "--workers=2", f"--bind={bind}"]
+        settings = {"timeout": 90, "attempt_timeout": 30} if settings is None else settings
+        limit = json.dumps({"nodes": self.nodes.addresses, "settings": settings, **options})
+        command = [sys.executable, "-m", server, *arguments]
+        self.start(command, path if unix else ("127.0.0.1", port), LIMIT=limit, HOME=str(self.folder))
+        if unix:
+            (self.folder / "nginx.conf").write_text(NGINX % (port, path))
+            nginx = shutil.which("nginx") or "/usr/sbin/nginx"
+            self.start([nginx, "-e", "stderr", "-p", self.folder, "-c", "nginx.conf"], ("127.0.0.1", port))
+        return port
+
+
+@pytest.fixture
+def servers(nodes, tmp_path_factory):
+    servers = Servers(nodes, tmp_path_factory.mktemp("s"))  # The path of a Unix socket must be short.
+    yield servers
+    for process in servers.processes:
+        with suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait()
+
+
+def visit(port, address, **headers):
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120, source_address=(address, 0))) as connection:
+        connection.request("GET", "/", headers=headers)
+        return connection.getresponse().status
+
+
+@pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])
+@pytest.mark.parametrize("options", [{}, {"unix": True, "proxies": 1}], ids=["direct", "nginx"])
+def test_each_visitor_has_a_limit_and_cannot_invent_another_address(servers, nodes, rule, server, options):
+    port = servers.application(server, rule=rule, **options)
+    assert [visit(port, "127.0.0.2", **{"X-Forwarded-For": f"192.0.2.{i}"}) for i in range(4)] == [200, 200, 200, 429]
+    assert visit(port, "127.0.0.3") == 200
+    assert nodes.export(rule) == {"127.0.0.2": 3, "127.0.0.3": 1}
+
+
+@pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])
+def test_on_a_unix_socket_the_error_names_the_setting(servers, server):
+    assert visit(servers.application(server, unix=True, rule="api", fail_open=True), "127.0.0.2") == 500
+    eventually(lambda: "set 'proxies' to the number of proxies" in servers.log, within=20)
+
+
+@pytest.mark.parametrize(("app", "refusal"), [("cors_outside", "429"), ("cors_inside", "unreadable")])
+def test_a_browsers_preflights_are_not_billed(servers, nodes, rule, mock, app, refusal):
+    port = servers.application("uvicorn", app=app, rule=rule)
+    page = f"""<body><script type="module">
+        const statuses = [];
+        for (let i = 0; i < 4; i++) {{
+            const call = fetch("http://127.0.0.1:{port}/?" + i, {{ headers: {{ "X-Api-Key": "ann" }} }});
+            statuses.push(await call.then((response) => response.status, () => "unreadable"));
+        }}
+        await fetch("/result/" + statuses.join("-"));
+    </script>"""
+    mock.answers = [(200, page.encode(), {"Content-Type": "text/html"})]
+    flags = "--headless --no-sandbox --disable-gpu --disable-background-networking --disable-component-update"
+    only_loopback = "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+    command = ["chromium", *flags.split(), only_loopback, "--user-data-dir=profile", f"http://{mock.addresses[0]}/"]
+    servers.start(command, ("127.0.0.1", port), HOME=str(servers.folder))
+    eventually(lambda: any(path.startswith("/result/") for path in mock.paths), within=120)
+    assert f"/result/200-200-200-{refusal}" in mock.paths
+    assert nodes.export(rule) == {"127.0.0.1": 3}
+
+
+def test_a_visitor_who_hangs_up_gives_the_turn_back(servers, nodes, make_client):
+    port = servers.application("uvicorn", rule="paced", wait=100)
+    limiter = make_client("blocking", nodes.addresses)
+
+    def minutes_until_a_turn():
+        return math.ceil(limiter.acquire("paced", "127.0.0.1").retry_after / 60)
+
+    assert visit(port, "127.0.0.1") == 200
+    with socket.create_connection(("127.0.0.1", port)) as visitor:
+        visitor.sendall(b"GET / HTTP/1.1\r\nHost: app\r\n\r\n")
+        eventually(lambda: minutes_until_a_turn() == 2)
+    eventually(lambda: minutes_until_a_turn() == 1)
+    assert (servers.served, "Traceback" in servers.log) == (1, False)
+
+
+def test_in_a_flood_the_bill_equals_the_requests_served(servers, nodes):
+    port = servers.application("uvicorn", settings={"exactly_once": True}, rule="api", fail_open=True)
+    command = (
+        f"ulimit -n 4096; exec wrk --threads 1 --connections 1000 --duration 5s --timeout 30s http://127.0.0.1:{port}/"
+    )
+    report = subprocess.run(["sh", "-c", command], check=True, capture_output=True, text=True, timeout=120).stdout
+    servers.processes[0].terminate()  # It finishes the requests that are under way.
+    servers.processes[0].wait(120)
+    assert servers.served >= max(1000, int(re.search(r"(\d+) requests in", report)[1])), report
+    assert nodes.export("api") == {"127.0.0.1": servers.served}
