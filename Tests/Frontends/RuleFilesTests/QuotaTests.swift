@@ -1,4 +1,3 @@
-import Foundation
 import MillraceLimiterCore
 import MillraceRuleFiles
 import Testing
@@ -81,19 +80,6 @@ private let second: Int64 = 1_000_000_000
 
     @Test func fixedOffsets() {
         #expect(["UTC+05:30", "GMT-8", "UTC"].map { TimeZoneRules.named($0)?.offset } == [19_800, -28_800, 0])
-    }
-
-    @Test func everyZoneHasFoundationsOffsets() throws {
-        for name in TimeZone.knownTimeZoneIdentifiers {
-            let (rules, zone) = (
-                try #require(TimeZoneRules.named(name), "\(name)"), try #require(TimeZone(identifier: name))
-            )
-            // Days in January and July of 2027, and in July of 2099.
-            for time: Int64 in [1_800_000_000, 1_815_000_000, 4_087_000_000] {
-                let offset: Int32 = rules.changes.last { $0.time <= time }?.offset ?? rules.offset
-                #expect(offset == zone.secondsFromGMT(for: Date(timeIntervalSince1970: Double(time))), "\(name)")
-            }
-        }
     }
 
     @Test func anotherTableOfTheSameZoneIsNoDifference() throws {

@@ -4,9 +4,11 @@ import Testing
 
 @testable import MillraceRuleFiles
 
-/// The machine's own table of time zones.
+/// The two tables of time zones. Their versions differ, so each is compared with another reader of the same table.
 struct ZoneFileTests {
     private static let march2026: Int64 = 1_772_964_000
+    /// Days in January and July of 2027, and in July of 2099.
+    private static let days: [Int64] = [1_800_000_000, 1_815_000_000, 4_087_000_000]
 
     /// A file with one change, from 8 to 7 hours west of UTC.
     private func file(changingAt time: Int64, then rule: String) -> [UInt8] {
@@ -19,6 +21,54 @@ struct ZoneFileTests {
         let types: [UInt8] = [-28_800, -25_200].flatMap { (offset: Int32) in bytes(offset) + [0, 0] }
         let parts: [[UInt8]] = [header(times: 0), types, header(times: 1), bytes(time), [1], types]
         return Array(parts.joined()) + "\n\(rule)\n".utf8
+    }
+
+    private func offset(of zone: TimeZoneRules, at time: Int64) -> Int {
+        Int(zone.changes.last { $0.time <= time }?.offset ?? zone.offset)
+    }
+
+    @Test func everyZoneOfFoundationsTableHasFoundationsOffsets() throws {
+        for name in TimeZone.knownTimeZoneIdentifiers {
+            let reference: TimeZone = try #require(TimeZone(identifier: name))
+            let zone: TimeZoneRules = try #require(TimeZoneRules(reference, name: name), "\(name)")
+            for time in Self.days {
+                let expected: Int = reference.secondsFromGMT(for: Date(timeIntervalSince1970: Double(time)))
+                #expect(offset(of: zone, at: time) == expected, "\(name)")
+            }
+        }
+    }
+
+    @Test(.enabled(if: ZoneFolder(newerThan: "") != nil, "install tzdata"))
+    func everyZoneOfTheMachinesTableHasTheOffsetsOfTheCLibrary() async {
+        // That library has one zone for a whole process, so this runs in a process of its own.
+        await #expect(processExitsWith: .success) { try ZoneFileTests().compareWithTheCLibrary() }
+    }
+
+    fileprivate func compareWithTheCLibrary() throws {
+        let table: ZoneFolder = try #require(ZoneFolder(newerThan: ""))
+        let zones: [TimeZoneRules] = TimeZone.knownTimeZoneIdentifiers.compactMap(table.zone)
+        // Some systems leave former names out.
+        try #require(zones.count > 400)
+        for zone in zones {
+            setenv("TZ", ":\(zone.name)", 1)
+            tzset()
+            for time in Self.days + zone.changes.flatMap({ [$0.time - 1, $0.time] }) {
+                var (seconds, local) = (time_t(time), tm())
+                localtime_r(&seconds, &local)
+                let expected: Int = local.tm_gmtoff
+                try #require(offset(of: zone, at: time) == expected, "\(zone.name) at \(time)")
+            }
+        }
+    }
+
+    @Test func everyNameIsFoundInTheNewerTable() throws {
+        let table: ZoneFolder? = ZoneFolder(newerThan: TimeZone.timeZoneDataVersion)
+        #expect(
+            TimeZoneRules.tableVersion == max(ZoneFolder(newerThan: "")?.version ?? "", TimeZone.timeZoneDataVersion))
+        for name in TimeZone.knownTimeZoneIdentifiers {
+            let zone: TimeZoneRules = try #require(TimeZoneRules.named(name), "\(name)")
+            if name.contains("/"), let own: TimeZoneRules = table?.zone(name) { #expect(zone == own, "\(name)") }
+        }
     }
 
     @Test func onlyANewerTableCounts() throws {
