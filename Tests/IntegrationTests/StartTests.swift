@@ -88,6 +88,15 @@ extension SystemTests {
             }
         }
 
+        @Test("A node does not start without the rules that it was given")
+        func refusedRules() throws {
+            let folder = try TemporaryFolder()
+            let file: String = try folder.write("rules.yaml", "rules: [{name: trial, tries: absent, rate: 1/s}]\n")
+            let result: Binary.Result = try Binary.run("dev", "--free-ports", "--rules", file, within: 60)
+            #expect(result.code == 78 && result.output.isEmpty, "\(result)")
+            #expect(result.errors.contains("--rules: rule 'trial' is tried beside 'absent'"), "\(result)")
+        }
+
         /// Throws if a connection stays open without an answer, or after a 503.
         private func isReady(_ port: Int) throws -> Bool {
             guard let socket = try? Socket(port: port, timeout: 30) else { return false }

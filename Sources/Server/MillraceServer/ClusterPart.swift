@@ -20,6 +20,9 @@ struct ClusterPart: Service {
             guard await node.waitUntilReady(), await frontEnds.areOpen() else { return }
             onReady()
         }
+        if let why: String = node.refusalOfFirstRules.withLock({ $0 }) {
+            throw StartFailure(.configuration, "--rules: \(why)")
+        }
         do { try await gracefulShutdown() } catch {
             // The task was cancelled. Another part of the node has failed, or nobody is left to take the ranges.
             return

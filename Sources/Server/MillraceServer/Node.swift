@@ -38,6 +38,8 @@ public final class Node: Service {
     /// Reached when the node first decides by the rules that it is to start with. With a rules file, that is when the
     /// file has been compared with the cluster's rules, and applied if it is to be.
     let rulesAreKnown: Milestone
+    /// Why a cluster without rules has refused the rules file at the start. Then ``rulesAreKnown`` is abandoned.
+    let refusalOfFirstRules: Mutex<String?> = Mutex(nil)
     /// Whether the rules file is valid and in force; nil without one, and until that is known.
     let rulesFileIsInForce: Mutex<Bool?> = Mutex(nil)
     let diskSpace: DiskSpace

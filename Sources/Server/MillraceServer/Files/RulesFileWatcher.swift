@@ -120,6 +120,10 @@ struct RulesFileWatcher: FileWatcher {
             logger.info("rules file applied", metadata: ["index": "\(index)", "changes": "\(Self.list(differences))"])
             (differences, compared) = ([], nil)
             state.answered(isApplied: true)
+        case .refused(let why) where !node.rulesAreKnown.isReached && compared?.isEmpty == true:
+            // The node would have no rule to decide by, so this ends its start, like a file that is not valid.
+            node.refusalOfFirstRules.withLock { $0 = why }
+            node.rulesAreKnown.abandon()
         case .refused(let why):
             logger.error("the cluster refuses the rules file: the rules stay as they are", metadata: ["why": "\(why)"])
             state.answered(isApplied: false)
