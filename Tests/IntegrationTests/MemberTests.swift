@@ -183,6 +183,7 @@ extension SystemTests {
                 #expect(try cluster.nodes[0].client().ask("MR.ACQUIRE", "kept", "key", "5").integers?.first == 0)
 
                 let load = try MaintenanceLoad(at: cluster.nodes, of: cluster)
+                let old: [String?] = cluster.nodes.map(\.logFormat)
                 for node in cluster.nodes {
                     try load.step("node \(node.id) restarts\(program == nil ? "" : " with the new version")") {
                         #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
@@ -204,7 +205,7 @@ extension SystemTests {
                 // With all nodes new, the log switches its format.
                 let isUpgraded = eventually(within: 30) {
                     ((try? cluster.nodes[0].get("/v1/members"))?.json["members"] as? [[String: Any]])?.count == 3
-                        && cluster.nodes.allSatisfy { program == nil || $0.logText.contains("new format of the log") }
+                        && cluster.nodes.allSatisfy { program == nil || !old.contains($0.logFormat) }
                 }
                 #expect(isUpgraded)
             }

@@ -39,14 +39,14 @@ extension SystemTests {
                 try check("old")
                 // Old nodes count these calls, and their callers repeat them in the new format. The others go on.
                 try BilledCaller.hold(payers.prefix(3)) {
-                    let old: Int = cluster.nodes.map(logFormat).max() ?? 0
+                    let old: [String?] = cluster.nodes.map(\.logFormat)
                     for node in cluster.nodes {
                         #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
                         node.program = nil
                         try cluster.startAll()
                         try check("upgraded\(node.id)")
                     }
-                    #expect(eventually(within: 30) { cluster.nodes.allSatisfy { logFormat($0) > old } })
+                    #expect(eventually(within: 30) { cluster.nodes.allSatisfy { !old.contains($0.logFormat) } })
                 }
                 try check("switched")
                 // The old client goes on asking for a rule that has moved to the log.
@@ -69,11 +69,6 @@ extension SystemTests {
                 #expect(try PromiseChecker.violations(cluster.admissions() + local).isEmpty)
                 #expect(!cluster.nodes.contains { $0.logText.contains("broke the protocol") })
             }
-        }
-
-        /// The newest format to which the node has seen the log switch.
-        private func logFormat(_ node: ClusterHarness.Node) -> Int {
-            node.logText.matches(of: #/ format=(\d+).*new format of the log/#).compactMap { Int($0.1) }.max() ?? 0
         }
 
         private func startPayers(at cluster: ClusterHarness) throws -> [BilledCaller] {

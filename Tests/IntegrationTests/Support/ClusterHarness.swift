@@ -73,6 +73,11 @@ final class ClusterHarness {
         /// The node's whole log output.
         var logText: String { Binary.text(of: log) }
 
+        /// The name of the last format to which the node has seen the cluster's log switch.
+        var logFormat: String? {
+            logText.matches(of: #/ format=(\w+).*new format of the log/#).last.map { String($0.1) }
+        }
+
         /// The end of the node's log output, for the message of a failing test.
         var logTail: String { logText.split(separator: "\n").suffix(25).joined(separator: "\n") }
     }
