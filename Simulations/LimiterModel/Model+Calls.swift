@@ -107,6 +107,11 @@ extension Model {
         package var past: PastUsage?
         package var notices: [Notice] = []
 
+        /// The wait of a prepaid key that lacks credits. It is longer than any other, but the call may pass.
+        package static let untilCredits: Double = Double(1 << 62) / 1e9
+        /// A refusal without a time, by a protocol that does not say whether credits would help.
+        package static let timelessRefusal = Answer(.neverPasses, retryAfter: untilCredits)
+
         /// A refusal by a protocol that says neither when the call could pass, nor whether it ever could.
         package static let bareRefusal = Answer(.refused, retryAfter: -.infinity)
 

@@ -6,6 +6,8 @@ package struct Judge {
     var lateReturns: Set<LateReturn> = []
     /// From which of the next call's answers on it takes the second count that explains them.
     private var otherCountFrom: Int = .max
+    /// How long restarts have taken while reservations were open. Their time stands still without a leader.
+    private var pause: Double = 0
     /// How long the next call has taken. Its retry time counts from its answer.
     var callDuration: Double = 0
     /// Whether the next call's node decides it alone, as for a busy key. That moves no rule, and changes no rate.
@@ -64,6 +66,7 @@ package struct Judge {
     /// Notes that nodes were stopped or killed, and serve again at `time`.
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         doubts.restarted(at: time, afterCrash: afterCrash, since: model)
+        pause = model.reservations.isEmpty ? 0 : pause + max(0, time - model.now)
         if time > model.now { model.advance(to: time) }
     }
 
@@ -168,6 +171,8 @@ package struct Judge {
         let (waits, left) = (readings.map(\.answer.retryAfter), readings.map { $0.answer.state?.rateRemaining ?? 0 })
         // While a key is busy, borrowed tokens may come back sooner.
         let shortest: Double = isAlone ? waits.min()! - max(2 * precision, callDuration) : -1
+        let isReserved: Bool = model.reservations.values.contains { names(of: call).contains($0.permit.name) }
+        let longest: Double = waits.max()! + 2 * precision + late + (isReserved ? pause : 0)
         let other = fitting.first { reading in
             takesOtherCount && names(of: call).contains { reading.model[$0].windows != fitting[0].model[$0].windows }
         }
@@ -180,7 +185,7 @@ package struct Judge {
             isOnTime(answer, to: call, by: readings), answer.namesLimit(of: readings.map(\.answer), isAlone: isAlone),
             !isAlone || lent > 0 || answer.hasRemaining(within: readings.map(\.answer)),
             answer.status != .refused || answer == .bareRefusal
-                || (shortest...waits.max()! + 2 * precision + late).contains(answer.retryAfter)
+                || (shortest...longest).contains(answer.retryAfter)
         else { return readings[0].answer }
         let hasTurn: Bool = first.model.lastTurn < model.lastTurn
         model = first.model
@@ -258,6 +263,7 @@ extension Model.Answer {
     {
         func isNear(_ a: Double?, _ b: Double?) -> Bool { abs((a ?? 0) - (b ?? 0)) <= seconds }
         if self == .bareRefusal, expected.status == .neverPasses { return true }
+        if self == .timelessRefusal, expected.retryAfter == Self.untilCredits { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
             zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }), settled == nil || settled == expected.settled,
             past?.agrees(with: expected.past!, within: seconds) ?? true,

@@ -76,7 +76,17 @@ extension Model {
             let credits: Int = quota.period == limits.longest ? self[name].credits : 0
             let mayPass: Bool =
                 quota.tokens == 0 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits
-            let time: Double = mayPass ? window.end(for: permit.cost, quota) - now : .infinity
+            let isPrepaid: Bool = quota.tokens == 0 && quota.period == limits.longest
+            var time: Double = isPrepaid ? Answer.untilCredits : window.end(for: permit.cost, quota) - now
+            // Reserved tokens may be back when the first of their reservations ends.
+            let held: [Reservation] = reservations.filter { $0.key > 0 }.map(\.value).filter {
+                guard $0.permit.name == name, let opened = $0.windows[quota.period.counter] else { return false }
+                return quota.period.slides || opened == window.opened
+            }
+            if permit.cost <= held.reduce(later.room(of: name, in: quota, limits), { $0 + $1.permit.cost }) {
+                time = min(time, held.map(\.deadline).min()! - now)
+            }
+            if !mayPass { time = .infinity }
             if time >= waits.quota { (waits.quota, waits.per) = (time, quota.period) }
         }
         guard let rate = limits.rate else { return waits }

@@ -92,11 +92,13 @@ extension MillraceClient {
         public var limit: Int { Int(core.limit) }
         /// The number of whole tokens left, as far as this process knows.
         public var remaining: Int { Int(core.remaining) }
-        /// How long until the same request could pass. Nil if it was allowed, if the time is unknown, or if it costs
-        /// more than the key's plan ever admits.
+        /// How long until the same request could pass. Nil if it was allowed, if the time is unknown, if it costs
+        /// more than the key's plan ever admits, or if the key ``needsCredits``.
         public var retryAfter: Duration? {
-            core.outcome == .limited && core.retryAfter >= 0 ? .nanoseconds(core.retryAfter) : nil
+            core.outcome == .limited && core.retryAfter >= 0 && !needsCredits ? .nanoseconds(core.retryAfter) : nil
         }
+        /// Whether the key has a quota of 0 and too few credits. Waiting does not help it.
+        public var needsCredits: Bool { core.needsCredits }
         /// How long until the bucket is full again, or until the window ends.
         public var resetAfter: Duration { .nanoseconds(core.resetAfter) }
         /// A time after which its bucket has one token more.
@@ -160,6 +162,7 @@ extension MillraceClient {
             case .allowed where core.limit == Quota.maximumTokens: "allowed by '\(rule)', without a limit"
             case .allowed: "allowed by '\(rule)', \(remaining) of \(limit) left"
             case .limited where hasNoRoom: "'\(rule)' has no room for new keys, retry after \(retryAfter ?? .zero)"
+            case .limited where needsCredits: "limited by '\(rule)': the key needs credits"
             case .limited where retryAfter == nil: "limited by '\(rule)': the cost is above the key's limit"
             case .limited where isBlocked: "blocked by '\(rule)', retry after \(retryAfter ?? .zero)"
             case .limited: "limited by '\(rule)', retry after \(retryAfter ?? .zero)"

@@ -71,9 +71,12 @@ enum LimitedResponse {
             decision.isBlocked
             ? "the key is blocked under '\(decision.rule)'"
             : "the limit of '\(decision.rule)' " + (decision.hasNoRoom ? "has no room for new keys" : "is reached")
-        let remedy: String = after.map { "try again in \($0) s" } ?? "the request costs more than the whole limit"
+        let remedy: String =
+            after.map { "try again in \($0) s" }
+            ?? (decision.needsCredits ? "more credits are needed" : "the request costs more than the whole limit")
         let members: String =
             (decision.hasNoRoom ? ",\"noRoom\":true" : "") + (decision.isBlocked ? ",\"blocked\":true" : "")
+            + (decision.needsCredits ? ",\"needsCredits\":true" : "")
         var response = problem(
             .tooManyRequests, type: "quota-exceeded", title: "Too many requests", detail: "\(reason): \(remedy)",
             members: ",\"violated-policies\":[\"\(violated ?? decision.rule)\"]" + members)

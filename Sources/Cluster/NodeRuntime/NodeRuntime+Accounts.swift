@@ -162,12 +162,13 @@ extension NodeRuntime {
         guard state.format >= .rates || state.format >= .keys && !asked.concernsRate else {
             return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now)
         }
-        let outcome: AccountOutcome?
+        var outcome: AccountOutcome?
         switch consume asked {
         case .request(var request):
             addInheritance(to: &request, now: now)
             outcome = accountBatcher.submit(
                 &request, for: caller, table: state.accounts, context: accountContext, now: now)
+            if outcome != nil { state.accounts.addReservations(to: &outcome!, of: request) }
         case let other:
             outcome = accountBatcher.submit(
                 other, for: caller, table: state.accounts, context: accountContext, now: now)
@@ -261,7 +262,11 @@ extension NodeRuntime {
             default: break
             }
             guard i < callers.count else { continue }
-            deliver(outcomes[i], to: callers[i], now: now)
+            var outcome: AccountOutcome = outcomes[i]
+            if state.accounts.holds.count > 0, case .request(let request) = batch.operations[i] {
+                state.accounts.addReservations(to: &outcome, of: request)
+            }
+            deliver(outcome, to: callers[i], now: now)
             if case .client = callers[i], case .request(let request) = batch.operations[i],
                 case .answer(let answer) = outcomes[i], answer.lent > 0
             {

@@ -164,10 +164,14 @@ extension ByteWriter {
     }
 
     package mutating func write(_ answer: AccountAnswer) {
-        if answer.rate != nil || answer.earlier > 0 || answer.isAfterCall {
+        if answer.rate != nil || answer.earlier > 0 || answer.isAfterCall || answer.held != nil {
             write(AccountAnswer.extended)
-            write(answer.rate != nil)
+            // The second bit is new in client protocol 6.
+            write(UInt8(answer.rate == nil ? 0 : 1) | (answer.held == nil ? 0 : 2))
             if let rate = answer.rate { write(rate) }
+            if let held = answer.held {
+                write(each: held) { for number in [$1.tokens, $1.firstEnd] { $0.write(varying: number) } }
+            }
             write(varying: answer.earlier)
             write(answer.isAfterCall)
         }
@@ -342,7 +346,15 @@ extension ByteReader {
     package mutating func readAccountAnswer() throws(DecodingFailure) -> AccountAnswer {
         var (answer, first): (AccountAnswer, UInt8) = (AccountAnswer(), try read())
         if first == AccountAnswer.extended {
-            if try readBool() { answer.rate = try readRateStanding() }
+            let parts: UInt8 = try read()
+            guard parts < 4 else { throw DecodingFailure("an answer with unknown parts") }
+            if parts & 1 != 0 { answer.rate = try readRateStanding() }
+            if parts & 2 != 0 {
+                answer.held = try (0..<readCount(limit: Quota.maximumPeriods, bytesEach: 2)).map {
+                    _ throws(DecodingFailure) in
+                    try AccountAnswer.Held(tokens: readVarying(), firstEnd: readVarying(upTo: ByteReader.latestEnd))
+                }
+            }
             (answer.earlier, answer.isAfterCall) = (try readVarying(upTo: Quota.maximumTokens), try readBool())
             first = try read()
         }
@@ -367,6 +379,9 @@ extension ByteReader {
                 try AccountAnswer.Window(
                     limit: readVarying(), used: readVarying(), previousUsed: readVarying(),
                     end: readVarying(upTo: ByteReader.latestEnd), length: readVarying(), unit: readUnit()))
+        }
+        guard answer.held?.count ?? answer.windows.count == answer.windows.count else {
+            throw DecodingFailure("an answer's reservations do not match its windows")
         }
         if first & 0x20 != 0 {
             answer.counters = try readCounters()

@@ -16,6 +16,8 @@ package struct Holds: Sendable {
 
     package func contains(_ id: UInt64) -> Bool { open.contains(id) }
 
+    func hasAny(of account: BucketID) -> Bool { open.hasAny(of: account) }
+
     subscript(id: UInt64) -> Reserved? { open[id] }
 
     /// What reservations hold of a counter's window that began at `start`.

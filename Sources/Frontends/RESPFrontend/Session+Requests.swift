@@ -199,6 +199,6 @@ extension ThrottleReply {
     init(_ decision: borrowing Decision) {
         self.init(
             isLimited: decision.outcome != .allowed, limit: decision.limit, remaining: decision.remaining,
-            retryAfterNs: decision.retryAfter, resetAfterNs: decision.resetAfter)
+            retryAfterNs: decision.needsCredits ? -1 : decision.retryAfter, resetAfterNs: decision.resetAfter)
     }
 }

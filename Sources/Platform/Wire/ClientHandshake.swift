@@ -19,7 +19,7 @@ package struct ClientHello: Equatable, Sendable {
     }
 
     /// The version of the client protocol in this code.
-    package static let version: UInt16 = 5
+    package static let version: UInt16 = 6
     /// The version that added trial rules, recordings and figures.
     package static let versionWithRecordings: UInt16 = 2
     /// The version that added quotas, plans, blocks and requests about keys.
@@ -28,6 +28,8 @@ package struct ClientHello: Equatable, Sendable {
     package static let versionWithCalls: UInt16 = 4
     /// The version that added rules whose rates the log counts.
     package static let versionWithHomes: UInt16 = 5
+    /// The version that added reserved tokens to answers, and refusals that need credits.
+    package static let versionWithReservedTokens: UInt16 = 6
     /// The oldest version that nodes still speak. They do not send newer features to its clients.
     package static let oldestVersion: UInt16 = 1
     /// The maximum length of a name, in bytes.

@@ -57,7 +57,7 @@ import Testing
         }
     }
 
-    @Test("A client speaks an older version to a node that knows no other one", arguments: [1, 2, 3, 4] as [UInt16])
+    @Test("A client speaks an older version to a node that knows no other one", arguments: [1, 2, 3, 4, 5] as [UInt16])
     func olderNode(version: UInt16) async throws {
         let group = MultiThreadedEventLoopGroup.singleton
         let node = try await ServerBootstrap(group: group)
@@ -79,11 +79,13 @@ import Testing
         if version < ClientHello.versionWithCalls {
             #expect(await code { try await client.grant("api", key: "k", tokens: 1, lasting: true) } == .notAvailable)
         }
-        #expect(await code { try await client.refund("api", key: "k") } == .notAvailable)
-        let charge: MillraceClient.ChargeResult = try await client.chargeAll([
-            .init("api", key: "a"), .init("api", key: "b"),
-        ])
-        #expect(charge.refusal?.outcome == .unavailable(.isolated))
+        if version < ClientHello.versionWithHomes {
+            #expect(await code { try await client.refund("api", key: "k") } == .notAvailable)
+            let charge: MillraceClient.ChargeResult = try await client.chargeAll([
+                .init("api", key: "a"), .init("api", key: "b"),
+            ])
+            #expect(charge.refusal?.outcome == .unavailable(.isolated))
+        }
         running.cancel()
         _ = await running.result
         try await node.close()

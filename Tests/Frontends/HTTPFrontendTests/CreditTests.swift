@@ -45,6 +45,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [0, 10] as [Int64]) func onlyAPrepaidKeyHasNoRetryTime(quota: Int64) async throws {
+        try await run(quota: quota) { (bench) async throws in
+            #expect(try await bench.acquire(call(quota + 292)).status == 200)
+            for path in ["/v1/acquire", "/v1/reserve"] {
+                let answer: Answer = try await bench.call("POST", path, call(10))
+                #expect(answer.status == 429 && answer.body.contains(#""refusedBy":"quota""#), "\(answer)")
+                #expect((answer.headers["retry-after"] == nil) == (quota == 0), "\(answer)")
+                #expect(answer.body.contains(#""retryAfterMs":0,"#) == (quota == 0), "\(answer)")
+                #expect(answer.body.contains(#""needsCredits":true"#) == (quota == 0), "\(answer)")
+            }
+        }
+    }
+
     @Test func creditsThatAreSpentDoNotRaiseTheLargestCost() async throws {
         try await run(quota: 10) { (bench) async throws in
             #expect(try await bench.acquire(call(110)).status == 200)

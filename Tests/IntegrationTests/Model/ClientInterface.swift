@@ -121,8 +121,8 @@ extension Model.Answer {
     fileprivate init(_ decision: MillraceClient.Decision) {
         if case .unavailable = decision.outcome {
             self.init(.unavailable)
-        } else if let wait = decision.retryAfter {
-            self.init(.refused, retryAfter: wait / .seconds(1))
+        } else if decision.retryAfter != nil || decision.needsCredits {
+            self.init(.refused, retryAfter: decision.retryAfter.map { $0 / .seconds(1) } ?? Self.untilCredits)
             if decision.permit == nil { blocked = [decision.isBlocked] }
         } else {
             self.init(decision.isAllowed ? .ok : .neverPasses)

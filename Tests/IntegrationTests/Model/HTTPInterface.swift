@@ -61,6 +61,7 @@ final class HTTPInterface: ModelInterface {
         case (422, .charge) where problem != "unknown-plan": return Model.Answer(.refused)
         case (429, _):
             var answer = Model.Answer(.refused, retryAfter: Double(json["retryAfterMs"] as? Int ?? 0) / 1_000)
+            if json["needsCredits"] as? Bool == true { answer.retryAfter = Model.Answer.untilCredits }
             if call.permits.count == 1 { answer.blocked = [json["blocked"] as? Bool ?? false] }
             answer.refusedBy =
                 switch json["refusedBy"] as? String {

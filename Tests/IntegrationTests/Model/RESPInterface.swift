@@ -20,7 +20,7 @@ struct RESPInterface: ModelInterface {
         guard numbers[0] == 1 else { return Model.Answer(.ok) }
         // The time is rounded up to a second.
         return numbers[3] < 0
-            ? Model.Answer(.neverPasses) : Model.Answer(.refused, retryAfter: Double(numbers[3]) - 0.5)
+            ? .timelessRefusal : Model.Answer(.refused, retryAfter: Double(numbers[3]) - 0.5)
     }
 
     private func command(for call: Model.Call) -> [String]? {

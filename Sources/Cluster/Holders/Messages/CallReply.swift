@@ -35,6 +35,14 @@ public enum CallReply: Hashable, Sendable {
         return .answered(decision, joint)
     }
 
+    /// The same for client protocol 5, in which each refusal that may pass has a time.
+    var inProtocol5: CallReply {
+        guard case .answered(var decision, var joint) = self else { return self }
+        decision.retryAfter = decision.finiteWait
+        for i in joint.decisions.indices { joint.decisions[i].retryAfter = joint.decisions[i].finiteWait }
+        return .answered(decision, joint)
+    }
+
     /// The same without what client protocol 4 lacks. Its clients make no calls whose answers need more.
     var inProtocol4: CallReply {
         guard case .answered(var decision, var joint) = self else { return self }

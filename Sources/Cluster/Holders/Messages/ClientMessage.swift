@@ -133,7 +133,18 @@ extension ClientMessage {
         return messages
     }
 
-    /// A node's message as a client of protocol 4 can read it.
+    /// A node's message as a client of protocol 5 can read it.
+    public var inProtocol5: ClientMessage {
+        switch self {
+        case .callReply(let number, let reply): return .callReply(number: number, reply.inProtocol5)
+        case .accountAnswers(var all):
+            for i in all.indices { all[i].answer.held = nil }
+            return .accountAnswers(all)
+        default: return self
+        }
+    }
+
+    /// A message of protocol 5 as a client of protocol 4 can read it.
     public var inProtocol4: ClientMessage {
         switch self {
         case .callReply(let number, let reply): return .callReply(number: number, reply.inProtocol4)

@@ -42,7 +42,7 @@ public struct RecordedAccount: Hashable, Sendable {
         guard let until = account.blockedUntil else { return }
         // The time to retry also waits for quotas. A window's end gives the cluster's time, and so the block's own.
         let now: Int64? = account.limits.compactMap { limit in limit.endsAt.map { $0 &- limit.resetAfter } }.first
-        blockedFor = max(0, now.map { until &- $0 } ?? decision.retryAfter)
+        blockedFor = max(0, now.map { until &- $0 } ?? decision.finiteWait)
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {

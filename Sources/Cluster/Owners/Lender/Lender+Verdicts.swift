@@ -38,7 +38,7 @@ extension Lender {
         case .limited:
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.usage)
-            verdict.refusalTat = AxisTime(ns: max(0, decision.retryAfter) - request.time + request.tolerance)
+            verdict.refusalTat = AxisTime(ns: max(0, decision.finiteWait) - request.time + request.tolerance)
         case .unavailable:
             switch decision.cause {
             case .overloaded: verdict.outcome = .overloaded

@@ -55,6 +55,15 @@ public struct AccountAnswer: Hashable, Sendable {
         package init(tokens: Int64, countsRefused: Bool) { (self.tokens, self.countsRefused) = (tokens, countsRefused) }
     }
 
+    /// The part of a window's usage that open reservations hold.
+    package struct Held: Hashable, Sendable {
+        package var tokens: Int64
+        /// When the first of them expires.
+        package var firstEnd: Int64
+
+        package init(tokens: Int64, firstEnd: Int64) { (self.tokens, self.firstEnd) = (tokens, firstEnd) }
+    }
+
     package var refusal: Refusal
     package var plan: PlanID = .none
     package var isPlanStored: Bool = false
@@ -91,6 +100,8 @@ public struct AccountAnswer: Hashable, Sendable {
     package var earlier: Int64 = 0
     /// Whether the figures are those after the whole call, because that has named the key again.
     package var isAfterCall: Bool = false
+    /// One for each window, if any of them has reserved tokens. The node that delivers the answer adds this.
+    package var held: [Held]?
 
     /// The longest ``life``. It is under a second, so that a change of a key reaches all holders within one.
     package static let maximumLife: Int64 = 800_000_000

@@ -101,8 +101,15 @@ package final class AccountView: @unchecked Sendable {
             ? .max : (Amount(max(limit, tokens)) + standing(of: window, after: spent, now: heardAt).credits).value
     }
 
+    /// Credits extend the longest quota that does not slide.
+    private func takesCredits(_ window: Int) -> Bool {
+        answer.windows.indices.filter { answer.particulars?[$0].slide == nil }
+            .max { answer.windows[$0].length < answer.windows[$1].length } == window
+    }
+
     /// How long a request waits until a quota has its tokens. Those that were taken since the answer come back last.
     private func wait(for cost: Int64, in window: Int, _ standing: LimitStanding, now: ClockTime) -> Int64 {
+        if largestCost(in: window) == .max, takesCredits(window) { return Decision.untilCredits }
         guard let slide = answer.particulars?[window].slide else {
             return standing.endsAt == nil && standing.limit == 0 ? standing.window : standing.resetAfter
         }
@@ -146,7 +153,10 @@ package final class AccountView: @unchecked Sendable {
             let missing: Int64 = cost - standing(of: i, after: spent, now: now).remaining
             guard missing > 0 else { continue }
             let short: LimitStanding = standing(of: i, after: after, now: now)
-            let whole: Int64 = wait(for: cost, in: i, short, now: now)
+            var whole: Int64 = wait(for: cost, in: i, short, now: now)
+            if let held = answer.held?[i], held.tokens > 0, missing - held.tokens <= answer.borrowed {
+                whole = min(whole, max(1, time(until: held.firstEnd, now: now)))
+            }
             let wait: Int64 = AccountAnswer.wait(
                 whole, lacking: missing, borrowed: answer.borrowed, lastTurnIn: time(until: answer.lastTurn, now: now))
             guard decision.retryAfter >= 0, cost > largestCost(in: i, after: spent) || wait >= decision.retryAfter

@@ -41,7 +41,8 @@ public struct Decision: Equatable, Sendable {
     public var limit: Int64
     /// Whole tokens left, as far as the deciding node knows.
     public var remaining: Int64
-    /// Nanoseconds until the same request could pass; -1 if it was allowed, or if it never can pass.
+    /// Nanoseconds until the same request could pass; -1 if it was allowed, or if it never can pass. It is longer than
+    /// any real wait if the key ``needsCredits``.
     public var retryAfter: Int64
     /// Nanoseconds until the bucket is full.
     public var resetAfter: Int64
@@ -61,6 +62,8 @@ public struct Decision: Equatable, Sendable {
 
     /// A node that stops still answers the requests whose turn comes within this time, in nanoseconds.
     package static let shortWait: Int64 = 500_000_000
+    /// The ``retryAfter`` of a prepaid key. As a time, it outranks the waits for other limits and permits.
+    package static let untilCredits: Int64 = 1 << 62
 
     public init(
         outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,
@@ -75,6 +78,12 @@ public struct Decision: Equatable, Sendable {
     }
 
     public var isAllowed: Bool { outcome == .allowed }
+
+    /// Whether the key has a quota of 0 and too few credits. Waiting does not help it.
+    public var needsCredits: Bool { outcome == .limited && retryAfter == Decision.untilCredits }
+
+    /// The ``retryAfter`` for a protocol that must name a time. A key that needs credits waits for its window's end.
+    package var finiteWait: Int64 { retryAfter == Decision.untilCredits ? max(resetAfter, 1_000_000_000) : retryAfter }
 
     /// The virtual time of the tokens that a rate's bucket lacks.
     package var usage: Int64 { resetAfter }

@@ -131,7 +131,7 @@ struct DecisionAnswer {
 
     @inline(__always)
     private func writeFigures(_ decision: Decision, into body: inout TextBytes) {
-        let retryAfter = decision.isAllowed ? 0 : decision.retryAfter
+        let retryAfter = decision.isAllowed || decision.needsCredits ? 0 : decision.retryAfter
         body.add(decision.isAllowed ? #""allowed":true"# : #""allowed":false"#)
         body.add(#","limit":"#, decision.limit)
         body.add(#","remaining":"#, decision.remaining)
@@ -148,6 +148,7 @@ struct DecisionAnswer {
         if decision.isShadowed { body.add(#","shadow":true"#) }
         if decision.isIsolated { body.add(#","isolated":true"#) }
         if decision.hasNoRoom { body.add(#","noRoom":true"#) }
+        if decision.needsCredits { body.add(#","needsCredits":true"#) }
         if let account = decision.account {
             if let plan = account.plan { body.add(#","plan":"#, quoted: plan) }
             if account.blockedUntil != nil { body.add(#","blocked":true"#) }
@@ -177,7 +178,7 @@ struct DecisionAnswer {
     private func addFields(of decision: Decision, isProblem: Bool, to fields: inout some FieldWriter & ~Copyable) {
         let resetSeconds = DecisionAnswer.ceiling(decision.resetAfter, 1_000_000_000)
         // At least a second. With 0, clients would try again at once.
-        let retrySeconds = max(1, DecisionAnswer.ceiling(decision.retryAfter, 1_000_000_000))
+        let retrySeconds = max(1, DecisionAnswer.ceiling(decision.finiteWait, 1_000_000_000))
         fields.add(.contentType) { $0 += isProblem ? Problem.contentType : "application/json" }
         if !bucket.isAccount {
             // The burst, and the seconds in which an empty bucket fills.
@@ -201,7 +202,7 @@ struct DecisionAnswer {
             fields.add(Self.legacyResetName) { $0 += resetSeconds }
         }
         if decision.isReplayed { fields.add(IdempotencyKey.replayedName) { $0 += "true" } }
-        if !decision.isAllowed { fields.add(.retryAfter) { $0 += retrySeconds } }
+        if !decision.isAllowed, !decision.needsCredits { fields.add(.retryAfter) { $0 += retrySeconds } }
     }
 
     private func isUnlimited(_ decision: Decision) -> Bool {

@@ -52,6 +52,11 @@ extension PeerTransport {
         clients[id].map { $0.version >= ClientHello.versionWithHomes } ?? false
     }
 
+    /// Whether a client knows which tokens are only reserved, and that a refusal may need credits.
+    public func knowsReservedTokens(client id: UInt64) -> Bool {
+        clients[id].map { $0.version >= ClientHello.versionWithReservedTokens } ?? false
+    }
+
     /// Whether a client knows credits, the terms of keys, sliding quotas and idempotency keys.
     public func knowsBilling(client id: UInt64) -> Bool {
         clients[id].map { $0.version >= ClientHello.versionWithCalls } ?? false

@@ -462,7 +462,8 @@ final class NodeDriver: @unchecked Sendable {
         guard case .rules(let rules) = message else {
             let knowsBilling: Bool = dialect == .current || dialect == .withoutHomes
             guard knowsBilling || dialect == .withoutBilling || !message.needsAccounts else { return }
-            let known: ClientMessage = dialect == .current ? message : message.inProtocol4
+            var known: ClientMessage = transport.knowsReservedTokens(client: client) ? message : message.inProtocol5
+            if dialect != .current { known = known.inProtocol4 }
             guard let message: ClientMessage = knowsBilling ? known : known.inFormat11 else { return }
             let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
             return transport.send(bytes, toClient: client)
