@@ -46,13 +46,21 @@ extension Model.Call {
     /// The rules that live in the log after this call.
     fileprivate func rulesNeedingLog(in model: Model) -> [String] {
         if case .put(let rule) = self { return rule.needsLog ? [rule.name] : [] }
-        guard model.isValid(plain) else { return [] }
+        guard model.isValid(plain), !permits.isEmpty, !isHopeless(in: model) else { return [] }
         let rules: [String] = permits.map(\.rule)
         if case .reserve = self { return rules }
         guard self == plain else { return rules }
         // A shadow rule moves no other rule.
         let shadows: [String] = rules.filter { model.rules[$0]!.isShadow }
         return rules.count - shadows.count > 1 ? rules : rules.count > 1 ? shadows : []
+    }
+
+    /// Whether it can never pass. A charge cannot if a key would owe too much even with a full bucket.
+    func isHopeless(in model: Model) -> Bool {
+        var trial: Model = model
+        guard case .charge = plain else { return trial.apply(self, at: model.now).status == .neverPasses }
+        for permit in permits { trial[permit.name].bucket = Model.Bucket() }
+        return [.refused, .neverPasses].contains(trial.apply(self, at: model.now).status)
     }
 
     /// Whether it may move a rule to the log.

@@ -128,6 +128,12 @@ package struct Judge {
                 if isDecidedAlone, answer.status == .refused {
                     for name in names(of: call) { model[name].bucket = before[name].bucket }
                 }
+                // The owners do not hear of a call that needs the log and can never pass.
+                if call.needsLog, answer.status != .ok, !call.permits.isEmpty, call.isHopeless(in: before) {
+                    for name in names(of: call) where !doubts.homes.isInLog(name) {
+                        model[name].bucket = before[name].bucket
+                    }
+                }
                 // Such a refusal does not count either. It names no window's end, but perhaps its rate's wait.
                 var exact: Model = before
                 let wait: Double = max(answer.retryAfter + 2 * precision, Doubts.shortLife)

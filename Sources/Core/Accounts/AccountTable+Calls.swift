@@ -13,6 +13,9 @@ extension AccountTable {
             if case .request(let request) = operation { permits.append(request) }
             if case .reserve(let reservation, _) = operation { reserved = reservation }
         }
+        if let refusals = refuseWithoutMoving(permits, drift: drift) {
+            return outcomes(of: operations, refusals, word: AccountAnswer(.withheld))
+        }
         let before: [SavedKey] = permits.map { save(keyOf: $0) }
         // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
         var tried: [Ruling] = []
@@ -45,13 +48,52 @@ extension AccountTable {
                 answers[i].show(look(at: permits[i], drift: drift))
             }
         }
+        return outcomes(of: operations, answers, word: word)
+    }
+
+    private func outcomes(of operations: ArraySlice<AccountOperation>, _ answers: [AccountAnswer], word: AccountAnswer)
+        -> [AccountOutcome]
+    {
         var next: IndexingIterator<[AccountAnswer]> = answers.makeIterator()
         return operations.map { if case .request = $0 { .answer(next.next()!) } else { .answer(word) } }
     }
 
-    /// The answers to a refused call. A permit that is over its limit may still block its key, or count as refused.
-    private mutating func refuse(_ permits: [AccountRequest], tried: [AccountAnswer], drift: DriftBound)
-        -> [AccountAnswer]
+    /// The answers to a call that would move a rule, but can never pass. Nil for any other call.
+    ///
+    /// A move is for good, so a mistake must not cause one. The log does not know the usage at the owners, but a call
+    /// that full buckets could never admit is refused at any usage.
+    mutating func refuseWithoutMoving(_ permits: [AccountRequest], drift: DriftBound) -> [AccountAnswer]? {
+        guard !semantics.movesForHopelessCalls else { return nil }
+        let moving: [UInt64] = permits.compactMap { $0.terms == nil ? nil : $0.limits.rule }.filter {
+            homes[$0] == nil && policies[$0]?.staysWithOwners == false
+        }
+        guard !moving.isEmpty else { return nil }
+        let (real, before): (RuleHomes, [SavedKey]) = (homes, permits.map { save(keyOf: $0) })
+        defer { homes = real }
+        for rule in moving { homes.move(rule, for: .rule, at: 0, isNew: true) }
+        let tried: [AccountAnswer] = permits.map { permit in
+            let ruling: Ruling = ruling(on: permit, at: clock, drift: drift)
+            store(ruling, about: permit)
+            return ruling.answer
+        }
+        restore(before)
+        if tried.contains(where: { $0.refusal == .conflict }) { return permits.map { _ in AccountAnswer(.conflict) } }
+        guard tried.allSatisfy(\.isDecision),
+            AccountTable.isHopeless(judge(refused: permits, tried: tried, drift: drift))
+        else { return nil }
+        var answers: [AccountAnswer] = refuse(permits, tried: tried, drift: drift)
+        // No holder may decide later requests by these buckets.
+        for i in answers.indices { answers[i].life = 0 }
+        return answers
+    }
+
+    private static func isHopeless(_ rulings: [(request: AccountRequest, ruling: Ruling)]) -> Bool {
+        rulings.contains { $0.ruling.neverPasses && $0.request.terms?.need == .required }
+    }
+
+    /// Judges each permit of a refused call together with the earlier ones of its key.
+    private func judge(refused permits: [AccountRequest], tried: [AccountAnswer], drift: DriftBound)
+        -> [(request: AccountRequest, ruling: Ruling)]
     {
         var rulings: [(request: AccountRequest, ruling: Ruling)] = []
         for (i, permit) in permits.enumerated() {
@@ -70,7 +112,15 @@ extension AccountTable {
             ruling.answer.earlier = request.cost - permit.cost
             rulings.append((request, ruling))
         }
-        let isHopeless: Bool = rulings.contains { $0.ruling.neverPasses && $0.request.terms?.need == .required }
+        return rulings
+    }
+
+    /// The answers to a refused call. A permit that is over its limit may still block its key, or count as refused.
+    private mutating func refuse(_ permits: [AccountRequest], tried: [AccountAnswer], drift: DriftBound)
+        -> [AccountAnswer]
+    {
+        let rulings: [(request: AccountRequest, ruling: Ruling)] = judge(refused: permits, tried: tried, drift: drift)
+        let isHopeless: Bool = AccountTable.isHopeless(rulings)
         var answers: [AccountAnswer] = rulings.map(\.ruling.answer)
         for (i, (request, var ruling)) in rulings.enumerated().map({ ($0, ($1.request, $1.ruling)) }) {
             // A call that can never pass blocks nobody, and counts only where it is hopeless.

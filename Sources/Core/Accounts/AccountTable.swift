@@ -287,6 +287,9 @@ package struct AccountTable: ~Copyable {
         case .request(let request):
             if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
             rule(on: request, at: clock, drift: drift, into: &ruling)
+            if ruling.movesRule, let refusals = refuseWithoutMoving([request], drift: drift) {
+                return .answer(refusals[0])
+            }
             store(ruling, about: request)
             learn(from: ruling, about: request)
             if ruling.movesRule { move(for: request, reserves: false, at: index) }

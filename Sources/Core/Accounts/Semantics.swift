@@ -26,6 +26,8 @@ package struct Semantics: Equatable, Sendable {
     var erasesInPart: Bool { format < 14 }
     /// Gifts share a list with other changes, and those of a large request are in none.
     var forgetsGifts: Bool { format < 14 }
+    /// A call that can never pass moves its rules to the log all the same.
+    var movesForHopelessCalls: Bool { format < 14 }
     /// Whether snapshots have the fields that these mends need.
     var storesLedger: Bool { format >= 14 }
 }

@@ -34,6 +34,29 @@ struct MoveTests {
         #expect(script.takeAll() == 30)
     }
 
+    @Test func aCallThatCanNeverPassMovesNoRule() throws {
+        let plans: [Plan] = [try Plan(name: "pro", limit: Limit(tokens: 500, per: day, burst: 500))]
+        let billed: Rule = try rule("billed", 100, per: day).with(quotas: [Quota(tokens: 10, per: .duration(day))])
+        let script = Script([try slow.with(plans: plans), billed])
+        script.take(20)
+        let calls: [Call] = [
+            script.call(101, id: "a"), Call(reserving: [script.permit(101)], id: 7, life: second),
+            Call(taking: [script.permit(60), script.permit(60)]),
+            Call(taking: [script.permit(1), script.permit(11, rule: "billed")]),
+            Call(charging: [script.permit(1), script.permit(201)]),
+        ]
+        for (i, call) in calls.enumerated() {
+            let decision: Decision = script.decide(call)
+            #expect(decision.outcome == .limited && decision.retryAfter == -1 && script.home() == nil, "call \(i)")
+        }
+        let pair = Call(taking: [script.permit(1, rule: "billed"), script.permit(1)])
+        #expect(script.take(2, rule: "billed", id: "b").isAllowed)
+        #expect(script.decide(pair.idempotent(by: IdempotencyKey("b"))).isConflict && script.home() == nil)
+        #expect(script.takeAll() == 80)
+        // This call could pass tomorrow.
+        #expect(script.take(100, id: "c").retryAfter > 0 && script.home() == .idempotencyKey)
+    }
+
     @Test func allowancesReturnBeforeTheMove() throws {
         let script = Script([try rule("r", 10_000, per: 1_000 * day)])
         for i in 0..<150 { script.take(10, at: i % 3) }
