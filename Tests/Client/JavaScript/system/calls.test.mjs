@@ -101,9 +101,9 @@ test("a cost that can never pass is a refusal without a retry time", async () =>
   }
 });
 
-test("a prepaid key without credits gets an ordinary refusal", async () => {
-  const { allowed, plan, retryAfterMs } = await client.acquire("api", "bob", { cost: 5, plan: "prepaid" });
-  assert.deepEqual([allowed, plan, typeof retryAfterMs], [false, "prepaid", "number"]);
+test("a prepaid key without credits gets no retry time", async () => {
+  const refusal = await client.acquire("api", "bob", { cost: 5, plan: "prepaid" });
+  assert.deepEqual([refusal.plan, refusal.retryAfterMs, refusal.needsCredits], ["prepaid", null, true]);
 });
 
 test("a wrong call says what is wrong", async () => {
