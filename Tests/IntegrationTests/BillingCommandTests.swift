@@ -43,8 +43,8 @@ extension SystemTests {
                 #expect(try run("key", "reset", "api", "=1+1").code == 0)
                 #expect(try run("key", "history", "--top", "1").output.contains("reset, forgot 950 per 30d"))
                 let without: String = try cluster.folder.write("rules.yaml", "rules: [{name: api, quota: 100/720h}]")
-                #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key\n"))
-                #expect(try run("rules", "apply", without).errors.contains("'pro' is stored for 1 key\n"))
+                #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key: "))
+                #expect(try run("rules", "apply", without).errors.contains("'pro' is stored for 1 key: "))
             }
         }
 

@@ -13,52 +13,10 @@ extension SystemTests {
               "plans":{"free":{},"trial":{"quota":"50/720h"},"pro":{"quota":"100/720h"}}}]}
             """
 
-        /// A list as the commands print it, with all pages in one.
-        private struct Listed: Decodable {
-            var keys: [KeyStatus]?
-            var usage: [UsageRow]?
-            var missingUntil: String?
-        }
-
-        /// Runs commands against all nodes of a cluster.
-        private struct Shop {
-            let cluster: ClusterHarness
-
-            var nodes: [String] { ["--http", cluster.nodes.map { "127.0.0.1:\($0.httpPort)" }.joined(separator: ",")] }
-
-            @discardableResult
-            func run(_ line: String, code: Int32 = 0, at place: SourceLocation = #_sourceLocation) throws -> String {
-                let result: Binary.Result = try Binary.run(
-                    program: Binary.path(), line.split(separator: " ").map(String.init) + nodes)
-                #expect(result.code == code, "\(line): \(result)", sourceLocation: place)
-                return result.output + result.errors
-            }
-
-            func read<Value: Decodable>(_ line: String, as _: Value.Type) throws -> Value {
-                let output: Substring = try run(line + " --json").split(separator: "millrace: warning")[0]
-                return try JSONDecoder().decode(Value.self, from: Data(output.utf8))
-            }
-
-            func status(_ key: String) throws -> KeyStatus { try read("key show api \(key)", as: KeyStatus.self) }
-
-            /// The plan and the usage of each window of a key.
-            func rows(_ key: String) throws -> [String] {
-                try (read("usage api --key \(key)", as: Listed.self).usage ?? []).map { "\($0.plan ?? "") \($0.used)" }
-            }
-
-            func spend(_ cost: Int, of key: String, at node: Int = 0) throws {
-                let answer: HTTPAnswer = try HTTPCall.send(
-                    "POST /v1/acquire", port: cluster.nodes[node].httpPort,
-                    headers: ["Idempotency-Key": UUID().uuidString],
-                    body: #"{"rule":"api","key":"\#(key)","cost":\#(cost)}"#)
-                try #require(answer.status == 200, "\(answer)")
-            }
-        }
-
-        private func withShop(nodes: Int = 1, _ body: (Shop) throws -> Void) throws {
+        private func withShop(nodes: Int = 1, _ body: (CommandDesk) throws -> Void) throws {
             try ClusterHarness.run(nodes: nodes) { cluster in
                 try cluster.apply(Self.rules)
-                try body(Shop(cluster: cluster))
+                try body(CommandDesk(cluster: cluster))
             }
         }
 
@@ -100,7 +58,7 @@ extension SystemTests {
                 let export: String = try shop.run("usage api --since 2020-01-01 --per 30d")
                 #expect(export.split(separator: "\n").count { $0.hasPrefix("ann,") } == 3, "\(export)")
                 #expect(export.contains("may be missing"), "\(export)")
-                #expect(try shop.read("usage api --since 2020-01-01", as: Listed.self).missingUntil != nil)
+                #expect(try shop.read("usage api --since 2020-01-01", as: CommandDesk.Listed.self).missingUntil != nil)
                 #expect(try shop.run("usage api --per week", code: 1).contains("its periods: 30d"))
             }
         }
@@ -116,7 +74,7 @@ extension SystemTests {
                 #expect(try shop.run("key refund api nobody 5").contains("fewer tokens"))
 
                 func keys(_ options: String) throws -> [String?]? {
-                    try shop.read("key list api " + options, as: Listed.self).keys?.map(\.key)
+                    try shop.read("key list api " + options, as: CommandDesk.Listed.self).keys?.map(\.key)
                 }
                 #expect(try keys("--above 80% --sort percent") == ["erika", "bob"])
                 #expect(try keys("--sort used --top 1") == ["erika"] && keys("--above 90") == ["erika"])

@@ -56,13 +56,18 @@ extension SystemTests {
                 #expect(try run("millrace rules apply web.yaml api.yaml --dry-run") == "nothing would change\n")
 
                 let line: String = "user=mallory: 0/hour, refuses all\n"
-                #expect(try run("millrace rules apply ban.yaml --dry-run") == "~ domain web\n    + \(line)")
+                let stay: String =
+                    "millrace: warning: rules that no file names stay in force until 'millrace rules delete'"
+                #expect(
+                    try run("millrace rules apply ban.yaml --dry-run") == "~ domain web\n    + \(line)\(stay): api\n")
                 #expect(try run("millrace rules apply ban.yaml").hasSuffix(line))
                 #expect(
                     try run("millrace rules history").contains("user:\(NSUserName())\n  ~ domain web\n      + \(line)"))
 
                 _ = try run("millrace rules apply sold.yaml")
-                #expect(try run("millrace rules apply sold.yaml --dry-run") == "nothing would change\n")
+                #expect(
+                    try run("millrace rules apply sold.yaml --dry-run")
+                        == "nothing would change\n\(stay): api, envoy.web.user\n")
                 #expect(try run("millrace rules history sold").contains("quota 5/month (Europe/Berlin); plan pro\n"))
 
                 // The first node of the list is of no use any more.

@@ -43,6 +43,12 @@ public enum RuleChange: Hashable, Sendable {
     case putDomain(Domain, rules: [Rule])
     /// Deletes a domain with its rules.
     case deleteDomain(String)
+    /// Replaces the offsets of these time zones for all keys that have one of them as their own. It must be a change of
+    /// its own.
+    case renewZones([TimeZoneRules])
+
+    /// The most zones of one change. They fit into an entry.
+    public static let maximumZones: Int = 64
 
     /// The first format that has this kind of change.
     var firstFormat: Format {
@@ -52,6 +58,7 @@ public enum RuleChange: Hashable, Sendable {
         case .put(let rule) where rule.keySource != .address || rule.hasAccounts: .keys
         case .put(let rule): rule.tries != nil ? .trials : rule.concurrency != nil ? .slots : .fixedMembers
         case .delete, .rollBack: .fixedMembers
+        case .renewZones: .ledger
         case .putDomain(let domain, let rules)
         where domain.counting != .separateBuckets || rules.contains(where: \.hasAccounts): .keys
         case .putDomain, .deleteDomain: .members

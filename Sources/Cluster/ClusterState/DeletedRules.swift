@@ -29,6 +29,15 @@ struct DeletedRules: Hashable, Sendable {
         for i in entries.indices { entries[i].rule.noteRefilling(after: axis) }
     }
 
+    /// Removes the overrides of erased keys, which are given by their rules.
+    mutating func forgetOverrides(of keys: [String: Set<[UInt8]>]) {
+        for i in entries.indices {
+            if let erased = keys[entries[i].rule.rule.name] {
+                entries[i].rule = entries[i].rule.withoutOverrides(of: erased)
+            }
+        }
+    }
+
     /// Takes out the rule with this name, because it is added again.
     mutating func take(_ name: String) -> VersionedRule? {
         guard let at = entries.firstIndex(where: { $0.rule.rule.name == name }) else { return nil }

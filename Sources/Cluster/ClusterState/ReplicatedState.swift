@@ -13,6 +13,8 @@ public enum Effect: Equatable, Sendable {
     case moved([UInt64])
     /// Plans have ended by themselves under rules at the owners, as if by these requests.
     case plansEnded([KeyRequest])
+    /// Keys were erased from trials, as if by these requests.
+    case erasedFromTrials([KeyRequest])
     /// The members or their addresses have changed.
     case membersChanged
     /// A new format is in use from now on.
@@ -47,6 +49,7 @@ public struct ReplicatedState: ~Copyable {
     var deletedRules = DeletedRules()
     var history = RuleHistory()
     var domainHistory = Domains()
+    var restores = Restores()
     var ranges: RangeMap<RangeState>
     public internal(set) var slots = SlotTable()
     package internal(set) var accounts = AccountTable()
@@ -70,6 +73,15 @@ public struct ReplicatedState: ~Copyable {
 
     /// The last changes of the domains, newest first.
     public var domainChanges: [PastDomainChange] { domainHistory.pastChanges }
+
+    /// One page of a rule's keys, or of their usage.
+    package func page(_ query: KeyQuery, ofRule name: String) -> KeyAnswer {
+        let answer: KeyAnswer = accounts.page(query, ofRule: name)
+        guard case .listed(var page) = answer, let at = rules.place(ofRule: name) else { return answer }
+        let rule: Rule = rules[at].rule
+        page.restored = restores.affecting(query, under: AccountPolicy(rule), at: accounts.clock.time)
+        return .listed(page)
+    }
 
     public var parameters: ClusterParameters { genesis?.parameters ?? ClusterParameters() }
 
@@ -163,8 +175,10 @@ public struct ReplicatedState: ~Copyable {
             let outcomes: [AccountOutcome]? = accounts.apply(
                 batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
+            restores.follow(accounts.clock.time)
             var effects: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
             if !accounts.endedPlans.isEmpty { effects.append(.plansEnded(accounts.endedPlans.takeAll())) }
+            if !accounts.erasedKeys.isEmpty { effects += finishErasing(accounts.erasedKeys.takeAll()) }
             if let outcomes { effects.append(.accounts(outcomes)) }
             return effects
         case .assign(let assignments):
@@ -222,6 +236,7 @@ public struct ReplicatedState: ~Copyable {
         // Their callers hear nothing from the new cluster.
         slots = SlotTable()
         accounts.beginCluster()
+        if accounts.clock.time > 0 { restores.add(backupAt: accounts.clock.time) }
     }
 
     /// The rules that are in force, or that a rollback can bring back. Only stored plans need to know.
@@ -292,6 +307,7 @@ public struct ReplicatedState: ~Copyable {
                 let old = domains[domain.name]
                 domains.set(domain.name, to: domain, version: index, origin: domainOrigin)
                 rest = ReplicatedState.replace(old, by: new, among: next)[...] + rest
+            case .renewZones(let zones): if format >= .ledger { accounts.renew(zones) }
             case .deleteDomain(let name):
                 guard let old = domains[name] else {
                     return [.done(request, refusal: "there is no domain '\(name)'")]

@@ -49,6 +49,16 @@ struct RuleHistory: Hashable, Sendable {
         forgetOldest()
     }
 
+    /// Removes the overrides of erased keys, which are given by their rules.
+    mutating func forgetOverrides(of keys: [String: Set<[UInt8]>]) {
+        for i in entries.indices where entries[i].before?.overrides.isEmpty == false {
+            guard let erased = keys[entries[i].name] else { continue }
+            bytes -= entries[i].bytes
+            entries[i].before = entries[i].before?.withoutOverrides(of: erased)
+            bytes += entries[i].bytes
+        }
+    }
+
     private mutating func forgetOldest() {
         var count = 0
         while entries.count - count > RuleHistory.maximumChanges || bytes > RuleHistory.maximumBytes {

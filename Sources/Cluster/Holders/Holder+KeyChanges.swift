@@ -31,9 +31,11 @@ extension Holder {
             for rate in directory.rates(ofRule: place, key: item.key) {
                 forget(rate.id, isReset: !isBlock, store: store, now: now)
             }
-            if item.action == .erase { keys.remove(item.key, ofRule: directory.ruleHashes[place]) }
         }
     }
+
+    /// Takes an erased key off the list of busy keys. Its rule may have been deleted.
+    package mutating func forget(name key: [UInt8], ofRule rule: UInt64) { keys.remove(key, ofRule: rule) }
 
     /// Drops what the holder knows of a key that its owner has reset, under every limit that callers have brought for
     /// it.

@@ -85,6 +85,12 @@ extension NodeRuntime {
             clockOffset: clockOffset)
     }
 
+    /// How many keys of a rule have a planned end, by the plan that follows it.
+    public func plannedEnds(ofRule rule: String) -> [String?: Int] { state.accounts.plannedEnds(ofRule: rule) }
+
+    /// The time zones that keys have as their own; none while the log's format cannot renew them.
+    public var renewableZones: [TimeZoneRules] { state.format >= .ledger ? state.accounts.zonesOfKeys : [] }
+
     /// The number of keys for which this plan is stored.
     public func keyCount(onPlan plan: String, ofRule rule: String) -> Int {
         state.accounts.keyCount(onPlan: plan, ofRule: rule)

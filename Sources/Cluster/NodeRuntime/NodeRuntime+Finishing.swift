@@ -169,7 +169,8 @@ extension NodeRuntime {
                 outputs.events.append(.rulesChanged(count: state.rules.count, index: entry.index))
                 renewDirectory()
             case .moved(let rules): moved(rules)
-            case .plansEnded(let changes): for change in changes { changed(by: change, now: now) }
+            case .plansEnded(let changes), .erasedFromTrials(let changes):
+                for change in changes { changed(by: change, now: now) }
             case .membersChanged:
                 outputs.events.append(.membersChanged(state.members.all))
                 updatePeers()

@@ -152,7 +152,7 @@ extension NodeRuntime {
     mutating func continueKeyRequest(_ number: UInt64, afterReading found: AccountAnswer, now: ClockTime) {
         guard let request = keyRequests.open[number]?.request else { return }
         switch (found.refusal, request.query) {
-        case (.quota, let query?): answer(number, state.accounts.page(query, ofRule: request.rule))
+        case (.quota, let query?): answer(number, state.page(query, ofRule: request.rule))
         case (.quota, nil) where state.accounts.loansHoldBack(request):
             keyRequests.open[number]!.resumesAt = now + KeyRequests.waitForLoans
         case (.quota, nil): change(number, now: now)
@@ -204,6 +204,9 @@ extension NodeRuntime {
     /// Makes a committed change act at this node, and tells its clients of blocks.
     mutating func changed(by request: KeyRequest, now: ClockTime) {
         holder.forget(after: request, store: store, now: now)
+        if request.items[0].action == .erase {
+            holder.forget(name: request.items[0].key, ofRule: state.accounts.hash(ofRule: request.rule))
+        }
         followPlans(of: request, now: now)
         let blocks: [KeyRequest.Item] = request.items.filter {
             if case .block(.some) = $0.action { true } else { false }

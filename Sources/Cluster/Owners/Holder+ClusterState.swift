@@ -19,7 +19,9 @@ extension Holder {
             case .formed: setDrift(state.parameters.drift)
             case .assigned(let range), .released(let range): moved |= 1 << UInt64(range.rawValue)
             case .membersChanged: setClusterSize(state.members.all.count)
-            case .covered, .stamped, .done, .rulesChanged, .moved, .plansEnded, .slots, .accounts, .upgraded: continue
+            case .covered, .stamped, .done, .rulesChanged, .moved, .plansEnded, .erasedFromTrials, .slots, .accounts,
+                .upgraded:
+                continue
             }
         }
         guard moved != 0 else { return }

@@ -111,7 +111,9 @@ extension AccountTable {
             if !semantics.erasesInPart, done.action == .refund(0), keys.name(of: account, at: clock) == nil {
                 return []
             }
-        case .erase: return erase(item.key, as: account, rule: rule, policy)
+        case .erase:
+            if !semantics.erasesInPart { erasedKeys.append(request) }
+            return erase(item.key, as: account, rule: rule, policy)
         }
         return [(done, knowsCalls ? forgotten : [])]
     }

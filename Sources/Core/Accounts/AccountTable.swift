@@ -66,6 +66,8 @@ package struct AccountTable: ~Copyable {
     package var movedRules: [UInt64] = []
     /// The same for the plans that have ended under rules at the owners, each as the change that it amounts to.
     package var endedPlans: [KeyRequest] = []
+    /// The same for the requests that have erased a key.
+    package var erasedKeys: [KeyRequest] = []
     /// No part of the state: a cache of rulings.
     var precedents = WorkTable<Precedent.Case, Precedent>()
     /// No part of the state: it is kept for its memory.

@@ -4,6 +4,8 @@ package struct PlanList: Codable, Equatable, Sendable {
     package var plans: [Entry]
     /// `day` if the rule also counts each day.
     package var usageBy: String?
+    /// How many keys have a planned end; nil from nodes that do not count them.
+    package var plannedEnds: Int?
 
     package init(plans: [Entry]) { self.plans = plans }
 
@@ -13,6 +15,8 @@ package struct PlanList: Codable, Equatable, Sendable {
         package var name: String?
         /// How many keys have it as their stored plan.
         package var keys: Int?
+        /// How many keys get it at a planned end; nil for none.
+        package var thenKeys: Int?
         /// The periods of its quotas that have windows, such as `month` or `15m`.
         package var periods: [String]
         package var slidingPeriods: [String]

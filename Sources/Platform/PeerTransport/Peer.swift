@@ -29,6 +29,8 @@ final class Peer {
     }
     /// Whether it belonged to a cluster when it last said so, on any connection; nil if it never has.
     var hasCluster: Bool?
+    /// Whether its last word was that this node is not a member of its cluster.
+    var deniesMembership: Bool = false
     private var connectedAt = NIODeadline.uptimeNanoseconds(0)
 
     /// The number of the current dial.

@@ -10,9 +10,16 @@ struct ClusterSurvey {
     var answers: [Address: Bool] = [:]
     /// The nodes that have named a cluster on a connection, whether they are listed or not.
     var nodesWithCluster: [NodeID] = []
+    /// The nodes whose cluster does not have this one as a member, as after a restore.
+    var nodesDenyingMembership: [NodeID] = []
 
     /// Why no new cluster may form, for an operator; nil if one may.
     var objection: String? {
+        if let node = nodesDenyingMembership.first {
+            return
+                "the data folder is empty, and node \(node) has a cluster of which this node is not a member, as after "
+                + "a restore: run 'millrace member add' at node \(node), with this node's number and address"
+        }
         if let node = nodesWithCluster.first { return Self.clusterExists(at: "node \(node)") }
         guard let names else { return nil }
         if let address = names.flatMap(\.addresses).first(where: { answers[$0] == true }) {

@@ -47,6 +47,10 @@ extension Node: NodeControl {
         try? await driver.withRuntime { runtime, _ in runtime.keyCount(onPlan: plan, ofRule: rule) }
     }
 
+    public func plannedEnds(ofRule rule: String) async -> [String?: Int]? {
+        try? await driver.withRuntime { runtime, _ in runtime.plannedEnds(ofRule: rule) }
+    }
+
     public func clusterStatus() async -> ClusterStatus {
         guard
             let (view, offset, leap, accounts) = try? await driver.withRuntime({ runtime, _ in
@@ -150,14 +154,29 @@ extension Node: NodeControl {
         guard Rule.isName(name) else { return false }
         do { _ = try await change([.delete(name)], by: author) } catch {
             // Only the log knows whether the rule exists, because this node's own list may be out of date.
-            if error.code == .refused { return false }
+            if error.code == .refused, error.message.hasPrefix("there is no rule") { return false }
             throw error
         }
         return true
     }
 
     public func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
-        try await change(changes(applying: parts), by: author)
+        try await renewZones(by: author)
+        return try await change(changes(applying: parts), by: author)
+    }
+
+    /// Gives the keys' own time zones the offsets of this node's table, which the rules' zones get too.
+    private func renewZones(by author: String) async throws(ControlError) {
+        let stored: [TimeZoneRules] = (try? await driver.withRuntime { runtime, _ in runtime.renewableZones }) ?? []
+        guard !stored.isEmpty else { return }
+        let changed: [TimeZoneRules]? = await blocking {
+            stored.compactMap { old in TimeZoneRules.named(old.name).flatMap { $0 == old ? nil : $0 } }
+        }
+        var rest: ArraySlice<TimeZoneRules> = (changed ?? [])[...]
+        while !rest.isEmpty {
+            _ = try await change([.renewZones(Array(rest.prefix(RuleChange.maximumZones)))], by: author)
+            rest = rest.dropFirst(RuleChange.maximumZones)
+        }
     }
 
     public func domains() async -> [Domain] { (try? await driver.withRuntime { runtime, _ in runtime.domains }) ?? [] }

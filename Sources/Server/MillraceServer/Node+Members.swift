@@ -95,6 +95,8 @@ extension Node {
                 "this node cannot reach a majority, so its copy may be out of date. If the other disks are "
                     + "lost, stop it and run 'millrace backup --from-data'")
         }
+        // The clock of an idle cluster stands still, and a restore tells the backup's time by it.
+        _ = await driver.readClock()
         guard let image = try? await driver.withRuntime({ runtime, _ in runtime.image() }) else {
             throw ControlError(.unavailable, "there is no cluster yet, so there is nothing to save")
         }

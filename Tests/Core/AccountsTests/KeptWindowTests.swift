@@ -14,6 +14,20 @@ struct KeptWindowTests {
         }
     }
 
+    @Test func windowsThatEndInOneSecondAreShownApart() {
+        let log = RateLog(rule(quota(100)))
+        let start: Int64 = date(10, 1)
+        for (cost, tenths): (Int64, Int64) in [(1, 2), (2, 7), (3, 15), (4, 95)] {
+            log.take(cost)
+            log.wait(until: start + tenths * second / 10)
+            log.edit(.newWindow)
+        }
+        let rows: [WindowUsage] = log.rows()
+        #expect(rows.map(\.used) == [1, 2, 3, 4])
+        #expect(rows.map(\.shownEnd) == [nil, start + 2 * second, start + 3 * second, nil])
+        #expect(rows.map(\.shownStart) == [nil, nil, start + 2 * second, start + 3 * second])
+    }
+
     @Test func threeMonthsAreKeptByDefault() {
         let log = RateLog(rule(quota(100)))
         use([1, 2, 3, 4, 5], in: log)

@@ -223,6 +223,7 @@ final class ScriptedControl: NodeControl {
     }
 
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }
+    func plannedEnds(ofRule rule: String) async -> [String?: Int]? { nil }
 
     func keyChanges() async -> [PastKeyChange] { state.withLock { $0.keyChanges } }
 

@@ -13,7 +13,7 @@ struct KeyTermTests {
         let old: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [1/day, 9/month]}]", file: "old")
         let new: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [], plans: {b: {quota: 2/day}}}]", file: "new")
         #expect(
-            RuleLosses(current: old, new: new).periods(remedy: "").map { $0.contains("per month leaves") } == [true])
+            RuleLosses(current: old, new: new).periods.map { $0.text.contains("per month leaves") } == [true])
     }
 
     @Test func aDryRunSaysThatASlidingQuotaCountsApart() throws {
@@ -22,7 +22,7 @@ struct KeyTermTests {
         }
         for (old, new) in zip(rules, rules.reversed()) {
             #expect(
-                RuleLosses(current: old, new: new).periods(remedy: "").map { $0.contains("starts from zero") } == [true]
+                RuleLosses(current: old, new: new).periods.map { $0.text.contains("starts from zero") } == [true]
             )
         }
     }
@@ -31,12 +31,21 @@ struct KeyTermTests {
         let rules: [[Rule]] = try ["keepWindows: 12, usageBy: day", "keepWindows: 3", "notifyAt: 80%"].map {
             try RuleFile.parse("rules: [{name: a, quota: 5/month, \($0)}]", file: "r")
         }
+        let losses: [RuleLosses.Loss] = RuleLosses(current: rules[0], new: rules[2]).periods
         #expect(
-            RuleLosses(current: rules[0], new: rules[2]).periods(remedy: "x") == [
-                "a: fewer windows are kept, so older usage leaves the export: x",
-                "a: the usage per day leaves the export: x",
+            losses.map(\.text) == [
+                "fewer windows are kept, so older usage leaves the export", "the usage per day leaves the export",
             ])
-        #expect(rules.allSatisfy { RuleLosses(current: rules[1], new: $0).periods(remedy: "").isEmpty })
+        #expect(losses.allSatisfy { $0.warningBefore.contains("a rollback may not bring it back") })
+        #expect(rules.allSatisfy { RuleLosses(current: rules[1], new: $0).periods.isEmpty })
+    }
+
+    @Test(arguments: [("5/day", "5/month", true), ("5/month", "5/day", false)])
+    func aRollbackIsPromisedOnlyForUsageThatStays(old: String, new: String, stays: Bool) throws {
+        let rules: [[Rule]] = try [old, new].map { try RuleFile.parse("rules: [{name: a, quota: \($0)}]", file: "r") }
+        let warning: String = RuleLosses(current: rules[0], new: rules[1]).periods[0].warning(after: 18)
+        #expect(warning.contains("to export it, undo this with 'millrace rules rollback 17'") == stays, "\(warning)")
+        #expect(warning.contains("backup") != stays, "\(warning)")
     }
 
     @Test func theDaysOfAnExportAreLoadedIfTheRuleCountsThem() {

@@ -1,3 +1,4 @@
+import MillraceAccounts
 import MillraceBasics
 public import Raft
 
@@ -48,6 +49,14 @@ public struct Backup: Equatable, Sendable {
             throw DecodingFailure("the backup is damaged: its checksum is wrong")
         }
         _ = try ReplicatedState(snapshot: state)
+    }
+
+    /// The cluster's time up to which it has all calls, in nanoseconds since 1970; nil if it has never counted any.
+    /// It takes as long as reading the file.
+    public var time: Int64? {
+        // Checked when this backup was read.
+        let state = try! ReplicatedState(snapshot: state)
+        return state.accounts.clock.time > 0 ? state.accounts.clock.time : nil
     }
 
     /// The initial disk contents for the first member of a new cluster.

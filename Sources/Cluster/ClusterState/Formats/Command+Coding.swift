@@ -216,6 +216,9 @@ extension ByteWriter {
         case .deleteDomain(let name):
             write(UInt8(4))
             write(name)
+        case .renewZones(let zones):
+            write(UInt8(5))
+            write(each: zones) { $0.write($1) }
         }
     }
 
@@ -271,6 +274,11 @@ extension ByteReader {
                     (reader: inout ByteReader) throws(DecodingFailure) -> Rule in try reader.readRule()
                 })
         case 4: return .deleteDomain(try readString(limit: Domain.maximumNameBytes))
+        case 5:
+            return .renewZones(
+                try readEach(limit: RuleChange.maximumZones, bytesEach: 13) {
+                    (reader: inout ByteReader) throws(DecodingFailure) -> TimeZoneRules in try reader.readZone()
+                })
         case let kind: throw DecodingFailure("an unknown rule change \(kind)")
         }
     }

@@ -64,7 +64,7 @@ enum Format3 {
                     throw RuleError("there is no rule '\(name)'")
                 }
                 next.remove(at: at)
-            case .rollBack, .putDomain, .deleteDomain:
+            case .rollBack, .putDomain, .deleteDomain, .renewZones:
                 throw RuleError("format 3 does not have this rule change")
             }
         }

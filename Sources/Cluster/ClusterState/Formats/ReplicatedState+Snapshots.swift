@@ -10,7 +10,8 @@ extension ReplicatedState {
             applied: applied, genesis: genesis, format: format, members: members, rules: rules,
             deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
             accounts: accounts.image(),
-            ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys)
+            ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys,
+            restores: restores)
     }
 
     /// The whole state as bytes. Equal states give equal bytes.
@@ -61,6 +62,7 @@ extension ReplicatedState {
         if format >= .keys { try accounts.read(from: &reader) }
         followRules()
         if format >= .slots { slots = try reader.readSlotTable() }
+        if format >= .ledger { try restores.read(from: &reader) }
         if reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
         try reader.finish()
     }

@@ -40,6 +40,7 @@ public struct StateImage: Sendable {
     var ranges: [Range]
     var lastLegacyEntry: LogIndex
     var maximumKeys: Int
+    var restores: Restores
 
     /// The whole state as bytes. Equal states give equal bytes.
     ///
@@ -74,6 +75,7 @@ public struct StateImage: Sendable {
             accounts.encode(into: &writer)
         }
         if format >= .slots { writer.write(slots) }
+        if format >= .ledger { restores.encode(into: &writer) }
         // Omitted where there never was a domain, so that earlier versions can read the snapshot.
         if domains != Domains() { writer.write(domains, as: format) }
         return writer.bytes

@@ -196,7 +196,7 @@ public struct Owner: ~Copyable {
             case .done(let request, _):
                 guard request.incarnation == processID.incarnation else { continue }
                 batchApplied(request.number, state: state, now: now)
-            case .rulesChanged, .moved, .plansEnded, .membersChanged, .slots, .accounts, .upgraded:
+            case .rulesChanged, .moved, .plansEnded, .erasedFromTrials, .membersChanged, .slots, .accounts, .upgraded:
                 continue
             }
         }

@@ -1,4 +1,4 @@
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
 extension AccountTable {
     /// Forgets a key and its name. The ids of its calls stay: they are hashes, and keep repeats from counting.
@@ -41,6 +41,13 @@ extension AccountTable {
         let balance: [KeyHistory.Change] =
             credits > 0 ? [(KeyRequest.Item(key: [], action: .credit(-credits)), [])] : []
         return balance + [(KeyRequest.Item(key: [], action: .erase), forgotten)]
+    }
+
+    /// Erases a key from a trial, which may have been deleted. The history has the erasure under the tried rule.
+    package mutating func erase(fromTrial request: KeyRequest) {
+        let (rule, key): (UInt64, [UInt8]) = (hash(ofRule: request.rule), request.items[0].key)
+        guard let policy = policies[rule] ?? deletedPolicy(for: request) else { return }
+        _ = erase(key, as: account(of: key.span.bytes, rule: rule), rule: rule, policy)
     }
 
     /// A stand-in for a deleted rule, if the request erases one of its keys.

@@ -87,7 +87,7 @@ extension AccountTable {
                 state.limits.append(LimitStanding(quota: figures, window.particulars, after: 0, at: clock.time))
             }
             guard let which = query.usage, query.wants(terms.period!) else { continue }
-            usage += rows(of: window, which, policy).map { line($0, of: terms, policy) }
+            usage += rows(of: window, which, policy).map { line($0, of: terms, policy) }.datedApart
         }
         if let plan = query.plan { usage.removeAll { $0.plan != plan } }
         return KeyPage.Entry(key: name.key.array, state: state, usage: usage)
@@ -124,7 +124,7 @@ extension AccountTable {
 
 extension KeyQuery {
     /// Whether it is for the rows of this period. `1h` also names an aligned hour.
-    fileprivate func wants(_ period: Period) -> Bool {
+    package func wants(_ period: Period) -> Bool {
         !period.isSliding && per.map { $0.unit == period.unit && $0.length == period.length } != false
     }
 

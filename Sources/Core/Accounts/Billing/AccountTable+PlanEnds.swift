@@ -24,6 +24,9 @@ extension AccountTable {
         planEnd(of: account(of: key.span.bytes, rule: hash(ofRule: rule)))
     }
 
+    /// How many keys of a rule have a planned end, by the plan that follows it.
+    package func plannedEnds(ofRule rule: String) -> [String?: Int] { planEnds.followers[hash(ofRule: rule)] ?? [:] }
+
     /// Stores or removes a key's plan, and cancels a planned end.
     mutating func setPlan(_ name: String?, of customer: Customer) {
         let plan: PlanID? = name.map(PlanID.init(name:))

@@ -1,4 +1,4 @@
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
 // The changes of a key's own terms, its credits and its usage.
 
@@ -72,6 +72,14 @@ extension AccountTable {
         own.hasHadCredits = own.hasHadCredits || own.terms.credits > 0
         if case .timeZone(let zone?) = action { books.zones[zone.name] = zone }
         books.store(own.hasHadCredits || own.terms != KeyTerms() ? own : nil, as: customer.account)
+    }
+
+    /// The time zones that keys have had as their own, by name.
+    package var zonesOfKeys: [TimeZoneRules] { books.zones.values.sorted { $0.name < $1.name } }
+
+    /// Replaces their offsets. Open windows keep their ends.
+    package mutating func renew(_ zones: [TimeZoneRules]) {
+        for zone in zones where books.zones[zone.name] != nil { books.zones[zone.name] = zone }
     }
 
     /// Sets the usage of a window, and returns the one that it replaces. What was lent or reserved before does not come

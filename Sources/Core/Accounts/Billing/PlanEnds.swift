@@ -13,6 +13,8 @@ struct PlanEnds: Sendable {
     private var entries: ShardedTable<Entry> = ShardedTable()
     /// The first words of the accounts, by time. Replicas differ in the replaced ends that it still has.
     private var deadlines = Deadlines()
+    /// How many ends lead to each plan, by the rules' hashes.
+    private(set) var followers: [UInt64: [String?: Int]] = [:]
 
     var count: Int { entries.count }
     /// No plan ends before this time; nil if none does.
@@ -26,11 +28,18 @@ struct PlanEnds: Sendable {
 
     mutating func set(_ entry: Entry?, of account: BucketID) {
         guard entry != nil || count > 0 else { return }
-        entries.set(account, to: entry)
+        if let old = entries.set(account, to: entry) { add(-1, toFollowersOf: old) }
+        if let entry { add(1, toFollowersOf: entry) }
         if let entry { deadlines.insert(account.high, at: ClockTime(ns: entry.end.until)) }
         guard deadlines.count > 2 * count + 64 else { return }
         deadlines = Deadlines()
         entries.forEach { deadlines.insert($0.high, at: ClockTime(ns: $1.end.until)) }
+    }
+
+    private mutating func add(_ keys: Int, toFollowersOf entry: Entry) {
+        let sum: Int = (followers[entry.rule]?[entry.end.then] ?? 0) + keys
+        followers[entry.rule, default: [:]][entry.end.then] = sum == 0 ? nil : sum
+        if followers[entry.rule]?.isEmpty == true { followers[entry.rule] = nil }
     }
 
     /// The account whose plan has ended first; nil if none has by `now`. The caller must remove its entry.

@@ -77,6 +77,8 @@ public struct KeyPage: Hashable, Sendable {
     public var isIncomplete: Bool = false
     /// Set if the question went further back than windows are kept. Those that ended up to this time may be missing.
     public var missingUntil: Int64?
+    /// Set if a window of the export may lack calls, because the cluster was restored from a backup.
+    public var restored: Restore?
 
     public init() {}
 }
@@ -95,8 +97,28 @@ public struct WindowUsage: Hashable, Sendable {
     public var limit: Int64?
     /// Whether no call can change the figures any more.
     public var isFinal: Bool = false
+    /// What an export shows in place of ``start`` and ``end``, if anything.
+    package var shownStart: Int64?
+    package var shownEnd: Int64?
 
     public init(period: Period, start: Int64, end: Int64, used: Int64) {
         (self.period, self.start, self.end, self.used) = (period, start, end, used)
+    }
+}
+
+extension [WindowUsage] {
+    /// Gives each window of one key and period an end of its own, since invoices tell windows apart by that.
+    ///
+    /// An export has whole seconds. Windows that end at 10.2 s and 10.7 s show as ending at 11 s and 12 s. Only the
+    /// later one moves, so a row keeps the end that it has once had.
+    package var datedApart: [WindowUsage] {
+        let second: Int64 = 1_000_000_000
+        var rows: [WindowUsage] = self
+        for i in indices.dropFirst() where rows[i].period.length >= second {
+            let taken: Int64 = ((rows[i - 1].shownEnd ?? rows[i - 1].end) + second - 1) / second * second
+            if rows[i - 1].shownEnd != nil, rows[i].start < taken { rows[i].shownStart = taken }
+            if rows[i].end <= taken { rows[i].shownEnd = taken + second }
+        }
+        return rows
     }
 }

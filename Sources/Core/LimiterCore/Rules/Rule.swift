@@ -205,6 +205,15 @@ public struct Rule: Hashable, Sendable {
             }
     }
 
+    /// The same rule without the overrides of these keys.
+    package func withoutOverrides(of keys: Set<[UInt8]>) -> Rule {
+        var rule: Rule = self
+        rule.overrides.removeAll { keys.contains(Array($0.key.utf8)) }
+        // A rule cannot have `blockFor` without a limit to refuse by.
+        if rule.overrides.isEmpty, !limitsRate, quotas.isEmpty, plans.isEmpty { rule.blockFor = nil }
+        return rule
+    }
+
     /// The same rule without its overrides.
     public var withoutOverrides: Rule {
         var rule = self

@@ -65,6 +65,9 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// How many keys have this plan stored; nil if the node is stopping. It may be outdated, like ``rules()``.
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int?
 
+    /// How many keys have a planned end, by the plan that follows it. It may be outdated, like ``rules()``.
+    func plannedEnds(ofRule rule: String) async -> [String?: Int]?
+
     /// The members of the cluster as this node sees them.
     func members() async -> MemberList
 

@@ -37,6 +37,7 @@ extension KeyRoutes {
             }
             response.headers[HTTPField.Name(KeyList.nextField)!] = list.next
             response.headers[HTTPField.Name(KeyList.missingField)!] = list.missingUntil
+            response.headers[HTTPField.Name(KeyList.restoredField)!] = list.restored?.interval
             response.headers[HTTPField.Name(KeyList.progressField)!] = String(page.progress)
             response.headers[HTTPField.Name(KeyList.incompleteField)!] = page.isIncomplete ? "true" : nil
             return response
@@ -52,12 +53,17 @@ extension KeyRoutes {
         let rule: Rule = try await control.rule(named: name)
         var list = PlanList(plans: [])
         list.usageBy = rule.bookkeeping.usageBy?.name
+        let ends: [String?: Int]? = await control.plannedEnds(ofRule: name)
+        list.plannedEnds = ends?.values.reduce(0, +)
         for plan: Plan? in [nil] + rule.plans {
             let periods: [Period] = plan?.isUnlimited == true ? [] : (plan?.quotas ?? rule.quotas).map(\.period)
             var entry = PlanList.Entry(
                 name: plan?.name, periods: periods.filter { !$0.isSliding }.map(QuotaText.render),
                 slidingPeriods: periods.filter(\.isSliding).map(QuotaText.render))
-            if let plan { entry.keys = await control.keyCount(onPlan: plan.name, ofRule: name) }
+            if let plan {
+                entry.keys = await control.keyCount(onPlan: plan.name, ofRule: name)
+                entry.thenKeys = ends?[plan.name]
+            }
             list.plans.append(entry)
         }
         return AdminRoutes.ok(encoding: list)
@@ -84,6 +90,7 @@ extension KeyRoutes {
             bytes += found.reduce(0) { $0 + $1.key.count + $1.usage.count * ($1.key.count + Self.bytesPerRow) }
             (page.next, query.after, page.isIncomplete) = (part.next, part.next, page.isIncomplete || part.isIncomplete)
             page.missingUntil = [page.missingUntil, part.missingUntil].compactMap(\.self).max()
+            page.restored = page.restored ?? part.restored
             if part.next == nil || page.keys.count >= top || bytes >= Self.maximumPageBytes { break }
         }
         return page

@@ -78,6 +78,7 @@ extension KeyList {
     init(_ page: KeyPage, ofUsage: Bool) {
         self.init(next: page.next?.description, isIncomplete: page.isIncomplete)
         missingUntil = page.missingUntil.map(TimeText.render)
+        restored = page.restored.map { Restored(backupAt: TimeText.render($0.backupAt), at: TimeText.render($0.at)) }
         guard ofUsage else {
             keys = page.keys.map { entry in
                 var status = KeyStatus(entry.state)
@@ -90,7 +91,8 @@ extension KeyList {
             entry.usage.map { window in
                 var row = UsageRow(
                     key: KeyText.text(of: entry.key), per: QuotaText.render(window.period),
-                    start: TimeText.render(window.start), end: TimeText.render(window.end), used: window.used)
+                    start: TimeText.render(window.shownStart ?? window.start),
+                    end: TimeText.render(window.shownEnd ?? window.end), used: window.used)
                 (row.plan, row.fromCredits, row.limit, row.final) = (
                     window.plan, window.fromCredits, window.limit, window.isFinal
                 )

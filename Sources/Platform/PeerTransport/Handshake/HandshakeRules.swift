@@ -79,7 +79,8 @@ package struct HandshakeRules: Sendable {
         return Refusal(
             .otherCluster,
             "node \(other) and node \(node) belong to different clusters: correct the addresses if two clusters were mixed"
-                + " up. If one was formed by mistake, stop its nodes. Keep all data folders: they may be the last copies"
+                + " up. If one was formed by mistake, stop its nodes. After a restore, give the old nodes new folders, and"
+                + " use 'millrace member add'. Keep all data folders: they may be the last copies"
         )
     }
 

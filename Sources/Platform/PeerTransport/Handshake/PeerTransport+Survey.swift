@@ -16,13 +16,17 @@ extension PeerTransport {
 
     /// The peers that belonged to a cluster when they were last heard, in ascending order.
     package var peersWithCluster: [NodeID] { peers.filter { $0.hasCluster == true }.map(\.id) }
+
+    /// The peers that have a cluster of which this node is not a member, in ascending order.
+    package var peersDenyingMembership: [NodeID] { peers.filter(\.deniesMembership).map(\.id) }
 }
 
 extension Peer {
-    func noteCluster(in hello: Hello) { hasCluster = hello.cluster != 0 }
+    func noteCluster(in hello: Hello) { (hasCluster, deniesMembership) = (hello.cluster != 0, false) }
 
-    /// Notes what the refusal of a dial says about the node at a seed.
+    /// Notes what the refusal of a dial says about the node that was dialled.
     func noteCluster(in refusal: Refusal) {
+        deniesMembership = refusal.reason == .unknownNode
         guard id == NodeID(0) else { return }
         switch refusal.reason {
         case .unknownNode, .otherCluster: hasCluster = true

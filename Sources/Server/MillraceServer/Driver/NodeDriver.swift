@@ -260,6 +260,7 @@ final class NodeDriver: @unchecked Sendable {
         // A founder that has a cluster sends no notice, which the runtime sees for itself.
         let founders = runtime.configuration.founders
         survey.nodesWithCluster = transport.peersWithCluster.filter { !founders.contains($0) }
+        survey.nodesDenyingMembership = transport.peersDenyingMembership
         runtime.objectToFormation(survey.objection)
     }
 

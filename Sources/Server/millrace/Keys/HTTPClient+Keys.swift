@@ -1,5 +1,6 @@
 import Foundation
 import MillraceAdminAPI
+import MillraceLimiterCore
 import MillraceServer
 import MillraceTerminalOutput
 import NIOHTTP1
@@ -8,6 +9,8 @@ import NIOHTTP1
 extension HTTPClient {
     /// For how long a request that is safe to repeat is sent again.
     private static let patience: Duration = .seconds(15)
+    /// Up to so many keys are looked at one by one. For more, it is quicker to list all keys of the rule.
+    private static let maximumLooks: Int = 32
     private static let olderNodes: String = "some nodes are too old for this change, or for --id: upgrade all nodes"
 
     /// Nil if the node is of an earlier release, or has no such rule.
@@ -42,6 +45,32 @@ extension HTTPClient {
         progress.end()
         gaps.warnings.forEach(warn)
         return gaps.emptyList
+    }
+
+    /// Calls `take` with the state of each row's key, in no useful order.
+    func look(at rows: [KeyTable.Row], of rule: String, _ take: (KeyTable.Row, KeyStatus) -> Void) async throws {
+        func status(of row: KeyTable.Row) async throws -> KeyStatus {
+            let path: String = KeyCommand.path(rule: rule, key: row.key, plan: row.plan)
+            return try JSONDecoder().decode(KeyStatus.self, from: await get("GET", path))
+        }
+        guard rows.count > Self.maximumLooks else {
+            for row in rows { take(row, try await status(of: row)) }
+            return
+        }
+        var unlisted: [[UInt8]: Int] = Dictionary(uniqueKeysWithValues: rows.indices.map { (rows[$0].key, $0) })
+        try await readPages("/v1/rules/\(rule)/keys?blocked=false", progress: CommandProgress("keys")) { page in
+            let keys: [KeyStatus] = try JSONDecoder().decode(KeyList.self, from: page).keys ?? []
+            for status in keys {
+                if let i = unlisted.removeValue(forKey: KeyText.key(of: status.key ?? "")) { take(rows[i], status) }
+            }
+            return keys.count
+        }
+        // Keys of which nothing is stored differ only in their plans.
+        var blank: [String?: KeyStatus] = [:]
+        for i in unlisted.values.sorted() {
+            if blank[rows[i].plan] == nil { blank[rows[i].plan] = try await status(of: rows[i]) }
+            if let status = blank[rows[i].plan] { take(rows[i], status) }
+        }
     }
 
     /// One page of a list.

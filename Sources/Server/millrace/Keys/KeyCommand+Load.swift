@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceCommandLineSupport
+import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceServer
 import MillraceTerminalOutput
@@ -15,7 +16,8 @@ extension KeyCommand {
                 The file has a key and a plan in each row, with commas, semicolons or tabs between them. It may have \
                 more columns if its first row names them. An empty plan removes the key's stored one, and keys that \
                 the file does not list stay as they are. The whole file is checked first. Without \
-                --new-window, loading it twice does no harm.
+                --new-window, loading it twice does no harm. Storing a plan cancels the key's planned end, such as \
+                that of a free trial, and the command names each end that it cancels.
 
                 The columns startDay, timeZone, quota, used and credits take what 'millrace key set' takes. An empty \
                 cell removes the term, but leaves the usage and the credits.
@@ -42,7 +44,7 @@ extension KeyCommand {
 
         @OptionGroup var id: ChangeID
 
-        @Flag(help: "Only check the file.")
+        @Flag(help: "Only check the file, and print the warnings.")
         var dryRun: Bool = false
 
         @OptionGroup var target: Target
@@ -54,6 +56,7 @@ extension KeyCommand {
                 var (name, table): (String, KeyTable) = try read()
                 if newWindow { table.beginNewWindows() }
                 try await check(table, of: name, with: client)
+                await warnOfEnds(in: table, of: name, with: client)
                 if !dryRun { try await store(table, with: client) }
                 await warnOfWindows(in: table, of: name, with: client)
                 let summary: String = table.columns.terms.isEmpty ? summary(ofPlans: table) : summary(ofTerms: table)
@@ -141,6 +144,25 @@ extension KeyCommand {
                 }
             }
             idle.print(file: name)
+        }
+
+        /// Names every planned end that the table cancels, since nothing else will remember it.
+        private func warnOfEnds(in table: KeyTable, of name: String, with client: HTTPClient) async {
+            guard table.columns.plan != nil else { return }
+            var ends: [(line: Int, text: String)] = []
+            do {
+                guard let plans = try await client.planList(ofRule: rule), plans.plannedEnds != 0 else { return }
+                try await client.look(at: table.rows, of: rule) { row, status in
+                    guard let end = KeyWarnings.plannedEnd(of: status) else { return }
+                    ends.append((row.line, "'\(KeyText.text(of: row.key).visible)' has a planned end: \(end)"))
+                }
+            } catch { return warn("storing a plan cancels a planned end, and the ends could not be read: \(error)") }
+            guard !ends.isEmpty else { return }
+            for end in ends.sorted(by: { $0.line < $1.line }) { warn("\(name):\(end.line): \(end.text)") }
+            warn(
+                "storing the plans \(dryRun ? "would cancel" : "cancels") \(KeyStatusText.count(ends.count, "end")): "
+                    + (dryRun ? "take those rows out of the file, or " : "")
+                    + "set each end again with 'millrace key set' and the options above")
         }
 
         /// A failure here must not make a stored table look as if it had not been stored.

@@ -11,7 +11,10 @@ extension KeyCommand {
             commandName: "set",
             abstract: "Set a key's own billing day, time zone or quota, the end of its plan, its usage or its credits.",
             discussion:
-                "A key's own terms hold under any plan. The value 'none' removes a term, or the end of the plan.")
+                """
+                A key's own terms hold under any plan, and --until does not end them. The value 'none' removes a term, \
+                or the end of the plan.
+                """)
 
         @OptionGroup var subject: Subject
         @OptionGroup var change: PlanChange

@@ -68,7 +68,9 @@ struct KeyCommand: AsyncParsableCommand {
             try await withExitCodes {
                 try RulesCommand.checkName(rule)
                 let path: String = KeyCommand.path(rule: rule, key: KeyText.key(of: key), suffix, plan: requestedPlan)
-                let before: KeyStatus? = done != nil && (expectsUsage || suffix == "/grant") ? await look() : nil
+                let storesPlan: Bool = actions.contains { if case .plan = $0 { true } else { false } }
+                let looks: Bool = done != nil && (expectsUsage || suffix == "/grant" || storesPlan)
+                let before: KeyStatus? = looks ? await look() : nil
                 let answer: HTTPClient.Answer = try await request(HTTPClient(target.http), path)
                 // After a change, the node may not have been able to read the state.
                 status = try? JSONDecoder().decode(KeyStatus.self, from: answer.body)
@@ -184,7 +186,8 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct StorePlan: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "plan", abstract: "Store a key's plan, or remove it. Its usage stays.")
+            commandName: "plan",
+            abstract: "Store a key's plan, or remove it. Its usage stays, and a planned end is cancelled.")
 
         @OptionGroup var subject: Subject
 
@@ -214,7 +217,10 @@ struct KeyCommand: AsyncParsableCommand {
     struct Delete: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Erase a key: its name, usage, plan, terms, credits, history and notices.",
-            discussion: "This cannot be undone. Export the key's usage first if you have not billed it yet.")
+            discussion: """
+                This cannot be undone. Export the key's usage first if you have not billed it yet. The key also leaves \
+                the rule's trials, and the rule may be a deleted one.
+                """)
 
         @OptionGroup var subject: Subject
         @OptionGroup var id: ChangeID
@@ -228,8 +234,19 @@ struct KeyCommand: AsyncParsableCommand {
                     "DELETE", path, body: nil, id: id)
                 if subject.json { return say(String(decoding: answer.body, as: UTF8.self)) }
                 subject.show(nil, result: answer.isReplayed ? KeyStatusText.replayed : "erased")
+                await warnOfOverrides()
                 guard before?.isBlank == true, !answer.isReplayed else { return }
                 warn("this key had no current usage, plan or block: check its spelling")
+            }
+        }
+
+        private func warnOfOverrides() async {
+            let key: [UInt8] = KeyText.key(of: subject.key)
+            for rule in await RulesCommand.readableRules(at: subject.target) ?? []
+            where [rule.name, rule.tries].contains(subject.rule)
+                && rule.overrides.contains(where: { $0.key.utf8.elementsEqual(key) })
+            {
+                warn("the rule '\(rule.name)' still names the key: remove its override, and erase the key again")
             }
         }
     }

@@ -21,6 +21,8 @@ struct KeyWarnings {
             case .credit: lines += ofAnyGrant + (hasWindows ? [] : [Self.idleCredits])
             case .setCredits(1...) where !hasWindows: lines.append(Self.idleCredits)
             case .newWindow: lines += ofShortMonth
+            case .plan: lines += ofCancelledEnd
+            case .until(.some, _): lines += ofLastingTerms
             default: continue
             }
         }
@@ -31,6 +33,35 @@ struct KeyWarnings {
                     + "'millrace key reset', or 'millrace key grant' for a quota")
         }
         return lines
+    }
+
+    /// The options that give a key the planned end that it has; nil if it has none.
+    static func plannedEnd(of status: KeyStatus) -> String? {
+        status.until.map { "--until \($0)\(status.then.map { " --then " + $0 } ?? "")".visible }
+    }
+
+    private var ofCancelledEnd: [String] {
+        guard after.until == nil, !actions.contains(.until(nil, then: nil)), let end = before.flatMap(Self.plannedEnd)
+        else { return [] }
+        return ["this has cancelled the key's planned end: 'millrace key set' with \(end) sets it again"]
+    }
+
+    /// `--until` looks as if it ended all that the command sets.
+    private var ofLastingTerms: [String] {
+        var lines: [String] = []
+        if after.quota != nil {
+            lines.append(
+                "--until ends only the plan, and the key's own quota stays under any plan: remove it with --quota none. "
+                    + "For a quota that ends, store a plan that has it")
+        }
+        let others: [String] = actions.compactMap {
+            switch $0 {
+            case .setCredits(1...): "credits"
+            case .timeZone(.some): "time zone"
+            default: nil
+            }
+        }
+        return lines + others.map { "--until ends only the plan: the key keeps its \($0)" }
     }
 
     /// A billing day that was taken from another time zone makes a month of a few hours.

@@ -56,6 +56,8 @@ struct ListOptions: ParsableArguments {
         guard json else { return }
         let incomplete: String = gaps.incomplete == true ? #","incomplete":true"# : ""
         let missing: String = gaps.missingUntil.map { #","missingUntil":\#(RuleFile.quoted($0))"# } ?? ""
-        try writeOutput(Data("\(opening ?? "")]\(incomplete)\(missing)}\n".utf8))
+        let restored: String =
+            gaps.restored.map { #","restored":"# + String(decoding: PrintableJSON.data(of: $0), as: UTF8.self) } ?? ""
+        try writeOutput(Data("\(opening ?? "")]\(incomplete)\(missing)\(restored)}\n".utf8))
     }
 }

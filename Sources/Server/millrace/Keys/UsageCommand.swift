@@ -76,10 +76,9 @@ struct UsageCommand: AsyncParsableCommand {
         let path: String = KeyCommand.path(rule: list.rule, key: KeyText.key(of: key), "/usage?" + query, plan: nil)
         let answer: HTTPClient.Answer = try await HTTPClient(list.target.http).page(path)
         try writeOutput(list.json ? answer.body + [0x0A] : text(answer.body))
-        guard since != nil else { return }
         var gaps = ListGaps()
         gaps.add(answer.headers)
-        gaps.warnings.forEach(warn)
+        (since != nil ? gaps.warnings : [gaps.restoreWarning].compactMap(\.self)).forEach(warn)
     }
 
     /// Why an export without `--per` is not fit for a bill; nil if the rule has just one period.

@@ -11,9 +11,6 @@ struct WindowCheck {
     private var keptEnds = RowWarning()
     private var otherEnds = RowWarning()
 
-    /// Up to so many keys are looked at one by one. For more, it is quicker to list all keys of the rule.
-    private static let maximumLooks: Int = 32
-
     init(isStored: Bool) { self.isStored = isStored }
 
     var warnings: [RowWarning] { [keptEnds, otherEnds] }
@@ -21,28 +18,7 @@ struct WindowCheck {
     /// Asks the cluster about the rows that have a calendar, or the end of a window.
     mutating func run(on table: KeyTable, of rule: String, with client: HTTPClient) async throws {
         let rows: [KeyTable.Row] = table.rows.filter { !$0.windows.isEmpty || Self.hasCalendar($0.actions) }
-        func look(at row: KeyTable.Row) async throws -> KeyStatus {
-            let path: String = KeyCommand.path(rule: rule, key: row.key, plan: row.plan)
-            return try JSONDecoder().decode(KeyStatus.self, from: await client.get("GET", path))
-        }
-        guard rows.count > Self.maximumLooks else {
-            for row in rows { judge(row, try await look(at: row)) }
-            return
-        }
-        var unlisted: [[UInt8]: Int] = Dictionary(uniqueKeysWithValues: rows.indices.map { (rows[$0].key, $0) })
-        try await client.readPages("/v1/rules/\(rule)/keys?blocked=false", progress: CommandProgress("keys")) { page in
-            let keys: [KeyStatus] = try JSONDecoder().decode(KeyList.self, from: page).keys ?? []
-            for status in keys {
-                if let i = unlisted.removeValue(forKey: KeyText.key(of: status.key ?? "")) { judge(rows[i], status) }
-            }
-            return keys.count
-        }
-        // Keys of which nothing is stored differ only in their plans.
-        var blank: [String?: KeyStatus] = [:]
-        for i in unlisted.values.sorted() {
-            if blank[rows[i].plan] == nil { blank[rows[i].plan] = try await look(at: rows[i]) }
-            if let status = blank[rows[i].plan] { judge(rows[i], status) }
-        }
+        try await client.look(at: rows, of: rule) { judge($0, $1) }
     }
 
     mutating func judge(_ row: KeyTable.Row, _ status: KeyStatus) {

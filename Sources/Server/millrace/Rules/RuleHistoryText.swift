@@ -27,7 +27,9 @@ struct RuleHistoryText {
         let rules: [Entry] = answer.changes.reversed().map {
             let isKnown: Bool = [$0.before, $0.after].allSatisfy { $0 == nil || $0?.rule != nil }
             let lines: [String] = RuleDifference.lines(from: $0.before?.rule, to: $0.after?.rule)
-            let unseen: [String] = ["~ \($0.rule)", "    ~ the offsets of a time zone, or the order of addresses"]
+            let unseen: [String] = [
+                "~ \($0.rule)", "    ~ the offsets of a time zone, the order of addresses, or an erased key",
+            ]
             return Entry(
                 version: $0.version, atMs: $0.atMs, by: $0.by,
                 lines: !isKnown ? ["? \($0.rule)"] : lines.isEmpty ? unseen : lines)

@@ -15,7 +15,7 @@ extension RulesCommand {
             abstract: "Put all rules of some files in force, or none.",
             discussion: """
                 A file is YAML or JSON, with rules, with domains of Envoy's rate limit service, or with Kubernetes ConfigMaps \
-                that have either.
+                that have either. Rules that no file names stay in force.
                 """)
 
         @Option(
@@ -39,9 +39,9 @@ extension RulesCommand {
             try await withExitCodes {
                 let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: files + paths) }
                 if dryRun { return try await preview(set) }
-                let warnings: [String] = try await losses(by: set)
+                let (lost, warnings): ([RuleLosses.Loss], [String]) = try await losses(by: set)
                 let (text, format) = set.body
-                _ = try await HTTPClient(target.http).get(
+                let answer: Data = try await HTTPClient(target.http).get(
                     "PUT", "/v1/rules", body: Data(text.utf8),
                     type: format == .json ? "application/json" : "application/yaml")
                 let names: [String] = set.rules.map(\.name)
@@ -49,21 +49,22 @@ extension RulesCommand {
                     "\(names.count) rule\(names.count == 1 ? "" : "s") in force" + (names.isEmpty ? "" : ": ")
                         + names.joined(separator: ", "))
                 for line in set.domains.flatMap({ DomainOutline($0).linesWithoutRules }) { print(line) }
+                let version: UInt64? = try? JSONDecoder().decode(Change.self, from: answer).version
+                for loss in lost { warn(loss.warning(after: version)) }
                 warnings.forEach(warn)
             }
         }
 
         /// The warnings of a dry run. There are none if the rules cannot be read: a token may only be allowed to change
         /// them.
-        private func losses(by set: RuleSet) async throws -> [String] {
+        private func losses(by set: RuleSet) async throws -> ([RuleLosses.Loss], warnings: [String]) {
             let client = try HTTPClient(target.http)
             let answer: HTTPClient.Answer = try await client.send("GET", ShownHomes.path, body: nil)
-            guard answer.status == 200, let current = try? rules(in: answer) else { return [] }
+            guard answer.status == 200, let current = try? rules(in: answer) else { return ([], []) }
             let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try? await domains(at: target)
             let losses = RuleLosses(current: current, new: set.parts.flatMap { $0.settled(among: outlines).rules })
-            let plans: [String]? = try? await losses.plans(asking: client)
-            return losses.periods(remedy: "to export it, undo this with 'millrace rules rollback'") + (plans ?? [])
-                + ShownHomes(in: answer.body).warnings(about: losses.new)
+            let plans: [RuleLosses.Loss]? = try? await losses.plans(asking: client)
+            return (losses.periods + (plans ?? []), ShownHomes(in: answer.body).warnings(about: losses.new))
         }
 
         private func preview(_ set: RuleSet) async throws {
@@ -77,9 +78,13 @@ extension RulesCommand {
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
             let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
             let losses = RuleLosses(current: current, new: new)
-            for line in losses.periods(remedy: "run 'millrace usage' first") { say("! " + line) }
-            for line in try await losses.plans(asking: HTTPClient(target.http)) { say("! " + line) }
+            let plans: [RuleLosses.Loss] = try await losses.plans(asking: HTTPClient(target.http))
+            for loss in losses.periods + plans { say("! " + loss.warningBefore) }
             for line in ShownHomes(in: answer.body).warnings(about: new) { say("! " + line) }
+            let named: Set<String> = Set(new.map(\.name) + difference.removedRules)
+            if case let others = current.map(\.name).filter({ !named.contains($0) }), !others.isEmpty {
+                warn("rules that no file names stay in force until 'millrace rules delete': \(list(others))")
+            }
             let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")

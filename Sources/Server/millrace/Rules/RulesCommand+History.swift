@@ -67,14 +67,16 @@ extension RulesCommand {
                 guard let before, let after = await ruleNames().map(Set.init),
                     case let deleted = before.filter({ !after.contains($0) }), !deleted.isEmpty
                 else { return }
-                let names: String = deleted.prefix(20).joined(separator: ", ") + (deleted.count > 20 ? ", …" : "")
-                warn("this has deleted \(names): to undo it, roll back to the last version that had them")
+                warn("this has deleted \(list(deleted)): to undo it, roll back to the last version that had them")
             }
         }
 
-        /// Nil after any failure: a token may be allowed to change rules, but not to read them.
-        private func ruleNames() async -> [String]? {
-            try? rules(in: await HTTPClient(target.http).answer("GET", "/v1/rules")).map(\.name)
+        private func ruleNames() async -> [String]? { await readableRules(at: target)?.map(\.name) }
+
+        /// The command that undoes the change which has made a version, in quotes.
+        static func command(undoing version: UInt64?, prefix: String? = nil) -> String {
+            let before: String = version.flatMap { $0 > 0 ? String($0 - 1) : nil } ?? "VERSION"
+            return "'millrace rules rollback \(before)\(prefix.map { " --prefix " + $0 } ?? "")'"
         }
     }
 }

@@ -71,31 +71,8 @@ struct RulesCommand: AsyncParsableCommand {
         }
     }
 
-    struct Delete: AsyncParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "Remove one rule, or a domain with all its rules.")
-
-        @Argument(help: "The rule's name.")
-        var name: String
-
-        @Flag(help: "The name is that of a domain of Envoy's rate limit service.")
-        var domain = false
-
-        @OptionGroup var target: Target
-
-        func run() async throws {
-            try await withExitCodes {
-                if domain {
-                    let path = name.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? name
-                    _ = try await HTTPClient(target.http).get("DELETE", "/v1/domains/\(path)")
-                    print("domain \(name) deleted with its rules")
-                    return
-                }
-                try checkName(name)
-                _ = try await HTTPClient(target.http).get("DELETE", "/v1/rules/\(name)")
-                print("rule \(name) deleted")
-            }
-        }
-    }
+    /// A change of rules, in an answer or in the history.
+    struct Change: Decodable { var version: UInt64 }
 
     private struct Staleness: Decodable { var stale: Bool? }
 
@@ -121,6 +98,16 @@ struct RulesCommand: AsyncParsableCommand {
             throw StartFailure(
                 .failed, "what answers at \(answer.node) is not a Millrace node, or one of a later release: \(error)")
         }
+    }
+
+    /// Nil after any failure: a token may be allowed to change rules, but not to read them.
+    static func readableRules(at target: Target) async -> [Rule]? {
+        try? rules(in: await HTTPClient(target.http).answer("GET", "/v1/rules"))
+    }
+
+    /// The first names, for a warning.
+    static func list(_ names: [String]) -> String {
+        names.prefix(20).joined(separator: ", ") + (names.count > 20 ? ", …" : "")
     }
 
     /// The domains in force; nil if the node is of an earlier release, which does not tell them.

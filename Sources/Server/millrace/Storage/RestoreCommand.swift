@@ -3,6 +3,7 @@ import Foundation
 import MillraceBasics
 import MillraceClusterState
 import MillraceCommandLineSupport
+import MillraceRuleFiles
 import MillraceServer
 import Raft
 import WriteAheadLog
@@ -16,7 +17,7 @@ struct RestoreCommand: AsyncParsableCommand {
             others with 'millrace member add'.
 
             The new cluster does not know what was admitted after the backup. So a key may be granted those tokens \
-            a second time. Stop the old cluster first.
+            a second time, and bills lack them. The command prints the backup's time. Stop the old cluster first.
             """)
 
     @Argument(help: ArgumentHelp("The file of 'millrace backup'.", valueName: "file"))
@@ -56,7 +57,12 @@ struct RestoreCommand: AsyncParsableCommand {
             try write(backup.newCluster(random.next() | 1, of: member, disk: random.next() | 1))
             say(
                 "made \(data): start the node with 'millrace serve --node \(node) --cluster \(node)=\(member.address) --data "
-                    + "\(data)' and your other settings")
+                    + "\(data)' and your other settings. Then start the others with new folders, and add each with "
+                    + "'millrace member add'")
+            guard let time = backup.time else { return }
+            warn(
+                "the backup was made at \(TimeText.render(time)). Calls and changes after that time are in no bill, "
+                    + "even if its row is final")
         }
     }
 

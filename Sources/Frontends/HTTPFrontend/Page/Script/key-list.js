@@ -104,7 +104,7 @@ async function downloadUsage() {
   const query = new URLSearchParams({format: 'csv', top: 5000, ...which === 'since' ? {since} : {window: which}});
   // Without this mark, Excel does not read UTF-8.
   const parts = ['\ufeff'];
-  let next = '', isIncomplete, missingUntil = '';
+  let next = '', isIncomplete, restored, missingUntil = '';
   $('download').disabled = true;
   try {
     do {
@@ -113,6 +113,7 @@ async function downloadUsage() {
       next = response.headers.get('Millrace-Next');
       isIncomplete ||= response.headers.has('Millrace-Incomplete');
       missingUntil = [missingUntil, response.headers.get('Millrace-Missing-Until') ?? ''].sort()[1];
+      restored ??= response.headers.get('Millrace-Restored')?.split('/').map(time => dayAndClock(time, 'UTC'));
       put('export-result', 'Reading … ' + progressOf(response), 'note');
     } while (next);
     const file = link('', URL.createObjectURL(new Blob(parts, {type: 'text/csv'})));
@@ -120,6 +121,7 @@ async function downloadUsage() {
     file.click();
     setTimeout(() => URL.revokeObjectURL(file.href), 60000);
     const warning = (isIncomplete ? incomplete : '')
+      + (restored ? ` The cluster was restored, so calls from ${restored[0]} to ${restored[1]} are missing.` : '')
       + (missingUntil && ` Windows that ended up to ${dayAndClock(missingUntil, 'UTC')} may be missing.`);
     put('export-result', `Saved as ${file.download}.` + warning, warning ? 'wrong' : 'note');
   } catch (error) {
