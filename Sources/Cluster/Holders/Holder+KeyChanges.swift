@@ -35,7 +35,9 @@ extension Holder {
     }
 
     /// Takes an erased key off the list of busy keys. Its rule may have been deleted.
-    package mutating func forget(name key: [UInt8], ofRule rule: UInt64) { keys.remove(key, ofRule: rule) }
+    package mutating func forget(name key: [UInt8], ofRule rule: UInt64) {
+        if let directory { keys.remove(key, ofRule: rule, hash: directory.hash) }
+    }
 
     /// Drops what the holder knows of a key that its owner has reset, under every limit that callers have brought for
     /// it.

@@ -19,30 +19,39 @@ extension Holder {
         var counted: AccountResult?
         /// Whether its caller has disconnected.
         var isAbandoned: Bool = false
+        /// How many turns were added before it.
+        var order: UInt64 = 0
     }
 
     /// The turns of this process's own callers. Some may be past their due time.
     struct Turns {
-        fileprivate var list: [Turn] = []
+        /// By their numbers, since tens of thousands of callers may leave one by one.
+        fileprivate var waiting: [UInt64: Turn] = [:]
+        fileprivate var abandoned: [Turn] = []
+        private var added: UInt64 = 0
         /// The last number given to a turn. It starts high, since a client's passed calls use the low numbers.
         fileprivate var lastNumber: UInt64 = 1 << 62
         fileprivate var sweepsAtCount: Int = 0
         /// Set when the process stops. Turns that are due after this time are given up.
         fileprivate var last: ClockTime?
-        fileprivate var hasAbandoned: Bool = false
         /// The turns that a node passes to its clients: by number at the node, and by name at the client. Each stays
         /// only until its decision is passed on.
         fileprivate var inTransit: [UInt64: GivenUpTurn] = [:]
 
         /// Whether the process stops, and still has turns to give up.
-        var areEnding: Bool { last != nil && !list.isEmpty }
+        var areEnding: Bool { last != nil && !(waiting.isEmpty && abandoned.isEmpty) }
 
         fileprivate mutating func add(_ turn: Turn, now: ClockTime) {
-            if list.count >= sweepsAtCount {
-                list = list.filter { $0.due > now || $0.isAbandoned }.suffix(SharedAllowances.maximumTurns)
-                sweepsAtCount = 2 * list.count
+            if waiting.count >= sweepsAtCount {
+                let orders: [UInt64] = waiting.values.compactMap { $0.due > now ? $0.order : nil }.sorted()
+                let oldest: UInt64 = orders.suffix(SharedAllowances.maximumTurns).first ?? 0
+                waiting = waiting.filter { $0.value.due > now && $0.value.order >= oldest }
+                sweepsAtCount = 2 * waiting.count
             }
-            list.append(turn)
+            var turn: Turn = turn
+            turn.order = added
+            added += 1
+            waiting[turn.number] = turn
         }
     }
 
@@ -140,26 +149,24 @@ extension Holder {
 
     /// Takes the turns whose callers have disconnected.
     package mutating func abandon(turns numbers: [UInt64]) {
-        guard !numbers.isEmpty else { return }
-        let abandoned: Set<UInt64> = Set(numbers)
-        for i in turns.list.indices where abandoned.contains(turns.list[i].number) { turns.list[i].isAbandoned = true }
-        turns.hasAbandoned = true
+        for number in numbers {
+            guard var turn = turns.waiting.removeValue(forKey: number) else { continue }
+            turn.isAbandoned = true
+            turns.abandoned.append(turn)
+        }
     }
 
     /// Gives up the abandoned turns, and the late turns of a stopping process. Returns whether there were any. `now`
     /// must be read after the front ends were told. `logTime` is the cluster's time in this node's replica.
     package mutating func giveUpTurns(logTime: Int64, store: some AllowanceStore, now: ClockTime) -> Bool {
-        guard turns.hasAbandoned || turns.areEnding else { return false }
-        let last: ClockTime? = turns.last
-        func hasEnded(_ turn: Turn) -> Bool {
-            guard let last else { return turn.isAbandoned }
-            return turn.isAbandoned || !turn.isShort && turn.due > max(last, now)
+        guard !turns.abandoned.isEmpty || turns.areEnding else { return false }
+        var ended: [Turn] = turns.abandoned.takeAll()
+        if let last = turns.last {
+            ended += turns.waiting.values.filter { !$0.isShort && $0.due > max(last, now) }
+            turns.waiting = [:]
         }
-        let ended: [Turn] = turns.list.filter(hasEnded)
-        turns.list.removeAll { last != nil || hasEnded($0) }
-        turns.hasAbandoned = false
         // Give up the latest turn first, since tokens come back only if no later turn waits.
-        for turn in ended.reversed() {
+        for turn in ended.sorted(by: { $0.order > $1.order }) {
             if var givenUp = turn.givenUp {
                 if !turn.isAbandoned { givenUp.stoppedAt = logTime }
                 giveUp(givenUp, store: store, now: now)

@@ -137,8 +137,19 @@ struct HotKeys {
 
     /// The buckets of a key under the limits that callers have brought. `rule` is 0 if the key belongs to no rule.
     func bucketsOfCallers(_ key: [UInt8], ofRule rule: UInt64, in range: RangeID) -> [BucketID] {
+        cells(of: key, ofRule: rule, in: range).filter { entries[$0]!.bucket.isOfCaller }.map { ids[$0] }
+    }
+
+    /// Forgets a key of a rule under all its limits, so that operators no longer see its name.
+    mutating func remove(_ key: [UInt8], ofRule rule: UInt64, hash: KeyedHash) {
+        let range: RangeID = hash.bucket(rule: rule, key: key.span.bytes, identity: (0, 0), tau: 0).0
+        for cell in cells(of: key, ofRule: rule, in: range) { (ids[cell], entries[cell]) = (.none, nil) }
+    }
+
+    /// The places of a key under all its limits. It reads only the entries of the key's range.
+    private func cells(of key: [UInt8], ofRule rule: UInt64, in range: RangeID) -> [Int] {
         var (cells, next): ([Int], Int) = ([], 0)
-        // One DEL may come here for a thousand keys. In a debug build, iterators would stall the node for seconds.
+        // One batch may come here for thousands of keys. In a debug build, iterators would stall the node for seconds.
         ranges.withUnsafeBufferPointer { ranges in
             let (first, count, wanted) = (ranges.baseAddress!, ranges.count, range.rawValue)
             while next < count {
@@ -146,17 +157,8 @@ struct HotKeys {
                 next += 1
             }
         }
-        return cells.compactMap { cell in
-            guard let bucket = entries[cell]?.bucket, bucket.isOfCaller, bucket.ruleHash == rule
-            else { return nil }
-            return entries[cell]!.key.withBytes { $0.elementsEqual(key) } ? ids[cell] : nil
-        }
-    }
-
-    /// Forgets a key of a rule under all its limits, so that operators no longer see its name.
-    mutating func remove(_ key: [UInt8], ofRule rule: UInt64) {
-        for cell in ids.indices where ids[cell] != .none && entries[cell]!.bucket.ruleHash == rule {
-            if entries[cell]!.key.withBytes({ $0.elementsEqual(key) }) { (ids[cell], entries[cell]) = (.none, nil) }
+        return cells.filter { cell in
+            entries[cell]?.bucket.ruleHash == rule && entries[cell]!.key.withBytes { $0.elementsEqual(key) }
         }
     }
 
