@@ -47,6 +47,59 @@ struct LatencyProbe: ~Copyable {
         return millrace_lab.median(times)
     }
 
+    func write(_ bytes: [UInt8]) throws {
+        var rest: ArraySlice<UInt8> = bytes[...]
+        while !rest.isEmpty {
+            let sent: Int = rest.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
+            guard sent > 0 else { throw POSIXError(.EPIPE) }
+            rest = rest.dropFirst(sent)
+        }
+    }
+
+    /// Appends what has arrived, or waits up to five seconds for it.
+    private func read(into bytes: inout [UInt8]) throws {
+        try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 16_384) { buffer in
+            let count: Int = recv(descriptor, buffer.baseAddress, buffer.count, 0)
+            guard count > 0 else { throw POSIXError(count == 0 ? .ECONNRESET : .ETIMEDOUT) }
+            bytes += buffer[..<count]
+        }
+    }
+
+    /// Reads the answers to so many `MR.ACQUIRE`, and returns how many have passed.
+    func readDecisions(_ count: Int) throws -> Int {
+        var (bytes, start, line, answers, passed): ([UInt8], Int, Int, Int, Int) = ([], 0, 0, 0, 0)
+        while answers < count {
+            guard let end = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) else {
+                try read(into: &bytes)
+                continue
+            }
+            // An error has one line. A decision has six, and the second is 0 if the call has passed.
+            if line == 1, bytes[start + 1] == UInt8(ascii: "0") { passed += 1 }
+            line = bytes[start] == UInt8(ascii: "-") ? 0 : (line + 1) % 6
+            if line == 0 { answers += 1 }
+            start = end + 1
+        }
+        return passed
+    }
+
+    /// Makes one call over HTTP, and keeps the connection. `line` is the method and the path.
+    func call(_ line: String, body: String = "") throws -> (status: Int, body: String) {
+        let head: String = "\(line) HTTP/1.1\r\nHost: localhost\r\nContent-Length: \(body.utf8.count)\r\n\r\n"
+        try write(Array((head + body).utf8))
+        var bytes: [UInt8] = []
+        while true {
+            try read(into: &bytes)
+            guard let gap = bytes.firstRange(of: "\r\n\r\n".utf8) else { continue }
+            let words: [String] = bytes[..<gap.lowerBound].split { $0 <= UInt8(ascii: " ") }.map {
+                String(decoding: $0, as: UTF8.self).lowercased()
+            }
+            let length: Int = words.drop { $0 != "content-length:" }.dropFirst().first.flatMap { Int($0) } ?? 0
+            guard bytes.count >= gap.upperBound + length else { continue }
+            let status: Int = words.dropFirst().first.flatMap { Int($0) } ?? 0
+            return (status, String(decoding: bytes[gap.upperBound...], as: UTF8.self))
+        }
+    }
+
     /// The body of a node's answer to a GET. `URLSession` would need libcurl wherever the program is built or run.
     static func page(_ path: String, port: Int) throws -> Data {
         let probe = try LatencyProbe(port: port)

@@ -18,7 +18,7 @@ extension Bench {
 
         @Option(
             parsing: .upToNextOption,
-            help: "Up to nine numbers of customers at which it measures, in millions; at most 25.")
+            help: "Up to nine numbers of customers at which it measures, in millions; at most 14.")
         var millions: [Double] = [0.2, 1.8, 2]
 
         @Option(help: ArgumentHelp("The millrace program to measure, if not the one beside this.", valueName: "path"))
@@ -30,10 +30,10 @@ extension Bench {
         var redis: String?
 
         func validate() throws {
-            guard millions.count <= 9, millions.allSatisfy((0.01...25).contains),
+            guard millions.count <= 9, millions.allSatisfy((0.01...14).contains),
                 zip(millions, millions.dropFirst()).allSatisfy({ $1 - $0 > 0.009 })
             else {
-                throw ValidationError("--millions takes up to nine numbers from 0.01 to 25, ascending by 0.01 or more")
+                throw ValidationError("--millions takes up to nine numbers from 0.01 to 14, ascending by 0.01 or more")
             }
         }
 

@@ -40,6 +40,17 @@ final class DelayWatch: Sendable {
         }
     }
 
+    /// Makes billed calls under a rule with a quota. Each has a new id, so it needs the log.
+    static func ofCalls(under rule: String, port: Int) -> DelayWatch {
+        DelayWatch(pauseMicroseconds: 5_000) {
+            let probe = try LatencyProbe(port: port)
+            return { number in
+                try probe.write(respCommand(["MR.ACQUIRE", rule, "\(port)", "ID", "\(number)"]))
+                guard try probe.readDecisions(1) == 1 else { throw StartFailure(.failed, "the call has not passed") }
+            }
+        }
+    }
+
     /// Writes and syncs one byte of a file in `folder`. No request that needs the log can be faster than the disk.
     static func ofSyncs(in folder: URL) -> DelayWatch {
         DelayWatch(pauseMicroseconds: 20_000) {
