@@ -46,7 +46,7 @@ extension SystemTests {
             try ClusterHarness.run(nodes: 1, prepare: { $0.extraArguments = ["--key-memory", "8m"] }) { cluster in
                 let node = cluster.nodes[0]
                 try cluster.apply(#"{"rules":[{"name":"trial","quota":{"tokens":5,"per":"30d"}}]}"#)
-                try #require(try eventually(within: 20) { try node.metric("millrace_account_budget") == 21_845 })
+                try #require(try eventually(within: 20) { try node.metric("millrace_account_budget") == 16_384 })
                 let keys = numberedKeys("made-up", 9_000)
                 let answers = try node.client().decide(all: keys.map { ["MR.ACQUIRE", "trial", $0] })
                 let refusals = answers.filter { !$0.isAllowed }.map { [$0.remaining, $0.retryAfter, $0.resetAfter] }

@@ -144,18 +144,6 @@ tests:
               runbook: runbook.md#millracenoroomforids
   - interval: 15s
     input_series:
-      - {series: 'millrace_kept_windows_going_early{instance="a"}', values: '0 0 1x20'}
-    alert_rule_test:
-      - {eval_time: 15s, alertname: MillraceNoRoomForPastUsage, exp_alerts: []}
-      - eval_time: 1m
-        alertname: MillraceNoRoomForPastUsage
-        exp_alerts:
-          - exp_labels: {instance: a, severity: warning}
-            exp_annotations:
-              summary: "a drops past usage early"
-              runbook: runbook.md#millracenoroomforpastusage
-  - interval: 15s
-    input_series:
       - {series: 'millrace_cluster_clock_ahead_seconds{instance="a"}', values: '90x40'}
     alert_rule_test:
       - eval_time: 6m

@@ -110,12 +110,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} forgets idempotency keys early, or refuses new ones"
           runbook: runbook.md#millracenoroomforids
-      - alert: MillraceNoRoomForPastUsage
-        expr: millrace_kept_windows_going_early == 1
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} drops past usage early"
-          runbook: runbook.md#millracenoroomforpastusage
       - alert: MillraceWideClocks
         expr: millrace_clock_bracket_seconds > 0.1
         for: 5m

@@ -39,6 +39,13 @@ package struct LimitTags: Sendable {
         return written! + cached.keys - entries[Int(cached.index)].keys
     }
 
+    /// The number of keys of the rules whose ``LimitTag/limit`` matches.
+    func keys(ofRules isMatch: (UInt64) -> Bool) -> Int {
+        keysOfRules.keys.reduce(0) {
+            isMatch($1) ? $0 + keys(of: LimitTag(limit: $1, emissionInterval: 1, unit: 1)) : $0
+        }
+    }
+
     /// Whether each index has keys, and a tag that matches.
     package func matching(_ isMatch: (LimitTag) -> Bool) -> [Bool] { entries.map { $0.keys > 0 && isMatch($0.tag) } }
 

@@ -33,6 +33,22 @@ extension ReplicatedState {
         accounts.homes.moving.filter { accounts.homes[$0]!.since > ranges[range].followed }
     }
 
+    /// The number of a range's bounds whose rules have moved, or are moving. It is 0 unless the log has buckets, or is
+    /// about to.
+    package func movedKeys(in range: RangeID) -> Int {
+        guard bucketsInLog > 0 || !accounts.homes.moving.isEmpty else { return 0 }
+        // A tag has lost the highest bit of its rule's hash.
+        return ranges[range].bounds.tags.keys(ofRules: {
+            accounts.homes[$0] != nil || accounts.homes[$0 ^ (1 << 63)] != nil
+        })
+    }
+
+    /// The number of buckets in this replica's accounts that count in the owners' budget.
+    package var bucketsInLog: Int { accounts.used.buckets }
+
+    /// Whether a key has a stored plan, or anything else in the log that names it.
+    package func knowsCustomer(_ key: BucketID) -> Bool { accounts.knows(key) }
+
     /// Whether the log needs a batch to take keys over, or to let them follow their rules and plans.
     package var awaitsBatch: Bool {
         accounts.hasChangedRules || accounts.hasWork(at: accounts.clock.time)

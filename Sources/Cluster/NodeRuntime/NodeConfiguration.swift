@@ -32,11 +32,16 @@ public struct NodeConfiguration: Sendable {
     /// The snapshot of more keys would be too large to be sent.
     public static let maximumKeys: Int = KeyBudget.maximumKeys
 
+    /// The most of ``keyMemory`` that is used. With all budgets full, a snapshot then has less than 7 GB.
+    public static let maximumKeyMemory: Int = 8 << 30
+    /// The largest snapshot that a follower accepts. It leaves room for what known customers add to full budgets.
+    static let maximumSnapshotBytes: Int = 12 << 30
+
     /// How many quiet keys fit into this many bytes.
     public static func quietKeys(in memory: Int) -> Int { min(maximumKeys, memory / KeyBudget.quietBytes) }
 
     /// ``keyMemory`` in the log's units; 0 if it is not set.
-    var maximumKeys: Int { min(NodeConfiguration.maximumKeys, (keyMemory ?? 0) / NodeConfiguration.bytesPerKey) }
+    var maximumKeys: Int { min(NodeConfiguration.maximumKeyMemory, keyMemory ?? 0) / NodeConfiguration.bytesPerKey }
 
     /// Times that scale together, in nanoseconds.
     public struct Timing: Sendable, Equatable {
@@ -77,8 +82,7 @@ public struct NodeConfiguration: Sendable {
         self.timing = timing
         raft = RaftNode.Configuration(
             electionTicks: timing.ticks(timing.election), heartbeatTicks: timing.ticks(timing.heartbeat))
-        // The most keys take 840 MB, and the most counters of accounts as much again.
-        raft.maximumSnapshotBytes = 2 << 30
+        raft.maximumSnapshotBytes = NodeConfiguration.maximumSnapshotBytes
         raft.keepsSnapshotState = false
     }
 }

@@ -26,14 +26,14 @@ public struct AccountFigures: Equatable, Sendable {
     public var plans: Int
     public var names: Int
     public var ids: Int
-    /// The places in the memory for accounts, and how many of them are taken.
+    /// The places in the memory for customers, and how many are taken. Known customers may take more than there are.
     public var budget: Int
     public var places: Int
     /// While ids go early because memory is short, the age of the oldest ones, in nanoseconds.
     public var idsKeptFor: Int64?
     /// Whether calls with new ids find no room, or soon will.
     public var areIdsNearlyFull: Bool
-    /// While past windows go early because memory is short: the latest end of one that went, in nanoseconds since 1970.
+    /// While an earlier release's leader drops past windows: the latest end among them, in nanoseconds since 1970.
     public var windowsMissingUntil: Int64?
     /// How many past windows have gone early in the cluster's life.
     public var droppedWindows: UInt64
@@ -72,11 +72,12 @@ extension NodeRuntime {
     public var accountFigures: AccountFigures {
         let (counters, blocks, plans) = state.accounts.counts
         let clock: ClusterClock? = ownWallClock.flatMap { accountBatcher.clock(of: state.accounts, now: $0.readAt) }
+        let budget: AccountBudget = state.accounts.budget(of: accountRoom)
         return AccountFigures(
             counters: counters, blocks: blocks, plans: plans, names: state.accounts.nameCount,
-            ids: state.accounts.idCount, budget: accountBudget, places: -state.accounts.free(of: 0),
+            ids: budget.used.ids, budget: budget.room.places, places: budget.used.places,
             idsKeptFor: state.accounts.shortenedLifeOfIDs,
-            areIdsNearlyFull: state.accounts.isShortOfRoomForIDs(budget: accountBudget),
+            areIdsNearlyFull: budget.isShortOfIDs,
             windowsMissingUntil: state.accounts.windowsMissingUntil,
             droppedWindows: state.accounts.droppedWindows, notices: state.accounts.noticeCount,
             refusedIds: accountBatcher.refusedIDs,
@@ -96,8 +97,12 @@ extension NodeRuntime {
         state.accounts.keyCount(onPlan: plan, ofRule: rule)
     }
 
-    /// Accounts may take half as much memory as is set aside for buckets.
-    var accountBudget: Int { state.maximumKeys * NodeConfiguration.bytesPerKey / 2 / AccountTable.bytesPerPlace }
+    var accountRoom: AccountBudget.Amounts {
+        AccountBudget.Amounts(keyMemory: state.maximumKeys * NodeConfiguration.bytesPerKey, buckets: bucketRoom.count)
+    }
+
+    /// Divides the budget for live keys between the owners and the log.
+    mutating func shareBudget() { bucketRoom = (owner.shareBudget(with: state), ticks) }
 
     /// Whether a key of a rule without accounts must ask its account all the same.
     func mayBeBlocked(_ bucket: RequestedBucket, key: KeyBytes) -> Bool {
@@ -192,7 +197,7 @@ extension NodeRuntime {
 
     private var accountContext: AccountBatcher.Context {
         AccountBatcher.Context(
-            budget: accountBudget, drift: state.parameters.drift,
+            room: accountRoom, drift: state.parameters.drift,
             isCurrent: raft.leader != nil && state.applied >= raft.commitIndex && state.format >= .keys)
     }
 
@@ -201,7 +206,10 @@ extension NodeRuntime {
         if isTick || accountBatcher.hasRequeued {
             for (caller, outcome) in accountBatcher.expire(now: now) { deliver(outcome, to: caller, now: now) }
         }
-        if isTick, ticks % 100 == 0, raft.role == .leader { makeRoom(now: now) }
+        if isTick, ticks >= bucketRoom.tick + 25 { shareBudget() }
+        if isTick, ticks % 100 == 0, raft.role == .leader {
+            for operation in state.accounts.makingRoom(in: accountRoom) { submit(operation, for: .nobody, now: now) }
+        }
         // Plain commands come after the allowances that return for them, and before the holder borrows again.
         preparePlainLists(now: now)
         let hasReturned: Bool = !plainLists.ready.isEmpty && submitOwnOperations(now: now)
@@ -220,16 +228,6 @@ extension NodeRuntime {
             _ = propose(.accounts(batches[i]))
         }
         return hasReturned || hasAsked || !batches.isEmpty
-    }
-
-    /// Lets the oldest windows, notices and ids go if memory is short.
-    private mutating func makeRoom(now: ClockTime) {
-        let operations: [AccountOperation?] = [
-            state.accounts.makingRoomForWindows(budget: accountBudget),
-            state.accounts.makingRoomForNotices(budget: accountBudget),
-            state.accounts.makingRoomForIDs(budget: accountBudget),
-        ]
-        for case let operation? in operations { submit(operation, for: .nobody, now: now) }
     }
 
     private mutating func dueBatches(now: ClockTime, isTick: Bool) -> [AccountBatch] {

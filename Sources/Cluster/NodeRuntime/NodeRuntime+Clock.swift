@@ -99,7 +99,7 @@ extension NodeRuntime {
         }
         if clock.isOff || state.accounts.clock.isOff || state.accounts.holds.count > 0
             || state.accounts.awaitsLoans
-            || (state.accounts.idCount > 0 || state.accounts.mayHaveBuckets) && now - lastBatch.at >= 10_000_000_000
+            || (state.accounts.used.ids > 0 || state.accounts.mayHaveBuckets) && now - lastBatch.at >= 10_000_000_000
         {
             accountBatcher.needsBatch = true
         }

@@ -228,6 +228,7 @@ extension NodeRuntime {
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
         holder.directory = new
         owner.follow(new)
+        shareBudget()
         outputs.directory = new
         // To all clients that are connected. The driver knows them.
         sendRules(to: nil)

@@ -99,11 +99,10 @@ extension NodeRuntime {
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
         }
-        let added: Int = state.accounts.places(for: request)
-        // A flood of keys must not keep an operator from blocking one, so single keys may go beyond the budget.
-        guard added > 0,
-            added > state.accounts.free(of: accountBudget) + (request.onlyKey != nil ? accountBudget / 8 : 0)
-        else {
+        let budget: AccountBudget = state.accounts.budget(of: accountRoom)
+        if budget.hasPlaces(state.accounts.places(forNewKeysOf: request), forOneKey: request.onlyKey != nil),
+            request.idempotencyKey == nil || budget.hasIDForChange
+        {
             return nil
         }
         if request.idempotencyKey != nil {

@@ -23,6 +23,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var slotClients = SlotClients()
     var slotDecisions = SlotDecisions()
     var accountBatcher: AccountBatcher
+    /// How many buckets the owners' keys leave room for in the log, and when that was worked out.
+    var bucketRoom: (count: Int, tick: UInt64) = (0, 0)
     var accountClients: [ClientID: AccountClient] = [:]
     /// The clients that have answers to send.
     var answeredClients: [ClientID] = []

@@ -6,6 +6,8 @@ package struct KeyBudget: Sendable {
     let bytes: Int
     /// The maximum number of keys, however little memory they take.
     let places: Int
+    /// This range's part of the buckets that the log counts. They take the room of quiet keys.
+    private let keysInLog: Int
 
     /// The log counts the memory in units of this many bytes. Nodes before log format 12 keep one key in each.
     package static let unit: Int = 512
@@ -40,7 +42,13 @@ package struct KeyBudget: Sendable {
         }
     }
 
-    package init(_ state: borrowing ReplicatedState) {
+    /// For the keys of known customers, which are never refused.
+    static let unlimited = KeyBudget(bytes: 1 << 48, places: 1 << 48)
+
+    private init(bytes: Int, places: Int) { (self.bytes, self.places, keysInLog) = (bytes, places, 0) }
+
+    package init(_ state: borrowing ReplicatedState, keysInLog: Int = 0) {
+        self.keysInLog = keysInLog
         let units: Int = state.maximumKeys / RangeID.count
         (bytes, places) =
             state.format >= .calls ? (units * KeyBudget.unit, KeyBudget.maximumKeys / RangeID.count) : (1 << 48, units)
@@ -49,9 +57,16 @@ package struct KeyBudget: Sendable {
     /// How many quiet keys fit into all ranges.
     package var quietKeys: Int { min(places, bytes / KeyBudget.quietBytes) * RangeID.count }
 
+    /// How many buckets the log may have in all, if the owners' keys take so much of an average range.
+    func roomInLog(besideKeys keys: Int, bytes used: Int) -> Int {
+        max(0, min(places - keys, (bytes - used) / KeyBudget.quietBytes)) * RangeID.count
+    }
+
+    private func usedBytes(_ all: Use) -> Int { all.bytes + keysInLog * KeyBudget.quietBytes }
+
     /// The part of the budget that is used; 1 is all of it.
     func part(_ all: Use) -> Double {
-        max(Double(all.bytes) / Double(max(1, bytes)), Double(all.keys) / Double(max(1, places)))
+        max(Double(usedBytes(all)) / Double(max(1, bytes)), Double(all.keys + keysInLog) / Double(max(1, places)))
     }
 
     /// Whether a limit may have one more key. `all` is the whole range's use, and `own` is this limit's part of it.
@@ -61,9 +76,10 @@ package struct KeyBudget: Sendable {
             return free > (isOfCaller ? whole / KeyBudget.partOfRules : 0)
                 && (free >= whole / 2 || own() < KeyBudget.timesFree * free)
         }
-        return fits(all.bytes, of: bytes, own: own().bytes) && fits(all.keys, of: places, own: own().keys)
+        return fits(usedBytes(all), of: bytes, own: own().bytes)
+            && fits(all.keys + keysInLog, of: places, own: own().keys)
     }
 
     /// Whether so many keys have records that they take the room of other limits.
-    func isCrowded(by all: Use) -> Bool { 4 * all.records > all.keys && all.bytes > bytes - bytes / 16 }
+    func isCrowded(by all: Use) -> Bool { 4 * all.records > all.keys && usedBytes(all) > bytes - bytes / 16 }
 }

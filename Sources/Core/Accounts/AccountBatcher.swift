@@ -20,14 +20,13 @@ package struct AccountBatcher: Sendable {
 
     /// What the node knows beside its accounts.
     package struct Context {
-        /// The maximum number of counters, blocks and stored plans.
-        package var budget: Int
+        package var room: AccountBudget.Amounts
         package var drift: DriftBound
         /// Whether the node has a leader, and has applied all that it knows to be committed.
         package var isCurrent: Bool
 
-        package init(budget: Int, drift: DriftBound, isCurrent: Bool) {
-            (self.budget, self.drift, self.isCurrent) = (budget, drift, isCurrent)
+        package init(room: AccountBudget.Amounts, drift: DriftBound, isCurrent: Bool) {
+            (self.room, self.drift, self.isCurrent) = (room, drift, isCurrent)
         }
     }
 
@@ -35,8 +34,8 @@ package struct AccountBatcher: Sendable {
         var operation: AccountOperation
         var caller: Caller
         var since: ClockTime
-        /// The places that it may take in the budget.
-        var places: Int = 0
+        /// What it may take of the budget.
+        var takes: AccountBudget.Amounts
         /// That of its operation, which is costly to read.
         var account: BucketID?
         let inPlace = InPlace()
@@ -76,7 +75,10 @@ package struct AccountBatcher: Sendable {
     private var nextBatch: UInt64 = 1
     /// The number of pending operations of each account. A later one must not overtake them.
     private var pendingByAccount = WorkTable<BucketID, Int>()
-    private var pendingNewKeys: Int = 0
+    /// What the pending operations may take of the budget, and what the last request may take for its key.
+    private var promised = AccountBudget.Amounts()
+    private var newKey = AccountBudget.Amounts()
+    private var recentIDs = RecentIDs()
     /// What the replica has said about the last request.
     private var ruling = AccountTable.Ruling()
     /// Whether a batch is due even without operations: to overtake one that was given up, or to move the clock.
@@ -122,25 +124,31 @@ package struct AccountBatcher: Sendable {
         if case .request(var request) = operation {
             return submit(&request, for: caller, table: table, context: context, now: now)
         }
-        var (operation, places): (AccountOperation, Int) = (
-            table.semantics.knowsCalls ? operation : operation.inFormat11, 0
-        )
+        var operation: AccountOperation = table.semantics.knowsCalls ? operation : operation.inFormat11
+        var takes = AccountBudget.Amounts()
+        let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {
         case .plain(let commands):
-            let room = table.room(for: commands.all, pending: pendingNewKeys, budget: context.budget)
-            (operation, places) = (.plain(PlainCommands(commands.all, room: room.allowed)), room.expected)
-        case .end(let id, let actual, var call?) where !table.hasRoomForID(budget: context.budget):
-            call.use = .refuse
-            operation = .end(reservation: id, actual: actual, id: call)
-        case .lockOut(_, let rule, _):
-            guard table.hasRoom(for: .rule(rule, plan: .none), pending: pendingNewKeys, budget: context.budget) else {
+            let room = table.room(for: commands.all, pending: promised.places, in: budget)
+            (operation, takes.places) = (.plain(PlainCommands(commands.all, room: room.allowed)), room.expected)
+        case .end(let id, let actual, var call?):
+            let parts: [Reserved.Part] = table.holds[id]?.parts ?? []
+            let rule: UInt64 = parts.first?.rule ?? 0
+            if budget.hasID(besides: recentIDs.count(of: rule, at: now)) {
+                takes.ids = 1 + parts.count
+                recentIDs.add(takes.ids, to: rule, at: now)
+            } else {
+                call.use = .refuse
+                operation = .end(reservation: id, actual: actual, id: call)
+            }
+        case .lockOut(let account, let rule, _):
+            guard table.hasRoom(toLockOut: account, of: rule, in: budget) else {
                 return .answer(AccountAnswer(.noRoom))
             }
-            places = 1
+            takes.places = 1
         default: break
         }
-        return add(
-            Pending(operation: operation, caller: caller, since: now, places: places, account: operation.account))
+        return add(Pending(operation: operation, caller: caller, since: now, takes: takes, account: operation.account))
     }
 
     /// The same for a request, which is too large to be copied at each step.
@@ -149,10 +157,13 @@ package struct AccountBatcher: Sendable {
         now: ClockTime
     ) -> AccountOutcome? {
         if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
+        var takes: AccountBudget.Amounts = request.mayOpen ? newKey : AccountBudget.Amounts()
+        if request.id?.use == .record {
+            takes.ids = 1
+            recentIDs.add(1, to: request.limits.rule ?? 0, at: now)
+        }
         return add(
-            Pending(
-                operation: .request(request), caller: caller, since: now,
-                places: ruling.isNew && request.mayOpen ? request.places : 0, account: request.account))
+            Pending(operation: .request(request), caller: caller, since: now, takes: takes, account: request.account))
     }
 
     /// Answers a request from the replica. If only the log can, it readies the request for that, and returns nil.
@@ -160,21 +171,26 @@ package struct AccountBatcher: Sendable {
         _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> AccountAnswer? {
         if !table.semantics.knowsCalls { request.reduceToFormat11() }
-        if request.id?.use == .record, !table.hasRoomForID(budget: context.budget) { request.id!.use = .refuse }
-        request.mayOpen = table.hasRoom(for: request.limits, pending: pendingNewKeys, budget: context.budget)
+        let budget: AccountBudget = table.budget(of: context.room, pending: promised)
+        if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)) {
+            request.id!.use = .refuse
+        }
+        request.mayOpen = table.hasRoom(for: request.account, under: request.limits, in: budget)
         // The replica could only say whether its key is new. While few are, it does no harm to assume that.
-        if request.needsLog, request.mayOpen, pendingNewKeys < context.budget / 64 {
-            ruling.isNew = true
+        if request.needsLog, request.mayOpen, promised.places < context.room.places / 64 {
+            newKey = AccountBudget.Amounts(places: request.places, buckets: 1)
             return nil
         }
         let estimate: ClusterClock? = clock(of: table, now: now)
         if let isNew = table.followPrecedent(for: request, at: estimate ?? table.clock)?.isNewKey
             ?? table.increment(for: request, at: estimate ?? table.clock)?.isNewKey
         {
-            ruling.isNew = isNew
+            newKey = AccountBudget.Amounts(places: isNew ? request.places : 0)
             return nil
         }
         table.rule(on: request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
+        newKey = AccountBudget.Amounts()
+        if ruling.isNew { newKey = ruling.windows.isEmpty ? .init(buckets: 1) : .init(places: request.places) }
         guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
             pendingByAccount[request.account] == nil, !table.isPlain(request), !table.hasChangedRules,
             let answer = answer(to: request, by: ruling, knowsTime: estimate != nil)
@@ -192,7 +208,7 @@ package struct AccountBatcher: Sendable {
             }
         }
         if let account = pending.account { pendingByAccount.add(1, to: account) }
-        pendingNewKeys += pending.places
+        promised.add(pending.takes)
         queue.append(pending)
         return nil
     }
@@ -348,7 +364,7 @@ package struct AccountBatcher: Sendable {
     }
 
     private mutating func end(_ pending: Pending) {
-        pendingNewKeys -= pending.places
+        promised.add(pending.takes, times: -1)
         if let account = pending.account { pendingByAccount.add(-1, to: account) }
     }
 
@@ -376,7 +392,7 @@ package struct AccountBatcher: Sendable {
 extension AccountRequest {
     /// What a new key takes of the budget.
     fileprivate var places: Int {
-        LimitNumber(limits).placesPerKey + 2 * (key?.count ?? 0) / AccountTable.bytesPerPlace
+        LimitNumber(limits).placesPerKey + 2 * (key?.count ?? 0) / AccountBudget.bytesPerPlace
     }
 }
 

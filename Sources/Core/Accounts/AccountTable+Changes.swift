@@ -7,28 +7,6 @@ extension AccountTable {
     /// The last changes of keys, newest first.
     package var pastChanges: [PastKeyChange] { history.all.reversed() }
 
-    /// About how many new places of the budget a request takes. Loading a file again takes none.
-    package func places(for request: KeyRequest) -> Int {
-        let rule: UInt64 = hash(ofRule: request.rule)
-        var (places, named): (Int, Set<BucketID>) = (request.idempotencyKey == nil ? 0 : 1, [])
-        for item in request.items {
-            let id: BucketID = account(of: item.key.span.bytes, rule: rule)
-            let name: AccountName? = keys.name(of: id, at: clock)
-            switch item.action {
-            case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset,
-                .until(nil, _), .credit(..<0), .refund, .erase:
-                continue
-            case .until: places += planEnds[id] == nil ? 1 : 0
-            case .plan: places += plans[id] == nil ? 1 : 0
-            case .block: places += blocks[id] == nil ? 1 : 0
-            case .grant, .used, .newWindow: places += clock.isPast(name?.usedUntil ?? 0) ? 2 : 0
-            case .credit, .setCredits, .startDay, .timeZone, .quotas: places += books.terms[id] == nil ? 1 : 0
-            }
-            if name == nil, named.insert(id).inserted { places += 1 + 2 * item.key.count / AccountTable.bytesPerPlace }
-        }
-        return places
-    }
-
     /// Makes all changes of a request, or none.
     mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
         let rule: UInt64 = hash(ofRule: request.rule)

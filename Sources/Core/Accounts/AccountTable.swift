@@ -56,7 +56,7 @@ package struct AccountTable: ~Copyable {
     /// The keys that have a rate of their own, by their accounts.
     private(set) var overrides = WorkTable<BucketID, Limit>()
     private(set) var hash = KeyedHash(secret: (0, 0))
-    private var blocksByLimit = WorkTable<LimitNumber, Int>()
+    private(set) var blocksByLimit = WorkTable<LimitNumber, Int>()
     private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
     /// Allowances, by steady time.
     var loans = OpenLoans()
@@ -412,10 +412,7 @@ package struct AccountTable: ~Copyable {
         turns.sweep(steps, at: clock, ids: ids)
     }
 
-    // MARK: The budget
-
-    /// What a customer, a counter or the like counts as: its cell of about 100 bytes, and its bytes in a snapshot.
-    package static let bytesPerPlace: Int = 192
+    // MARK: Figures
 
     /// False if the buckets of all keys in the log are full.
     package var mayHaveBuckets: Bool { keys.mayHaveBuckets(at: clock.refill.time) }
@@ -424,26 +421,5 @@ package struct AccountTable: ~Copyable {
     /// The number of counters, blocks and stored plans that this replica has.
     package var counts: (counters: Int, blocks: Int, plans: Int) {
         (keys.counterCount + plain.count, blocks.count, plans.count)
-    }
-
-    /// The places that are left of `budget`.
-    package func free(of budget: Int) -> Int {
-        budget - keys.places - plain.count - blocks.count - plans.count - books.places - turns.count
-            - ids.count / AccountTable.idsPerPlace - kept.places - planEnds.count - notices.places - erasures.count
-    }
-
-    /// Whether a large rule would soon get no new key.
-    func isShort(of budget: Int) -> Bool { free(of: budget) < budget / 8 }
-
-    /// Whether a limit may have a new key, beside `pending` ones that are on their way to the log. As at the owners, a
-    /// limit may have eight places for each free one, and the last 64th is only for rules
-    /// (docs/internals/owners.md, "Memory").
-    package func hasRoom(for limits: AccountLimits, pending: Int, budget: Int) -> Bool {
-        let (limit, free) = (LimitNumber(limits), free(of: budget) - pending)
-        guard free < budget / 2 else { return free > 0 }
-        let taken: Int =
-            keys.places(of: limit, rule: limit.isOfCaller ? 0 : limits.rule!)
-            + (blocksByLimit[limit] ?? 0) * limit.placesPerKey
-        return taken < 8 * free && (!limit.isOfCaller || free > budget / 64)
     }
 }

@@ -156,8 +156,8 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         }
         if status.idsNearlyFull == true {
             problems.append(
-                "The memory for idempotency keys is nearly full. When it is full, calls with new ones fail at all "
-                    + "nodes. Give the nodes more memory for keys.")
+                "The memory for idempotency keys is nearly full. When it is full, the rules that have the most get no "
+                    + "new ones, and such calls fail. Give the nodes more memory for keys.")
         }
         if let minutes = status.idsKeptForMinutes {
             problems.append(
@@ -173,11 +173,13 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
     }
 
     private static func memoryProblem(of members: [ClusterStatus.Member]) -> String? {
-        let remedy: String = "Look for a flood of new keys, or give the nodes more memory for keys."
+        let used: Double = members.compactMap(\.keyBudgetUsed).max() ?? 0
+        let danger: String = used < 1 ? "" : "Known customers still grow, so the nodes may run out of memory. "
+        let remedy: String = "\(danger)Look for a flood of new keys, or give the nodes more memory for keys."
         if members.contains(where: { $0.refusesNewKeys == true }) {
             return "New keys are being refused, because their part of the memory for keys is used up. \(remedy)"
         }
-        guard let used = members.compactMap(\.keyBudgetUsed).max(), used > nearlyUsed else { return nil }
+        guard used > nearlyUsed else { return nil }
         return "The memory for keys is \(Int((100 * min(1, used)).rounded())) % used. \(remedy)"
     }
 

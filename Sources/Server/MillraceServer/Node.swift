@@ -280,7 +280,13 @@ extension Node {
             "available": "\(KeyMemory.description(of: AvailableMemory.bytes))",
         ]
         logger.info("memory for keys", metadata: metadata)
-        guard options.keyMemory > AvailableMemory.bytes else { return }
+        if options.keyMemory > NodeConfiguration.maximumKeyMemory {
+            let used: String = KeyMemory.description(of: NodeConfiguration.maximumKeyMemory)
+            logger.notice(
+                "only \(used) of --key-memory are used, so that a snapshot stays small enough for the other nodes",
+                metadata: metadata)
+        }
+        guard min(options.keyMemory, NodeConfiguration.maximumKeyMemory) > AvailableMemory.bytes else { return }
         logger.warning(
             "--key-memory is more than this process may use, so a flood of keys can end it: lower the setting",
             metadata: metadata)

@@ -13,9 +13,12 @@ final class Script {
     let cluster: SimulatedCluster
 
     /// The log keeps an earlier format until ``upgrade()``, because one node is down and might not know a later one.
-    init(seed: UInt64 = 1, _ rules: [Rule], format: Format = .newest, refills: OutageRefill = .always) {
+    init(
+        seed: UInt64 = 1, _ rules: [Rule], format: Format = .newest, refills: OutageRefill = .always,
+        keyMemory: Int? = nil
+    ) {
         var options = SimulatedCluster.Options()
-        options.outageRefill = refills
+        (options.outageRefill, options.keyMemory) = (refills, keyMemory ?? options.keyMemory)
         cluster = SimulatedCluster(seed: seed, options: options)
         if format < .newest {
             for i in 0..<3 { cluster.crash(i, parts: 0) }

@@ -13,7 +13,7 @@ struct AccountBatcherTests {
 
         /// Returns how many requests were admitted, if that is known at once.
         mutating func ask(_ caller: Int, key: String = "k", isCurrent: Bool = true) -> UInt32? {
-            let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: isCurrent)
+            let context = AccountBatcher.Context(room: ampleRoom, drift: .standard, isCurrent: isCurrent)
             let outcome = batcher.submit(
                 .request(ledger.request(key: key)), for: .holder(UInt64(caller)), table: ledger.table, context: context,
                 now: now)
@@ -37,7 +37,7 @@ struct AccountBatcherTests {
         log.edit(.plan("slow"), .until(hasEnd ? .after(hour) : nil, then: nil))
         var (batcher, read) = (AccountBatcher(process: Ledger.process), log.permit(0))
         read.terms = nil
-        let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: true)
+        let context = AccountBatcher.Context(room: ampleRoom, drift: .standard, isCurrent: true)
         let answer = batcher.answer(&read, from: log.ledger.table, context: context, now: ClockTime(ns: 0))
         #expect((answer == nil) == hasEnd)
     }
@@ -46,7 +46,7 @@ struct AccountBatcherTests {
     @Test(arguments: 0...2) func leftoversCountOnce(arrived: Int) {
         var node = Node()
         node.ledger.follow([rule(quota(100))])
-        let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: true)
+        let context = AccountBatcher.Context(room: ampleRoom, drift: .standard, isCurrent: true)
         _ = node.ask(1)
         let first = node.flush()[0]
         guard case .answer(let answer)? = node.ledger.apply(first)?[0] else { preconditionFailure("no answer") }
@@ -115,7 +115,7 @@ struct AccountBatcherTests {
     @Test("A call for three permits enters a nearly full queue whole or not at all", arguments: 0...2)
     func nearlyFullQueue(room: Int) {
         var node = Node()
-        let context = AccountBatcher.Context(budget: 1_000, drift: .standard, isCurrent: true)
+        let context = AccountBatcher.Context(room: ampleRoom, drift: .standard, isCurrent: true)
         let before = AccountBatcher.maximumQueued - room
         for _ in 0..<before {
             _ = node.batcher.submit(.readClock, for: .nobody, table: node.ledger.table, context: context, now: node.now)

@@ -11,19 +11,19 @@ struct CellTests {
         let log = RateLog(rule(rate(), quota(1_000)))
         log.apply((0..<500).map { .request(log.permit(3, key: "3f2504e0-4f89-11d3-9a0c-0305e82c3\(100 + $0)")) })
         // One shape and one bill serve all of them.
-        var free: [Int] = [log.ledger.table.free(of: 1_000)]
+        var places: [Int] = [log.ledger.table.used.places]
         try log.ledger.restart()
-        free.append(log.ledger.table.free(of: 1_000))
+        places.append(log.ledger.table.used.places)
         let counters: Int = log.ledger.table.counts.counters
-        #expect(free == [498, 498] && counters == 500)
+        #expect(places == [502, 502] && counters == 500)
         #expect(MemoryLayout<(BucketID, CustomerCell)>.stride == 56)
 
         // January is kept for three more months.
         log.wait(130 * day)
         for _ in 0..<200 { _ = log.ledger.apply(.readClock) }
-        let later = (log.ledger.table.free(of: 1_000), log.ledger.table.counts.counters)
+        let later = (log.ledger.table.used.places, log.ledger.table.counts.counters)
         let bytesOfNames: Int = log.ledger.table.keys.customers.names.capacity
-        #expect(later == (1_000, 0) && bytesOfNames == 0)
+        #expect(later == (0, 0) && bytesOfNames == 0)
     }
 
     @Test func aNumberThatOutgrowsItsCellIsKeptWhole() {

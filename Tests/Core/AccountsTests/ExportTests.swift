@@ -229,10 +229,10 @@ struct ExportTests {
         var forged = ledger.named(1)
         forged.key = KeyBytes([1])
         _ = ledger.apply(.request(forged))
-        let (names, free) = (ledger.page().keys.count, ledger.table.free(of: 100))
+        let (names, places) = (ledger.page().keys.count, ledger.table.used.places)
         ledger.wait(80 * day)
-        let later = (ledger.page().keys.count, ledger.table.free(of: 100))
-        #expect((names, free) == (1, 54) && later == (0, 100))
+        let later = (ledger.page().keys.count, ledger.table.used.places)
+        #expect((names, places) == (1, 46) && later == (0, 0))
     }
 
     @Test func namesOfAnyLengthLastThroughARestartAndThenFreeTheirMemory() throws {
@@ -248,8 +248,8 @@ struct ExportTests {
             found.append(ledger.page().names.sorted())
         }
         for _ in 0..<200 { _ = ledger.apply(.readClock) }
-        let free = ledger.table.free(of: 100)
-        #expect(found == [keys, Array(keys.suffix(3)), []] && free == 100)
+        let places = ledger.table.used.places
+        #expect(found == [keys, Array(keys.suffix(3)), []] && places == 0)
     }
 
     @Test func aWrongItemChangesNothing() {

@@ -65,8 +65,8 @@ struct KeptWindowTests {
         use([1, 2, 3], in: log)
         log.wait(until: date(10, 7))
         log.sweep()
-        let free: Int = log.ledger.table.free(of: 100)
-        #expect(free == 100 && log.page().keys.isEmpty)
+        let places: Int = log.ledger.table.used.places
+        #expect(places == 0 && log.page().keys.isEmpty)
     }
 
     @Test func aShortPeriodKeepsOnlyItsLastWindowAndNeedsNoMemoryForThat() {
@@ -161,17 +161,15 @@ struct KeptWindowTests {
 
     // MARK: Memory
 
-    @Test func theOldestWindowsGoFirstAndTheLastOneNever() {
+    @Test func anEarlierReleasesLeaderDropsTheOldestWindowsButNotTheLastOne() {
         let log = RateLog(rule(quota(100)).keeping(12), format: 13)
         log.ask(log.permit(9, key: "silent"))
         use([1, 2, 3, 4, 5, 6], in: log)
-        var firsts: [Int64] = []
-        let needless: AccountOperation? = log.ledger.table.makingRoomForWindows(budget: 1_000)
-        while let operation = log.ledger.table.makingRoomForWindows(budget: 1), firsts.count < 100 {
-            log.apply([operation])
-            firsts.append(log.rows()[0].used)
+        let firsts: [Int64] = (2...7).map { month in
+            log.apply([.forgetWindows(until: date(1, month))])
+            return log.rows()[0].used
         }
-        #expect(needless == nil && firsts == firsts.sorted() && Set(firsts).count >= 4 && firsts.count < 100)
+        #expect(firsts == [2, 3, 4, 5, 5, 5])
         #expect(log.rows().map(\.used) == [5, 6] && log.page().names == ["k"])
         let figures = (log.ledger.table.windowsMissingUntil, log.ledger.table.droppedWindows)
         #expect(log.page(.since(date(1, 3))).missingUntil == date(1, 5) && figures == (date(1, 5), 5))

@@ -86,11 +86,11 @@ struct KeyChangeTests {
     @Test func aFloodLeavesRoomForOtherRulesUntilItsWindowsAreOver() {
         var ledger = Ledger(rule(quota(1, .aligned(hour))), rule(quota(1), name: "other"))
         var keys = 0
-        while ledger.table.hasRoom(for: ledger.limits(), pending: 0, budget: 2_700) {
+        while ledger.hasRoom(among: 2_700) {
             ledger.take(1, key: "\(keys)")
             keys += 1
         }
-        let hasRoom = ledger.table.hasRoom(for: ledger.limits(rule: "other"), pending: 0, budget: 2_700)
+        let hasRoom = ledger.hasRoom(under: "other", among: 2_700)
         // A key takes two places, and might take three. All share one shape and one bill.
         #expect(keys == 1_136 && hasRoom)
         var (new, known) = (ledger.request(key: "new"), ledger.request(cost: 0, key: "0"))

@@ -10,6 +10,8 @@ let day = 24 * hour
 /// 1 January 2027, 00:00 UTC.
 let newYear = 1_798_761_600 * second
 
+let ampleRoom = AccountBudget.Amounts(places: 1_000, ids: 1_000, buckets: 1_000)
+
 func quota(_ tokens: Int64, _ period: Period = .calendar(.month)) -> Quota { try! Quota(tokens: tokens, per: period) }
 
 func rule(_ quotas: Quota..., plans: [Plan] = [], blockFor: Int64? = nil, name: String = "api") -> Rule {
@@ -52,6 +54,12 @@ struct Ledger: ~Copyable {
     func account(_ key: String, rule: String = "api") -> BucketID {
         let bytes = Array(key.utf8)
         return Ledger.hash.bucket(rule: table.hash(ofRule: rule), key: bytes.span.bytes, identity: (0, 0), tau: 0).1
+    }
+
+    /// Whether a new key finds room in a budget of so many places.
+    func hasRoom(under rule: String = "api", among places: Int) -> Bool {
+        table.hasRoom(
+            for: account("new", rule: rule), under: limits(rule: rule), in: table.budget(of: .init(places: places)))
     }
 
     /// Applies a batch as the leader would stamp it, after a trip through its encoding.

@@ -133,13 +133,11 @@ struct NoticeTests {
         #expect(page.missed && page.notices.map(\.notice.percent) == [100])
     }
 
-    @Test func noticesDoNotKeepKeysOutOfASmallBudget() throws {
+    @Test func noticesDoNotKeepKeysOutOfASmallBudget() {
         let start: Notice.Cursor = log.notices().next
         log.apply((0..<40).map { .request(log.permit(100, key: "\($0)")) })
-        let (needless, operation) = (
-            log.ledger.table.makingRoomForNotices(budget: 300), log.ledger.table.makingRoomForNotices(budget: 150)
-        )
-        log.apply([try #require(operation)])
-        #expect(needless == nil && log.shares.count == 59 && log.notices(after: start).missed)
+        let needless: [AccountOperation] = log.ledger.table.makingRoom(in: .init(places: 300))
+        log.apply(log.ledger.table.makingRoom(in: .init(places: 150)))
+        #expect(needless.isEmpty && log.shares.count == 59 && log.notices(after: start).missed)
     }
 }

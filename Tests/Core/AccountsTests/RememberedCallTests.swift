@@ -25,15 +25,16 @@ struct RememberedCallTests {
             ledger.take(1, id: "\(i)")
             ledger.wait(4 * second)
         }
-        let early = (ledger.table.hasRoomForID(budget: 42), ledger.table.makingRoomForIDs(budget: 42))
-        #expect(early == (false, nil))
-        #expect([42, 100].map { ledger.table.isShortOfRoomForIDs(budget: $0) } == [true, false])
+        let room = AccountBudget.Amounts(ids: 63)
+        let early = (ledger.table.budget(of: room).hasID(besides: 64), ledger.table.makingRoom(in: room))
+        #expect(early == (false, []))
+        #expect([63, 150].map { ledger.table.budget(of: .init(ids: $0)).isShortOfIDs } == [true, false])
         ledger.wait(80 * second)
         _ = ledger.apply(.readClock)
-        let operation = ledger.table.makingRoomForIDs(budget: 42)
+        let operation = ledger.table.makingRoom(in: room).first
         _ = ledger.apply(try #require(operation))
         try ledger.restart()
-        let later = (ledger.table.hasRoomForID(budget: 42), ledger.table.shortenedLifeOfIDs)
+        let later = (ledger.table.budget(of: room).hasID(besides: 64), ledger.table.shortenedLifeOfIDs)
         let (answers, repeated) = (
             [8, 9].map { ledger.take(1, id: "\($0)").refusal }, ledger.apply(.change(grant, by: .unknown))
         )

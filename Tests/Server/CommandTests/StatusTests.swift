@@ -107,6 +107,9 @@ import Testing
         let problems: [String] = condition(status).problems
         #expect(problems.count == 2 && problems[0] == "Nodes 2 and 3 are not ready: slow.")
         #expect(problems.last?.hasPrefix("New keys are being refused") == true)
+        #expect(problems.last?.contains("may run out of memory") == false)
+        status.members[1].keyBudgetUsed = 1
+        #expect(condition(status).problems.last?.contains("may run out of memory") == true)
     }
 
     @Test("`status` begins with the cluster's state, and shows a dead node as dead")

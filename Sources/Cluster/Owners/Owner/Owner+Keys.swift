@@ -76,9 +76,11 @@ extension Owner {
         guard let id = tenures[range].recordID(of: named) else { return nil }
         if !replanned[range.index].isEmpty { followMissedPlans(in: range, state: state, axis: axis) }
         let proposed = tenures[range].proposed.count
-        let opening = tenures[range].open(
-            named, id: id, to: intent, budget: KeyBudget(state), log: state[range],
-            axis: axis)
+        var opening: Tenure.Opening = tenures[range].open(
+            named, id: id, to: intent, budget: KeyBudget(state, keysInLog: keysInLog), log: state[range], axis: axis)
+        if case .noRoom = opening, state.knowsCustomer(id) {
+            opening = tenures[range].open(named, id: id, to: intent, budget: .unlimited, log: state[range], axis: axis)
+        }
         if tenures[range].proposed.count > proposed { noteConversions(in: range) }
         return opening
     }
@@ -168,7 +170,7 @@ extension Owner {
 
     /// How much of its budget the fullest range of this process uses; 1 is all of it.
     public func budgetUsed(state: borrowing ReplicatedState) -> Double {
-        let budget = KeyBudget(state)
+        let budget = KeyBudget(state, keysInLog: keysInLog)
         return RangeMask(served).reduce(0) { most, range in
             var use: KeyBudget.Use = tenures[range].memoryUse(log: state[range])
             // The count of an earlier tenure's keys is corrected only when room is short.

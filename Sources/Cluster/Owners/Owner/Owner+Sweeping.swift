@@ -13,7 +13,7 @@ extension Owner {
     public mutating func sweep(state: inout ReplicatedState, now: ClockTime) {
         sweptAt = now
         var mayClear: Bool = true
-        let budget = KeyBudget(state)
+        let budget = KeyBudget(state, keysInLog: keysInLog)
         var removed: [Tenure.Removed] = spareRemoved.takeAll()
         defer { spareRemoved.reuse(&removed) }
         for range in RangeMask(served) {
@@ -40,6 +40,30 @@ extension Owner {
                 steps, takesNotes: takesNotes, into: &removed, log: state[range], axis: tenures[range].axis(at: now))
             for case (let id, let note?) in removed { state.setNote(note, of: id, in: range) }
         }
+    }
+
+    /// Makes the log's buckets count in the budget, and returns how many of them the owners' keys leave room for.
+    ///
+    /// The bounds of a rule that has moved stay until they have passed. Such a key counts once: here by its bound, and
+    /// in the log by its bucket.
+    package mutating func shareBudget(with state: borrowing ReplicatedState) -> Int {
+        var (moved, keys, bytes, servedBytes, servedRanges): (Int, Int, Int, Int, Int) = (0, 0, 0, 0, 0)
+        var left: [Int] = []
+        for range in RangeID.all {
+            left.append(state.movedKeys(in: range))
+            let staying: Int = state[range].bounds.count - left[range.index]
+            moved += left[range.index]
+            keys += staying
+            bytes += KeyBudget.Use(keys: staying, records: min(staying, state[range].bounds.shortLivedCount)).bytes
+        }
+        // Only its owner knows a range's records, so this node's ranges stand for all.
+        for range in RangeMask(served) {
+            servedBytes += tenures[range].memoryUse(log: state[range]).bytes - left[range.index] * KeyBudget.busyBytes
+            servedRanges += 1
+        }
+        keysInLog = max(0, state.bucketsInLog - moved) / RangeID.count
+        return KeyBudget(state).roomInLog(
+            besideKeys: keys / RangeID.count, bytes: max(bytes / RangeID.count, servedBytes / max(1, servedRanges)))
     }
 
     /// The number of live keys in the ranges that this process serves, with a record or only with a bound.

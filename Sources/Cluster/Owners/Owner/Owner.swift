@@ -66,6 +66,8 @@ public struct Owner: ~Copyable {
     package var resets: [BucketID] = []
     /// The last limit that had no room for a new key.
     package var limitWithoutRoom: BudgetedLimit?
+    /// Each range's part of the log's buckets, as of the last ``shareBudget(with:)``.
+    var keysInLog: Int = 0
     public private(set) var counters = Counters()
     private let inPlace = InPlace()
 

@@ -72,28 +72,6 @@ extension AccountTable {
         return outcome
     }
 
-    // MARK: The budget
-
-    /// So many ids take one place. Each has a cell of about 45 bytes.
-    static let idsPerPlace: Int = 3
-
-    package var idCount: Int { ids.count }
     /// See ``RememberedCalls/shortenedLife(at:)``.
     package var shortenedLifeOfIDs: Int64? { ids.shortenedLife(at: clock) }
-
-    /// Ids may have half of the budget, so that they do not keep new keys out.
-    package func hasRoomForID(budget: Int) -> Bool {
-        ids.count / AccountTable.idsPerPlace < budget / 2 && free(of: budget) > 0
-    }
-
-    /// Whether new ids would soon find no room.
-    package func isShortOfRoomForIDs(budget: Int) -> Bool {
-        ids.count > 0 && (ids.count / AccountTable.idsPerPlace >= budget / 16 * 7 || free(of: budget) <= budget / 64)
-    }
-
-    /// The operation that lets the oldest ids go, if room is short.
-    package func makingRoomForIDs(budget: Int) -> AccountOperation? {
-        guard isShortOfRoomForIDs(budget: budget) else { return nil }
-        return ids.higherFloor(at: clock).map { .forgetIDs(before: $0) }
-    }
 }

@@ -17,7 +17,7 @@ struct KeyBooks: Sendable {
     static let maximumPlanNames: Int = 65_536
 
     /// Its part of the budget. Memory counts twice, since a snapshot copies it.
-    var places: Int { terms.count + bills.count + slides.count + 2 * allocatedBytes / AccountTable.bytesPerPlace }
+    var places: Int { terms.count + bills.count + slides.count + 2 * allocatedBytes / AccountBudget.bytesPerPlace }
 
     /// About the size of its encoding, and rather more.
     var expectedBytes: Int { 96 * places }

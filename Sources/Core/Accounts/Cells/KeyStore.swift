@@ -15,22 +15,22 @@ struct KeyStore: Sendable {
     /// The number of ``otherRates`` of each rule.
     private var ratesByRule = WorkTable<UInt64, Int>()
 
-    /// So many of the ``otherRates`` take one place of the budget.
-    private static let ratesPerPlace: Int = 2
-
     var counterCount: Int { customers.counterCount + otherCounters.count }
 
-    /// Its part of the budget. Allocated memory counts twice, since a snapshot copies it.
+    /// Its places in the budget, which leave out the ``otherRates``. Allocated memory counts twice, since a snapshot
+    /// copies it.
     var places: Int {
-        customers.count + customers.shapes.count + otherCounters.count + otherRates.count / KeyStore.ratesPerPlace
-            + 2 * customers.names.excessBytes / AccountTable.bytesPerPlace
+        customers.count + customers.shapes.count + otherCounters.count
+            + 2 * customers.names.excessBytes / AccountBudget.bytesPerPlace
     }
 
-    /// About how many places the keys of a limit take. `rule` is 0 if callers bring the limit.
-    func places(of limit: LimitNumber, rule: UInt64) -> Int {
+    /// About how many places the keys of a limit take.
+    func places(of limit: LimitNumber) -> Int {
         (customers.countersByLimit[limit] ?? 0) + (countersByLimit[limit] ?? 0) * limit.placesPerKey
-            + (ratesByRule[rule] ?? 0) / KeyStore.ratesPerPlace
     }
+
+    /// `rule` is 0 for the limits that callers bring.
+    func otherRateCount(of rule: UInt64) -> Int { ratesByRule[rule] ?? 0 }
 
     /// Whether its values may be in no cache of the processor.
     var isLarge: Bool { customers.count + otherCounters.count + otherRates.count > 4_096 }

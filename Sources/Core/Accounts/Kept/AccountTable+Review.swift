@@ -1,37 +1,17 @@
 import MillraceLimiterCore
 
-// The review of all keys: it lets their windows stay longer after a rule has changed, and drops the oldest ones when
-// memory is short. See ``Retention``.
+// The review of all keys: it lets their windows stay longer after a rule has changed. See ``Retention``. Leaders of
+// earlier releases also make it drop the oldest windows when memory is short.
 
 extension AccountTable {
     /// One step of a review visits so many keys, so that it does not keep the nodes from their heartbeats.
     static let reviewedAtOnce: Int = 4_096
-    /// Each cut is at least this much later than the one before, in nanoseconds, since it visits all keys.
-    private static let smallestCut: Int64 = 60_000_000_000
 
     /// While windows go early, the latest end of one that went.
     package var windowsMissingUntil: Int64? {
         clock.time < retention.dropped.warnsUntil ? retention.dropped.lastEnd : nil
     }
     package var droppedWindows: UInt64 { retention.dropped.count }
-
-    /// The operation that lets the oldest windows go, if memory is short. It cuts off about a quarter of what may go.
-    package func makingRoomForWindows(budget: Int) -> AccountOperation? {
-        guard knowsRates, retention.review == nil, isShort(of: budget) else { return nil }
-        var cuts: [Int64] = []
-        for policy in policies.keys().map({ policies[known: $0] }) {
-            for (period, span) in zip(policy.periods, policy.spans) where !period.isSliding {
-                let (last, oldest): (Int64, Int64) = (
-                    period.span(ofWindows: 1), max(clock.time - span, retention.lastCut)
-                )
-                let (spare, least): (Int64, Int64) = (
-                    clock.time - last - oldest, max(last / 8, AccountTable.smallestCut)
-                )
-                if spare >= least { cuts.append(oldest + max(spare / 4, least)) }
-            }
-        }
-        return cuts.min().map { .forgetWindows(until: $0) }
-    }
 
     mutating func followRetention(afterFormat12: Bool = false) {
         if knowsRates, retention.follow(policies, afterFormat12: afterFormat12, at: clock.time) { continueReview() }

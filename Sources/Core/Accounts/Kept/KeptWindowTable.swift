@@ -20,7 +20,7 @@ struct KeptWindowTable: Sendable {
     /// Its part of the budget: its memory, and its bytes in a snapshot.
     var places: Int {
         (MemoryLayout<(BucketID, Cell)>.stride * cells.count + allocatedBytes + expectedBytes)
-            / AccountTable.bytesPerPlace
+            / AccountBudget.bytesPerPlace
     }
 
     /// The cell that is stored, even if it has expired.

@@ -13,13 +13,6 @@ extension AccountTable {
         notices.page(after: cursor, top: top, in: cluster, isWanted: isWanted)
     }
 
-    /// The operation that lets the oldest notices go, if memory is short and they have over a quarter of it. They never
-    /// expire, so they would keep new keys out of a small budget for good.
-    package func makingRoomForNotices(budget: Int) -> AccountOperation? {
-        guard isShort(of: budget), notices.placesOfEntries > budget / 4 else { return nil }
-        return notices.endOfOldestQuarter.map { .forgetNotices(through: $0) }
-    }
-
     /// The tokens from which on a share of a limit is reached.
     static func tokens(reaching percent: Int, of limit: Int64) -> Int64 {
         Int64(clamping: (Int128(limit) * Int128(percent) + 99) / 100)

@@ -30,7 +30,7 @@ struct NoticeLog: Sendable {
 
     /// Its part of the budget.
     var places: Int { placesOfEntries + (told.count + awaited.count) / 2 }
-    var placesOfEntries: Int { keptCount + 2 * keyBytes / AccountTable.bytesPerPlace }
+    var placesOfEntries: Int { keptCount + 2 * keyBytes / AccountBudget.bytesPerPlace }
     /// The number of the notice with which the oldest quarter ends; nil if there is none.
     var endOfOldestQuarter: UInt64? { kept.dropFirst(keptCount / 4).first?.number }
     /// About the size of its encoding, and rather more.

@@ -117,23 +117,6 @@ extension AccountTable {
         plain.set(key.id, to: nil)
         (key.value, key.isWindow) = (nil, false)
     }
-
-    // MARK: The budget
-
-    /// How many new places commands may take, and how many of those they are likely to. All plain keys count as one
-    /// limit of callers: see ``hasRoom(for:pending:budget:)``.
-    func room(for commands: [PlainCommand], pending: Int, budget: Int) -> (allowed: Int, expected: Int) {
-        let free: Int = free(of: budget) - pending
-        let available: Int = max(0, min((8 * free - plain.count - pending) / 9, free - budget / 64))
-        // No command takes more than two.
-        let allowed: Int = min(2 * commands.count, available)
-        if available > budget / 2 + allowed { return (allowed, allowed) }
-        let expected: Int = commands.reduce(0) { sum, command in
-            if case .stamp = command.action { return sum + 2 }
-            return command.action != .read && plain.value(command.key, at: clock) == nil ? sum + 1 : sum
-        }
-        return (allowed, min(allowed, expected))
-    }
 }
 
 extension PlainCommand.Condition {

@@ -104,7 +104,7 @@ extension MetricsText {
             "millrace_kept_windows_dropped_total", "Kept windows that went early in the cluster, for lack of memory.",
             accounts.droppedWindows)
         counter("millrace_notices_total", "Notices that the cluster has made.", accounts.notices)
-        gauge("millrace_account_budget", "The room for all of these together, in counters.", accounts.budget)
+        gauge("millrace_account_budget", "The room for customers and plain keys, in counters.", accounts.budget)
         gauge("millrace_account_budget_used_ratio", "How much of that budget is used.", accounts.budgetUsed)
         counter(
             "millrace_account_no_room_total", "Requests refused because their key was new and that budget had no room.",

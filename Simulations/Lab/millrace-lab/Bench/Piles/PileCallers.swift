@@ -8,7 +8,7 @@ struct PileCallers: Sendable {
     let httpPorts: [Int]
 
     /// The most commands that a connection has in progress.
-    private static let depth: Int = 500
+    private static let depth: Int = 100
 
     /// Sends `MR.ACQUIRE` with each number's arguments, and returns how many calls have passed. Consecutive numbers go
     /// to one node: to `node`, if that is given.

@@ -1,0 +1,104 @@
+import MillraceBasics
+package import MillraceLimiterCore
+
+// What a proposer reads of its replica to apply the ``AccountBudget``. Applying an entry must use none of it.
+
+extension AccountTable {
+    /// What this replica holds. Reservations, loans and pledges have fixed limits instead.
+    package var used: AccountBudget.Amounts {
+        let places: Int =
+            keys.places + plain.count + blocks.count + plans.count + books.places + turns.count + kept.places
+            + planEnds.count + notices.places + erasures.count
+        return AccountBudget.Amounts(places: places, ids: ids.count, buckets: keys.otherRates.count)
+    }
+
+    /// `pending` is on its way to the log.
+    package func budget(of room: AccountBudget.Amounts, pending: AccountBudget.Amounts = .init()) -> AccountBudget {
+        var all: AccountBudget.Amounts = used
+        all.add(pending)
+        return AccountBudget(room: room, used: all)
+    }
+
+    /// Whether a key is a known customer: it has usage that is still kept, a stored plan, terms, credits or a block.
+    package func knows(_ account: BucketID) -> Bool {
+        plans.contains(account) || keys.name(of: account, at: clock) != nil
+    }
+
+    /// Whether a key may get the counters or the bucket that it lacks.
+    func hasRoom(for account: BucketID, under limits: AccountLimits, in budget: AccountBudget) -> Bool {
+        let limit = LimitNumber(limits)
+        let hasPlace: Bool = budget.hasPlace(besides: places(of: limit), isOfCaller: limit.isOfCaller)
+        let hasBucket: Bool = budget.hasBucket(
+            besides: keys.otherRateCount(of: limit.isOfCaller ? 0 : limits.rule!), isOfCaller: limit.isOfCaller)
+        if hasPlace && hasBucket || knows(account) { return true }
+        switch limits {
+        case .window, .windowInRule: return hasPlace
+        case .ownRate: return hasBucket
+        case .rule(let rule, _), .rateOfPlan(let rule, _):
+            if allCounters(of: account, by: limits).contains(where: { $0.tokens != nil }) { return hasPlace }
+            // Its refusal would take places, for a block and a name.
+            return hasBucket && policies[rule]?.blockFor == nil
+        }
+    }
+
+    func hasRoom(toLockOut account: BucketID, of rule: UInt64, in budget: AccountBudget) -> Bool {
+        budget.hasPlace(besides: places(of: LimitNumber(.rule(rule, plan: .none))), isOfCaller: false) || knows(account)
+    }
+
+    /// About how many places the keys of a limit take.
+    private func places(of limit: LimitNumber) -> Int {
+        keys.places(of: limit) + (blocksByLimit[limit] ?? 0) * limit.placesPerKey
+    }
+
+    /// About how many places a request takes for keys that are not known yet.
+    package func places(forNewKeysOf request: KeyRequest) -> Int {
+        let rule: UInt64 = hash(ofRule: request.rule)
+        var (places, named): (Int, Set<BucketID>) = (0, [])
+        for item in request.items {
+            let id: BucketID = account(of: item.key.span.bytes, rule: rule)
+            guard item.action.places > 0, !knows(id) else { continue }
+            places += item.action.places
+            if named.insert(id).inserted { places += 1 + 2 * item.key.count / AccountBudget.bytesPerPlace }
+        }
+        return places
+    }
+
+    /// How many new places commands may take, and how many of those they are likely to. `budget` includes the
+    /// `pending` places.
+    func room(for commands: [PlainCommand], pending: Int, in budget: AccountBudget) -> (allowed: Int, expected: Int) {
+        let available: Int = budget.placesForPlainKeys(besides: plain.count + pending)
+        // No command takes more than two.
+        let allowed: Int = min(2 * commands.count, available)
+        if available > budget.room.places / 2 + allowed { return (allowed, allowed) }
+        let expected: Int = commands.reduce(0) { sum, command in
+            if case .stamp = command.action { return sum + 2 }
+            return command.action != .read && plain.value(command.key, at: clock) == nil ? sum + 1 : sum
+        }
+        return (allowed, min(allowed, expected))
+    }
+
+    /// The operations that let the oldest notices and ids go, if room is short. Usage never goes for lack of room.
+    package func makingRoom(in room: AccountBudget.Amounts) -> [AccountOperation] {
+        let budget: AccountBudget = budget(of: room)
+        var operations: [AccountOperation] = []
+        // Notices never expire, so they would keep new keys out of a small budget for good.
+        if budget.isShort, notices.placesOfEntries > room.places / 4, let last = notices.endOfOldestQuarter {
+            operations.append(.forgetNotices(through: last))
+        }
+        if budget.isShortOfIDs, let floor = ids.higherFloor(at: clock) { operations.append(.forgetIDs(before: floor)) }
+        return operations
+    }
+}
+
+extension KeyRequest.Action {
+    /// What it stores for a new key, beside the name.
+    fileprivate var places: Int {
+        switch self {
+        case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset,
+            .until(nil, _), .credit(..<0), .refund, .erase:
+            0
+        case .until, .plan, .block, .credit, .setCredits, .startDay, .timeZone, .quotas: 1
+        case .grant, .used, .newWindow: 2
+        }
+    }
+}
