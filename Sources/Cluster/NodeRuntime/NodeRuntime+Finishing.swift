@@ -206,6 +206,7 @@ extension NodeRuntime {
         owner.restored(state: state, now: now)
         holder.restored(state: state, now: now)
         slotBatcher.restored(state.slots, now: now)
+        refillWatch.saw(state.accounts.clock.refill, drift: state.parameters.drift, now: now)
         enableFeatures(of: state.format)
         updatePeers()
         renewDirectory()

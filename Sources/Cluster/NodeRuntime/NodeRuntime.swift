@@ -81,7 +81,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether another node has measured an outage by its wall clock, and this process should say what it knows.
     var owesStamps = false
     /// The state of things when the driver was last told to store the axes.
-    var axesSaved: (changes: UInt64, applied: LogIndex, at: ClockTime, hasFailed: Bool)
+    var axesSaved: (changes: UInt64, applied: LogIndex, refill: RefillClock.Estimate?, at: ClockTime, hasFailed: Bool)
     var appliedBytes = 0
     /// The size of the newest snapshot.
     var snapshotBytes = 0
@@ -115,7 +115,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     ) throws(RestoreFailure) {
         self.configuration = configuration
         self.store = store
-        axesSaved = (0, 0, now, false)
+        axesSaved = (0, 0, nil, now, false)
         idling = Idling(configuration.timing)
         missRate = MissRate(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)

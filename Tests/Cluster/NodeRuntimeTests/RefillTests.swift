@@ -43,6 +43,28 @@ struct RefillTests {
         #expect(script.takeAll() == 0)
     }
 
+    /// The node first hears of the new leader's run from a batch that is eight seconds old. Only the next batch tells it
+    /// how far that run has come, and after the reboot, the majority needs its word.
+    @Test func aNodeThatHasCaughtUpStoresTheTimeAgain() throws {
+        let script = Script([try rule("r", 100, per: 100 * second).counted(by: .log)])
+        let (cluster, late) = (script.cluster, try #require(script.cluster.leader))
+        cluster.crash(late, parts: 3)
+        cluster.run(for: 2 * second)
+        #expect(script.take(100).outcome == .allowed)
+        cluster.run(for: 8 * second)
+        cluster.start(late)
+        cluster.run(for: 4 * second)
+        for i in 0..<3 {
+            cluster.crash(i, parts: 3)
+            cluster.reboot(i)
+        }
+        cluster.run(for: 20 * second)
+        for i in [late, (late + 1) % 3] { cluster.start(i) }
+        cluster.run(for: second)
+        // Of the 33 seconds, a reboot costs one.
+        #expect((31...33).contains(script.take(0).remaining))
+    }
+
     @Test(arguments: 0..<3) func oneWallClockThatLeapsRefillsNothing(node: Int) throws {
         let script = try script()
         outage(of: script, reboots: true)

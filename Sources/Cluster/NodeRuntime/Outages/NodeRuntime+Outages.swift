@@ -26,6 +26,10 @@ extension NodeRuntime {
     /// How soon a write that has failed is tried again, in nanoseconds.
     private static var retryInterval: Int64 { 1_000_000_000 }
 
+    /// How far the stored estimate of the clock of rates may be behind this process's, in nanoseconds. A node that has
+    /// caught up with the log knows of more time than when it applied an old batch or a snapshot.
+    private static var refillTolerance: Int64 { 100_000_000 }
+
     /// Takes what the last process on this disk has stored. Call it before the first event.
     public mutating func resume(from saved: SavedAxes, at now: MachineTime, refills: OutageRefill) {
         if now.boot != 0, now.boot == saved.time.boot { leapWatch.read(saved.time.wall, now: saved.time.clock) }
@@ -80,14 +84,18 @@ extension NodeRuntime {
         guard outage == nil else { return reportOutage(now: now) }
         if owesStamps { propose(owner.stamps(state: state, now: now), isCertain: true) }
         owesStamps = false
-        let (age, changes): (Int64, UInt64) = (
-            now - axesSaved.at, owner.anchorChanges &+ state.accounts.clock.refill.run
-        )
+        let (age, drift): (Int64, DriftBound) = (now - axesSaved.at, state.parameters.drift)
+        let refill: RefillClock.Estimate? = refillWatch.estimate(
+            of: state.accounts.clock.refill, drift: drift, now: now)
+        let gain: Int64 = (refill?.time ?? 0) - (axesSaved.refill?.after(age, drift: drift).time ?? 0)
+        let knowsMore: Bool =
+            owner.anchorChanges != axesSaved.changes || refill?.run != axesSaved.refill?.run
+            || gain > NodeRuntime.refillTolerance
         let isOld: Bool =
             axesSaved.hasFailed
             ? age > NodeRuntime.retryInterval : age > NodeRuntime.savingInterval && state.applied != axesSaved.applied
-        guard state.format >= .keys, isOld || changes != axesSaved.changes else { return }
-        axesSaved = (changes, state.applied, now, false)
+        guard state.format >= .keys, isOld || knowsMore else { return }
+        axesSaved = (owner.anchorChanges, state.applied, refill, now, false)
         outputs.savesAxes = true
     }
 
