@@ -227,10 +227,6 @@ extension Mutant {
             "Time that came back can be spent again and again (section 5).",
             .remove("list[i].free = start + taken", in: returned)),
         Mutant(
-            "coordination.reserves-returned-time-twice",
-            "A reservation of time that came back does not use it up (section 5).",
-            .remove("list[i].end = end - time", in: returned)),
-        Mutant(
             "coordination.forgets-what-it-moves",
             "Where two parts become one, what was spent of the later one is forgotten (section 5).",
             .expression("max(first.free, axis) + spent", becomes: "max(first.free, axis)", in: returned)),

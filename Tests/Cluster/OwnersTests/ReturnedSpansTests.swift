@@ -37,10 +37,6 @@ import Testing
             returned.time(of: ReturnedSpansTests.id, upTo: AxisTime(ns: limit), at: axis)
         }
 
-        mutating func take(_ time: Int64, upTo limit: Int64 = .max) -> Int64? {
-            returned.take(time, of: ReturnedSpansTests.id, upTo: AxisTime(ns: limit), at: axis)?.ns
-        }
-
         mutating func spend(_ time: Int64) {
             returned.spend(time, of: ReturnedSpansTests.id, upTo: AxisTime(ns: .max), at: axis)
         }
@@ -56,16 +52,16 @@ import Testing
         #expect(world.bucket.tat.ns == 20 && world.parts == [[0, 20, 20]])
     }
 
-    @Test("Reservations that each leave a little make room for a larger one")
+    @Test("Allowances that each leave a little join their free time")
     func joining() {
         var world = World(tat: 100)
         world.add(0, 30, used: 10)
         world.add(60, 90, used: 10)
-        #expect(world.take(30) == nil && world.free() == 40)
+        #expect(world.parts == [[0, 10, 30], [60, 70, 90]])
         // The span between them joins all three. What was used of the later ones moves down.
         world.add(30, 60, used: 10)
         #expect(world.parts == [[0, 30, 90]])
-        #expect(world.take(50) == 40)
+        world.spend(50)
         #expect(world.free() == 10)
     }
 
@@ -96,9 +92,7 @@ import Testing
     func limits() {
         var world = World(tat: 100)
         world.add(10, 50)
-        #expect(world.free(upTo: 30) == 20 && world.take(21, upTo: 30) == nil)
-        #expect(world.take(20, upTo: 30) == 10)
-        #expect(world.parts == [[30, 30, 50]])
+        #expect(world.free(upTo: 30) == 20 && world.free() == 40)
     }
 
     @Test("A bucket keeps 1,024 parts, and loses the smallest one beyond that")
@@ -140,14 +134,14 @@ import Testing
 
     /// Each instant from the axis on is free, spent, or held by somebody. Whatever happens, as much is free as the
     /// plain table says, and nothing that is held is handed out.
-    @Test("Random returns, spends and takes", arguments: 0..<40)
+    @Test("Random returns and spends", arguments: 0..<40)
     func random(seed: Int) {
         var generator = SplitMix64(seed: UInt64(seed))
         var world = World(tat: 300)
         var held: [(start: Int64, end: Int64)] = (0..<30).map { ($0 * 10, $0 * 10 + 10) }
         var free: Int64 = 0
         for _ in 0..<200 {
-            switch generator.below(5) {
+            switch generator.below(4) {
             case 0 where !held.isEmpty, 1 where !held.isEmpty:
                 let span = held.remove(at: generator.below(held.count))
                 let used = Int64(generator.below(Int(span.end - span.start) + 1))
@@ -162,12 +156,6 @@ import Testing
                         - max(0, world.axis.ns - tat))
             case 2 where free > 0:
                 world.spend(1 + Int64(generator.below(Int(free))))
-            case 3:
-                let time = 1 + Int64(generator.below(20))
-                guard let start = world.take(time) else { break }
-                #expect(start >= world.axis.ns && start + time <= world.bucket.tat.ns)
-                #expect(!held.contains { $0.start < start + time && start < $0.end })
-                held.append((start, start + time))
             default: world.axis = AxisTime(ns: world.axis.ns + Int64(generator.below(4)))
             }
             free = world.free()

@@ -140,23 +140,4 @@ struct ReturnedSpans {
         precondition(left == 0, "\(left) ns of returned time are missing")
         store(list, of: id, at: axis)
     }
-
-    /// Takes out a span of `time` nanoseconds for a holder that may give it back. Returns its start, or nil if no free
-    /// span before `limit` is long enough.
-    mutating func take(_ time: Int64, of id: BucketID, upTo limit: AxisTime, at axis: AxisTime) -> AxisTime? {
-        var list = parts(of: id, at: axis)
-        guard let i = list.firstIndex(where: { min($0.end, limit) - max($0.free, axis) >= time }) else { return nil }
-        let span = ReturnedSpans.cut(time, from: &list, at: i, upTo: limit)
-        store(list.filter { $0.start < $0.end }, of: id, at: axis)
-        return span.start
-    }
-
-    /// Takes a span from the end of a part, so that the rest stays next to what is spent.
-    private static func cut(_ time: Int64, from list: inout [Part], at i: Int, upTo limit: AxisTime) -> AxisSpan {
-        let end = min(list[i].end, limit)
-        let later = Part(start: end, free: end, end: list[i].end)
-        list[i].end = end - time
-        if later.start < later.end { list.insert(later, at: i + 1) }
-        return AxisSpan(start: end - time, end: end)
-    }
 }
