@@ -13,14 +13,18 @@ enum Hunt {
 
     static func start(_ bug: String, seeds: UInt64, in build: MutantBuild) async throws -> Outcome {
         let planted: [String: String] = MutantBuild.environment(turningOn: bug)!
-        guard let text = try await failure(of: ["--bug", bug, "--seeds", "\(seeds)"], planted, in: build) else {
-            return Outcome(isFound: false, text: "NOT FOUND in \(seeds) seeds")
+        func tries(from first: UInt64, through last: UInt64) -> [String] {
+            ["--bug", bug, "--first", "\(first)", "--seeds", "\(last)"]
         }
-        // Tests replay the saved schedules.
-        guard let number = text.prefixMatch(of: #/(?:seed|script) (\d+)/#).map({ String($0.1) }),
-            try await failure(of: ["--bug", bug, "--first", number, "--seeds", number], [:], in: build) != nil
-        else { return Outcome(isFound: true, text: text) }
-        return Outcome(isFound: false, text: "FAILS WITHOUT THE BUG TOO: \(text)")
+        var (first, skipped): (UInt64, String) = (1, "")
+        while let text = try await failure(of: tries(from: first, through: seeds), planted, in: build) {
+            // Tests replay the saved schedules.
+            guard let number = text.prefixMatch(of: #/(?:seed|script) (\d+)/#).flatMap({ UInt64($0.1) }),
+                try await failure(of: tries(from: number, through: number), [:], in: build) != nil
+            else { return Outcome(isFound: true, text: text + skipped) }
+            (first, skipped) = (number + 1, skipped + "; FAILS WITHOUT THE BUG TOO: \(text)")
+        }
+        return Outcome(isFound: false, text: "NOT FOUND in \(seeds) seeds" + skipped)
     }
 
     /// Runs ``HuntCommand``, and returns which try has failed.
@@ -94,11 +98,12 @@ struct HuntCommand: AsyncParsableCommand {
             try attempt(ScheduleFile.read(path), named: file)
         }
         for number in stride(from: max(1, first), through: seeds, by: 1) {
-            if bug.hasPrefix("model.") {
+            // Only scripts have turns that are long enough for a caller to act meanwhile.
+            if bug.hasPrefix("model.") || bug.hasPrefix("rates.") {
                 say("script \(number)")
                 if ModelRun.report(seed: number, steps: 50, shrinks: false) != nil { throw ExitCode(1) }
-                continue
             }
+            guard !bug.hasPrefix("model.") else { continue }
             let schedule = Hunt.schedule(try: number, of: bug)
             try attempt(schedule, named: "seed \(number), profile \(schedule.profile)")
         }
