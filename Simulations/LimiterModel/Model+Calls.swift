@@ -43,6 +43,7 @@ extension Model {
     package enum Call: Hashable, Sendable {
         case put(Rule)
         case delete(rule: String)
+        /// One permit with a cost below 0 gives tokens back to a rate, as Envoy's negative hits do.
         case acquire([Permit], isCritical: Bool = false)
         case reserve(id: Int, [Permit], life: Double)
         /// It has one number for all permits, or one for each.

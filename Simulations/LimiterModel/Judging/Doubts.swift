@@ -100,10 +100,8 @@ struct Doubts {
 
     /// Notes that a fault has met a call. An owner may lose its tokens, even if it has answered.
     mutating func mayLoseTokens(of call: Model.Call) {
-        var permits: [Model.Permit] = call.permits
-        if case .throttle(let key, _, let cost) = call { permits = [Model.Permit("", key, cost: abs(cost))] }
-        for permit in permits where !homes.isInLog(permit.name) {
-            doubts[permit.name, default: Doubt()].more += Double(permit.cost)
+        for permit in call.takings where !homes.isInLog(permit.name) {
+            doubts[permit.name, default: Doubt()].more += Double(abs(permit.cost))
         }
     }
 
@@ -281,9 +279,12 @@ struct Doubts {
         {
             doubts[name] = Doubt()
         }
-        // Nobody knows yet which part of a key's usage is spent, and which is with holders.
-        if case .throttle(_, _, let cost) = call, cost < 0, isSoonAfterCrash(model.names(of: call)[0], at: model.now) {
-            mayLoseTokens(of: call)
+        for permit in call.takings where permit.cost < 0 {
+            // An owner takes tokens back ahead of a turn, for calls that cannot pass it.
+            let hadTurns: Bool = doubts[permit.name]?.hadTurns == true
+            if hadTurns { add(fewer: Double(-permit.cost), to: permit.name) }
+            // After a crash, nobody knows which part of a key's usage is spent, and which is with holders or in turns.
+            if hadTurns || isSoonAfterCrash(permit.name, at: model.now) { mayLoseTokens(of: call) }
         }
         guard case .commit(let id, _) = call.plain else { return }
         for part in before.parts(of: id) { followEnd(of: part, from: before, to: model) }

@@ -15,8 +15,11 @@ package struct Histories {
     }
 
     private var judges: [Judge]
+    private var witness: Witness
 
-    package init(precision: Double) { judges = [Judge(precision: precision)] }
+    package init(precision: Double) {
+        (judges, witness) = ([Judge(precision: precision)], Witness(precision: precision))
+    }
 
     /// Whether there are few enough for another race, which multiplies them.
     package var areFew: Bool { judges.count <= 32 }
@@ -44,6 +47,7 @@ package struct Histories {
 
     package mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double, at time: Double) {
         for i in judges.indices { judges[i].gaveUpTurn(of: permit, asked: asked, dueIn: dueIn, at: time) }
+        witness.gaveUpTurn(of: permit, asked: asked, dueIn: dueIn)
     }
 
     package mutating func blockedLate(by call: Model.Call) {
@@ -55,6 +59,8 @@ package struct Histories {
         _ call: Model.Call, _ answers: [Model.Answer], from node: Int? = nil, at time: Double,
         lasting duration: Double = 0
     ) -> String? {
+        let calls: [Concurrent] = answers.map { Concurrent(call, answer: $0, metFault: false) }
+        if let broken = witness.see(calls, at: time, lasting: duration) { return broken }
         var tried: [Judge] = judges.flatMap { $0.variants(for: call, times: answers.count) }
         for i in tried.indices { tried[i].callDuration = duration }
         let reasons: [String?] = tried.indices.map { tried[$0].check(call, answers, from: node, at: time) }
@@ -65,6 +71,7 @@ package struct Histories {
 
     /// Looks for orders of the calls in which the model gives their answers.
     package mutating func check(_ calls: [Concurrent], at time: Double) -> String? {
+        if let broken = witness.see(calls, at: time) { return broken }
         for i in judges.indices {
             judges[i].advance(to: time)
             for call in calls where call.metFault { judges[i].doubts.mayLoseTokens(of: call.call) }

@@ -57,7 +57,9 @@ package struct Judge {
     /// Notes that a node has given up the turn of a request that was made at `asked`.
     mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double, at time: Double) {
         // Equal calls at once differ only in their turns.
-        let turns = model.reservations.filter { $0 < 0 && $1.permit == permit && abs($1.takenAt - asked) < 1e-3 }
+        let turns = model.reservations.filter {
+            $0 < 0 && !$1.hasID && $1.permit == permit && abs($1.takenAt - asked) < 1e-3
+        }
         guard let (_, turn) = turns.map({ (abs($1.dueAt - asked - dueIn), $0) }).min(by: <) else { return }
         _ = check(.commit(id: turn, actual: 0), [Model.Answer(.ok)], isAlone: false, at: time)
         returning = returning.filter { $0.time > time - Judge.returnTime } + [(permit.name, Double(permit.cost), time)]
@@ -70,9 +72,11 @@ package struct Judge {
         if time > model.now { model.advance(to: time) }
     }
 
-    /// Notes the rules that a call moves to the log. Their turns count as spent there.
+    /// Notes the rules that a call moves to the log. The turns that their owners have given count as spent there.
     mutating func moveRules(for call: Model.Call) {
-        for name in doubts.moveRules(for: call, in: model) { model[name].bucket.spendTurns() }
+        for name in doubts.moveRules(for: call, in: model) where model[name].bucket.forgetsTurns {
+            model[name].bucket.forgetTurns()
+        }
     }
 
     /// The judges for equal calls. A shadow rule does not say how often its rate has let the quotas count. Nor does a
@@ -100,6 +104,10 @@ package struct Judge {
         advance(to: time)
         doubts.track(names(of: call), at: model.now)
         if !isDecidedAlone { moveRules(for: call) }
+        // A queue stays in the log even if its rule is deleted.
+        for name in names(of: call) where model[name].bucket.turns.isEmpty {
+            model[name].bucket.forgetsTurns = !doubts.homes.isInLog(name)
+        }
         let wasBusy: Bool = names(of: call).contains(where: doubts.isBusy)
         let isLent: Bool = names(of: call).contains { doubts.mayBeLent($0, toOtherThan: node) }
         if isAlone, answers.count == 1 { doubts.noteCall(for: names(of: call), from: node, at: time) }

@@ -43,6 +43,7 @@ extension Model.Bucket {
     /// Puts so many tokens ahead of all others.
     fileprivate mutating func shift(by tokens: Double) {
         (used, ends) = (max(0, used + tokens), ends.mapValues { max(0, $0 + tokens) })
+        shifted += tokens
     }
 
     fileprivate mutating func mark(_ ids: [Int], asDead: Bool) {
@@ -54,11 +55,12 @@ extension Model {
     /// Moves the turn of the last call to the time that its caller was told.
     mutating func moveLastTurn(of permit: Permit, toDueIn told: Double) {
         reservations[lastTurn]?.dueAt = now + told
+        if told > 0 { reservations[lastTurn]?.isSpent = false }
         var bucket: Bucket = self[permit.name].bucket
         if let at = bucket.turns.firstIndex(where: { $0.id == lastTurn }) {
             bucket.turns[at].dueIn = told
         } else if bucket.ends[lastTurn] != nil {
-            bucket.turns.append(Bucket.Turn(id: lastTurn, tokens: permit.cost, burst: bucket.burst, dueIn: told))
+            bucket.addTurn(lastTurn, of: permit.cost, dueIn: told)
         }
         bucket.drain(for: 0)
         self[permit.name].bucket = bucket

@@ -127,6 +127,8 @@ extension Model.Call: CustomStringConvertible {
         switch self {
         case .put(let rule): return "echo '\(rule.file)' | millrace rules apply -f -"
         case .delete(let rule): return "DELETE /v1/rules/\(rule)"
+        case .acquire(let permits, _) where permits[0].cost < 0:
+            return "Envoy gives \(-permits[0].cost) hits of \(permits[0].key) back to \(permits[0].rule)"
         case .acquire(let permits, let isCritical):
             return "POST /v1/acquire {\(permits.fields)\(isCritical ? #","priority":"critical""# : "")}"
         case .reserve(let id, let permits, let life):

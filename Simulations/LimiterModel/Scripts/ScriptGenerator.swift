@@ -42,10 +42,11 @@ package struct ScriptGenerator {
         }
         guard !isInRealTime else { return first + middle + looks + books }
         let start: [ScriptStep] = first + middle + looks + books + (chance(30) ? customer() : [])
-        guard chance(50) else {
-            return start + (chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit())
-        }
-        return start + (chance(75) ? lastWord() : lastTokens()) + looks
+        let end: [ScriptStep] =
+            chance(50)
+            ? (chance(75) ? lastWord() : lastTokens()) + looks
+            : chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit()
+        return start + end + returns()
     }
 
     private var looks: [ScriptStep] { ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) } }

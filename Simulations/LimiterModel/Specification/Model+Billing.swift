@@ -23,6 +23,9 @@ extension Model {
         return answer
     }
 
+    /// Whether a rule exists, or was deleted.
+    func hasHad(_ rule: String) -> Bool { forgottenUntil[rule] != nil }
+
     /// A rule that keeps more windows, or another period, cannot bring back what was not kept before.
     mutating func noteForgottenWindows(before new: Rule) {
         guard rules[new.name] != nil || forgottenUntil[new.name] != nil else {
@@ -42,7 +45,7 @@ extension Model {
     }
 
     /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
-    /// of each share above the last one that the key has spent. Reserved tokens are not spent yet.
+    /// of each share above the last one that the key has spent. Reserved tokens and turns are not spent yet.
     ///
     /// A notice that a change of the rule has made due is optional until the key's next review.
     mutating func review(_ name: Name, nextCall: Double = 0, isOptional: Bool = false) {
@@ -56,8 +59,8 @@ extension Model {
                 self[name].windows[per]!.plan = rule.known(self[name].storedPlan)
             }
             guard let limit = tokens.map(window.limit), limit > 0 else { continue }
-            let spent: Int = held(of: name, in: window, period).reduce(window.used) {
-                $0 - ($1.key > 0 ? $1.value.permit.cost : 0)
+            let spent: Int = held(of: name, in: window, period).values.reduce(window.used) {
+                $0 - ($1.isSpent ? 0 : $1.permit.cost)
             }
             let told: Int = self[name].told[per].map { $0.end == window.end ? $0.percent : 0 } ?? 0
             for percent in rule.notifyAt where percent > told && 100 * spent >= percent * limit {

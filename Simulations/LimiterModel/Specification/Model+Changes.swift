@@ -13,6 +13,10 @@ extension Model {
 
     /// Returns false if the key's rule lacks the plan or the period that the change needs.
     private mutating func perform(_ change: Change, on name: Name, plan: String?, _ answer: inout Answer) -> Bool {
+        if change == .erase, hasHad(name.rule) {
+            erase(name)
+            return true
+        }
         guard let rule = rules[name.rule], let limits = limits(of: name, plan: plan) else { return false }
         let periods: [Period.Counter] = limits.periods.map(\.period.counter)
         let hasWindows: Bool = periods.contains { !$0.slides }
@@ -49,7 +53,6 @@ extension Model {
         case .newWindow where hasWindows: beginWindows(of: name, limits)
         case .refund(let tokens) where hasWindows: answer.settled = Settled(returned: refund(tokens, to: name, limits))
         case .reset: reset(name, rule, limits)
-        case .erase: erase(name)
         default: return false
         }
         return true
@@ -66,12 +69,13 @@ extension Model {
     /// Ends the open windows now, and begins whole ones. Reservations stay with the windows that have counted them.
     private mutating func beginWindows(of name: Name, _ limits: Limits) {
         for (period, tokens) in limits.periods where !period.slides {
-            let old: Window = window(of: name, period, tokens: tokens)
+            var old: Window = window(of: name, period, tokens: tokens)
             // Only a call opens the window of a period that the key's plan lacks.
             guard tokens != nil || self[name].windows[period.counter] == old else { continue }
             for id in held(of: name, in: old, period).keys {
                 reservations[id]!.finalAt[period.counter]? -= old.end - now
             }
+            old.plan = rules[name.rule]!.known(old.plan)
             (self[name].windows[period.counter], self[name].told[period.counter]) = (old.cut(period, at: now), nil)
         }
     }
@@ -81,13 +85,8 @@ extension Model {
         var most: (tokens: Int, credits: Int) = (0, 0)
         for (period, tokens) in limits.periods where !period.slides {
             var window: Window = window(of: name, period, tokens: tokens)
-            let open: [Reservation] = held(of: name, in: window, period).filter { $0 > 0 || $1.dueAt > now }.map(
-                \.value)
-            // A call with an id cannot be undone, and so has no reservation, but it may wait all the same.
-            let waiting: [Bucket.Turn] = self[name].bucket.turns.filter {
-                !$0.isDead && reservations[$0.id ?? 0] == nil && now - $0.age > window.opened - 0.001
-            }
-            let back: Int = min(cost, window.used - (open.map(\.permit.cost) + waiting.map(\.tokens)).reduce(0, +))
+            let open: [Reservation] = held(of: name, in: window, period).values.filter { !$0.isSpent }
+            let back: Int = min(cost, window.used - open.map(\.permit.cost).reduce(0, +))
             guard back > 0 else { continue }
             let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }
             let credits: Int = min(back, paid, cost - most.credits)
@@ -120,6 +119,7 @@ extension Model {
         store(plan: nil, for: name)
         for (id, held) in reservations where held.permit.name == name {
             (reservations[id]!.windows, reservations[id]!.finalAt, reservations[id]!.credits) = ([:], [:], 0)
+            reservations[id]!.isErased = id > 0
         }
     }
 

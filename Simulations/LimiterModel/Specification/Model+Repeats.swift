@@ -45,8 +45,7 @@ extension Model {
         }
         // A commit of too many tokens has ended its reservation all the same.
         let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
-        // It never gives its turn up.
-        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn] = nil }
+        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn]?.hasID = true }
         self = trial
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
@@ -67,6 +66,7 @@ extension Model {
             permits.allSatisfy { rule(of: $0)?.rejects($0, isCritical: isCritical) == false }
         case .reserve(_, let permits, _): isValid(.acquire(permits))
         case .charge(let permits): permits.allSatisfy { rule(of: $0)?.rejects(charge: $0) == false }
+        case .key(let rule, _, _, .erase): hasHad(rule)
         case .key(let rule, let key, let plan, _): limits(of: Name(rule: rule, key: key), plan: plan) != nil
         default: true
         }

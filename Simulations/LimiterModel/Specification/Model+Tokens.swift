@@ -137,7 +137,7 @@ extension Model {
             permit: waits.permit, isCounted: waits.longest == 0, takenAt: now, deadline: now + life,
             windows: windows.mapValues(\.opened),
             credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, plan: waits.limits.plan,
-            dueAt: now + waits.turn, finalAt: finalAt)
+            dueAt: now + waits.turn, isSpent: id < 0 && waits.turn == 0, finalAt: finalAt)
     }
 
     /// Only a key that is over its own limit is blocked, and further calls do not extend its block.
@@ -200,9 +200,10 @@ extension Model {
         let used: [Int] = parts.indices.map { actual[$0 % actual.count] }
         let all: [Settled] = zip(parts, used).map { settle($0, actual: $1) }
         for part in held where id > 0 { review(part.permit.name) }
-        // A permit that a shadow rule has not counted has no rest of its own, and cannot use too much.
-        guard zip(held, used).allSatisfy({ !$0.isCounted || $1 <= $0.permit.cost }),
-            actual.count > 1 || held.contains(where: { actual[0] <= $0.permit.cost })
+        // A permit that a shadow rule has not counted has no rest of its own, and cannot use too much. Nor can
+        // that of an erased key.
+        guard zip(held, used).allSatisfy({ !$0.isCounted || $0.isErased || $1 <= $0.permit.cost }),
+            actual.count > 1 || held.contains(where: { $0.isErased || actual[0] <= $0.permit.cost })
         else { return Answer(.neverPasses) }
         let returned: [Int] = zip(held, all).map { $0.isCounted || actual.count == 1 ? $1.returned[0] : 0 }
         var answer = Answer(.ok)
@@ -260,6 +261,9 @@ extension Model {
     private mutating func charge(one permit: Permit) -> Answer {
         let limits: Limits = limits(of: permit.name, plan: permit.plan)!
         var answer = Answer(.ok)
+        // A client charges what its job has used beyond its reservation. That must not bring an erased name back.
+        let isLate: Bool = reservations.values.contains { $0.isErased && $0.permit.name == permit.name }
+        guard !isLate || self[permit.name].hasName(at: now) else { return answer }
         if let rate = limits.rate {
             var refusal = Answer(.refused)
             if rules[permit.rule]!.isShadow { (refusal.status, refusal.dueIn) = (.ok, 0) }

@@ -28,6 +28,12 @@ package struct Model {
         var notices: [Notice] = []
         /// The last notice of each period, unless an operator has begun a new window since.
         var told: [Period.Counter: Notice] = [:]
+
+        /// Whether an export or a list of keys would have to name it.
+        func hasName(at now: Double) -> Bool {
+            !windows.isEmpty || storedPlan != nil || planEnd != nil || terms != Terms() || credits > 0
+                || blockedUntil > now
+        }
     }
 
     /// One permit of a reservation.
@@ -45,6 +51,14 @@ package struct Model {
         /// The plan that has admitted it, and the time of its turn.
         var plan: String?
         var dueAt: Double
+        /// Only a turn that has come is spent. Refunds and notices leave all other tokens alone.
+        var isSpent: Bool
+        /// Whether its call has an idempotency key, and so never gives its turn up.
+        var hasID: Bool = false
+        /// Whether its key was erased since.
+        var isErased: Bool = false
+        /// Whether its rule has changed since, which may have made a notice due.
+        var hasNewRule: Bool = false
         /// When the bill of each window becomes final. Tokens that come back later stay on it.
         var finalAt: [Period.Counter: Double]
     }
@@ -66,12 +80,17 @@ package struct Model {
         case .put(let rule):
             noteForgottenWindows(before: rule)
             rules[rule.name] = rule
+            for (id, held) in reservations where held.permit.rule == rule.name { reservations[id]!.hasNewRule = true }
             for name in keys.keys where name.rule == rule.name {
                 putRateInForce(of: name, plan: keys[name]!.bucket.plan)
                 review(name, isOptional: true)
             }
             return Answer(.ok)
         case .delete(let name): return Answer(rules.removeValue(forKey: name) == nil ? .invalid : .ok)
+        case .acquire(let permits, _) where permits[0].cost < 0:
+            guard rules[permits[0].rule] != nil else { return Answer(.invalid) }
+            self[permits[0].name].bucket.giveBack(-permits[0].cost)
+            return Answer(.ok)
         case .acquire(let permits, let isCritical): return take(permits, isCritical: isCritical, reserving: nil)
         case .reserve(let id, let permits, let life): return take(permits, isCritical: false, reserving: (id, life))
         case .commit(let id, let actual): return commit(id, actual: actual)
@@ -89,11 +108,16 @@ package struct Model {
         }
     }
 
-    /// Lets time pass, in which reservations expire and plans end.
+    /// Lets time pass, in which turns come, reservations expire and plans end.
     mutating func advance(to end: Double, nextCall: Double? = nil) {
-        let events: [Double] = reservations.values.map(\.deadline) + keys.values.compactMap(\.planEnd?.until)
+        let events: [Double] =
+            reservations.map { $0 < 0 && !$1.isSpent ? $1.dueAt : $1.deadline }
+            + keys.values.compactMap(\.planEnd?.until)
         for time in events.filter({ $0 < end }).sorted() + [end] {
-            let expired: [Name] = reservations.filter { $0 > 0 && $1.deadline <= time }.map(\.value.permit.name)
+            let spent: [Int: Reservation] = reservations.filter {
+                !$1.isSpent && ($0 < 0 ? $1.dueAt : $1.deadline) <= time
+            }
+            for id in spent.keys { reservations[id]!.isSpent = true }
             for name in keys.keys {
                 keys[name]!.bucket.drain(for: time - now)
                 keys[name]!.ids = keys[name]!.ids.filter { $0.value.until > time }
@@ -102,7 +126,10 @@ package struct Model {
             for (name, key) in keys {
                 let ended: PlanEnd? = key.planEnd.flatMap { $0.until <= time ? $0 : nil }
                 if let ended { store(plan: ended.then, for: name) }
-                if ended != nil || expired.contains(name) { review(name, nextCall: nextCall ?? end) }
+                let own: [Int: Reservation] = spent.filter { $1.permit.name == name }
+                guard ended != nil || !own.isEmpty else { continue }
+                let isOptional: Bool = ended == nil && own.allSatisfy { $0 < 0 && $1.hasNewRule }
+                review(name, nextCall: nextCall ?? end, isOptional: isOptional)
             }
         }
     }

@@ -158,7 +158,7 @@ extension ModelRun {
                 ? own : directory.bucket(own, plan: asked.plan!) ?? (isForRepeats ? own : nil)
         else { throw Rejection(status: .invalid) }
         bucket.isForRepeats = isForRepeats
-        guard !bucket.rejects(Int64(asked.cost)) else { throw Rejection(status: .neverPasses) }
+        guard !bucket.rejects(Int64(max(0, asked.cost))) else { throw Rejection(status: .neverPasses) }
         return JointCall.Permit(bucket: bucket, key: key, cost: Int64(asked.cost))
     }
 }

@@ -1,0 +1,132 @@
+/// What a key has spent of its quotas and credits, and the promises about that:
+///
+/// - No window admits more than its quota, the grants and the credits that were paid.
+/// - A window's usage has all tokens that were taken and have not come back. A refund returns only spent ones.
+/// - Credits come only from an operator, and leave only with a call or by an operator.
+///
+/// It knows no calendar. It judges a window from the first answer that shows the window's end.
+struct Spending {
+    /// A quota in the answer to a look or a change.
+    typealias Shown = (counter: Model.Period.Counter, used: Int, end: Double?)
+
+    private struct Entry {
+        var ticket: Witness.Ticket?
+        var time: Double
+        /// Until then, its tokens may come back by themselves.
+        var spentAt: Double
+        var tokens: Int
+        /// The same, but 0 for a charge, which no quota can refuse.
+        var admitted: Int
+        /// The quotas that have admitted it.
+        var limits: [Model.Period.Counter: Int]
+    }
+
+    var granted: Int = 0
+    private var entries: [Entry] = []
+    /// For each period, a time in which one window is known to be open.
+    private var windows: [Model.Period.Counter: Range<Double>] = [:]
+    /// All credits that operators have given, and those of them that nothing can have taken.
+    private var given: Int = 0
+    private var untouched: Int = 0
+    /// The last answer with the key's state.
+    private var look: (time: Double, quotas: [Shown], credits: Int)?
+
+    // MARK: Events
+
+    mutating func add(_ taken: Witness.Taken, underOneOf limits: [Model.Limits]) {
+        guard !limits.isEmpty, limits.allSatisfy({ !$0.quotas.isEmpty }) else { return }
+        let quotas: [Model.Period.Counter: [Int]] = Dictionary(grouping: limits.flatMap(\.quotas), by: \.period.counter)
+            .mapValues { $0.map(\.tokens) }
+        entries.append(
+            Entry(
+                ticket: taken.ticket, time: taken.time,
+                spentAt: taken.time + (taken.isCharge ? 0 : taken.dueIn + taken.life), tokens: taken.tokens,
+                admitted: taken.isCharge ? 0 : taken.tokens,
+                limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! }))
+    }
+
+    /// Ends a reservation or a turn, which has used so many tokens.
+    mutating func settle(_ ticket: Witness.Ticket, at used: Int) {
+        guard let at = entries.lastIndex(where: { $0.ticket == ticket }) else { return }
+        let entry: Entry = entries[at]
+        (entries[at].tokens, entries[at].admitted) = (min(entry.tokens, used), min(entry.admitted, used))
+        (entries[at].ticket, entries[at].spentAt) = (nil, entry.time)
+    }
+
+    /// Takes tokens off those that are spent by `time`. The latest go first, since all open windows have them.
+    mutating func refund(_ tokens: Int, by time: Double) {
+        for field in [\Entry.tokens, \Entry.admitted] {
+            var left: Int = tokens
+            for i in entries.indices.reversed() where entries[i].spentAt <= time {
+                let part: Int = min(left, entries[i][keyPath: field])
+                entries[i][keyPath: field] -= part
+                left -= part
+            }
+        }
+    }
+
+    mutating func forgetUsage() { (entries, windows) = ([], [:]) }
+
+    mutating func addCredits(_ tokens: Int) {
+        (given, untouched) = (given + max(0, tokens), max(0, untouched + tokens))
+    }
+
+    /// Credits that were paid before may still come back.
+    mutating func setCredits(_ tokens: Int) { (given, untouched) = (given + tokens, tokens) }
+
+    /// Notes a call that was not refused.
+    mutating func mayPay(_ cost: Int) { untouched = max(0, untouched - cost) }
+
+    mutating func show(_ quotas: [Shown], credits: Int, at time: Double) {
+        look = (time, quotas, credits)
+        for case (let counter, _, let end?) in quotas where !counter.slides && windows[counter]?.contains(time) != true
+        {
+            windows[counter] = time..<max(time, end)
+        }
+    }
+
+    // MARK: Promises
+
+    /// Describes a promise that the answers at `time` break; nil if there is none. Within `margin` seconds of a
+    /// window's end, nobody knows whether the window has ended.
+    func excess(at time: Double, margin: Double) -> String? {
+        let look = look.flatMap { $0.time == time ? $0 : nil }
+        if let credits = look?.credits, credits > given { return "has \(credits) credits, but was given \(given)" }
+        if let credits = look?.credits, credits < untouched {
+            return "has \(credits) credits, but has not spent \(untouched)"
+        }
+        for (counter, used, _) in look?.quotas ?? [] {
+            let taken: Int = entries(of: counter, at: time, margin: margin).total(\.tokens)
+            if used < taken { return "has used \(used) of its \(counter.text), but has kept \(taken) tokens" }
+        }
+        let counters: Set<Model.Period.Counter> = Set(entries.flatMap(\.limits.keys))
+        return counters.compactMap { overdraft(of: $0, at: time, margin: margin, paid: given - (look?.credits ?? 0)) }
+            .min()
+    }
+
+    /// Checks a window as a whole, under its largest quota, and its latest calls under their own.
+    private func overdraft(of counter: Model.Period.Counter, at time: Double, margin: Double, paid: Int) -> String? {
+        let all: [Entry] = entries(of: counter, at: time, margin: margin)
+        for start in [-.infinity, time] {
+            let judged: [Entry] = all.filter { $0.time >= start && $0.limits[counter] != nil }
+            guard let limit = judged.map({ $0.limits[counter]! }).max() else { continue }
+            let earlier: Int = all.filter { $0.time < start }.total(\.tokens)
+            let (admitted, allowed): (Int, Int) = (judged.total(\.admitted), max(0, limit + granted - earlier) + paid)
+            if admitted > allowed {
+                return "passes \(admitted) tokens, and its \(counter.text) and its credits allow \(allowed)"
+            }
+        }
+        return nil
+    }
+
+    /// The entries that are certainly in the window that is open at `time`.
+    private func entries(of counter: Model.Period.Counter, at time: Double, margin: Double) -> [Entry] {
+        if case .sliding(let length) = counter { return entries.filter { $0.time > time - length + margin } }
+        guard let window = windows[counter], time < window.upperBound - margin else { return [] }
+        return entries.filter { $0.time >= window.lowerBound }
+    }
+}
+
+extension Array {
+    fileprivate func total(_ part: (Element) -> Int) -> Int { reduce(0) { $0 + part($1) } }
+}

@@ -1,0 +1,189 @@
+/// Checks from the answers alone that no key passes more than its limits allow, and that credits are conserved.
+///
+/// It reads the numbers of the rules, but never asks the model for a decision. So it also finds a fault that the
+/// product and the model share. If it cannot know something, such as whether a plan has ended yet, it assumes what
+/// allows the most.
+struct Witness {
+    private struct Key {
+        /// The plans of which one is stored. There are several once a plan may have ended by itself.
+        var plans: [String?] = [nil]
+        var terms = Model.Terms()
+        /// A charge may then be for a job from before the erasure, and count nothing.
+        var wasErased: Bool = false
+        var passes = Passes()
+        var spending = Spending()
+    }
+
+    private var rules: [String: Model.Rule] = [:]
+    private var keys: [Model.Name: Key] = [:]
+    /// How far a call's time may be from the one that the witness is told, in seconds.
+    private let precision: Double
+
+    init(precision: Double) { self.precision = precision }
+
+    /// Takes calls that were made at the same time. Returns the promise that their answers break, or nil.
+    mutating func see(_ calls: [Histories.Concurrent], at time: Double, lasting duration: Double = 0) -> String? {
+        let moment: ClosedRange<Double> = time - precision...time + max(2 * precision, duration)
+        // Tokens that came back may have been used by the calls beside them, even if nobody has confirmed the return.
+        for call in calls where call.answer?.status != .invalid { noteReturns(of: call.call, at: moment) }
+        for call in calls { note(call.call, call.answer, at: time, within: moment) }
+        for name in Set(calls.flatMap { Model().names(of: $0.call) }).sorted() {
+            guard let key = keys[name],
+                let broken = key.passes.excess ?? key.spending.excess(at: time, margin: 4 * precision)
+            else { continue }
+            return "at @\(Int(time)), \(name.key) \(broken)"
+        }
+        return nil
+    }
+
+    /// Notes that the caller of a request that was made at `asked` has left before its turn.
+    mutating func gaveUpTurn(of permit: Model.Permit, asked: Double, dueIn: Double) {
+        let turn = Ticket.turn(asked: asked, dueIn: dueIn, cost: permit.cost)
+        keys[permit.name]?.passes.reduce(turn, to: 0)
+        keys[permit.name]?.spending.settle(turn, at: 0)
+    }
+
+    /// Names tokens that may come back.
+    enum Ticket: Equatable {
+        case turn(asked: Double, dueIn: Double, cost: Int)
+        case reservation(Int, permit: Int)
+    }
+
+    // MARK: Tokens
+
+    private mutating func noteReturns(of call: Model.Call, at moment: ClosedRange<Double>) {
+        for permit in call.takings where permit.cost < 0 {
+            keys[permit.name]?.passes.giveBack(-permit.cost, at: moment)
+        }
+        guard case .commit(let id, let actual) = call.plain else { return }
+        for name in keys.keys {
+            for permit in 0..<Witness.maximumPermits {
+                let (ticket, used): (Ticket, Int) = (.reservation(id, permit: permit), actual[permit % actual.count])
+                keys[name]!.passes.reduce(ticket, to: used)
+                keys[name]!.spending.settle(ticket, at: used)
+            }
+        }
+    }
+
+    /// The most permits that a script's call has.
+    private static let maximumPermits: Int = 4
+
+    private mutating func note(
+        _ call: Model.Call, _ answer: Model.Answer?, at time: Double, within moment: ClosedRange<Double>
+    ) {
+        for (index, permit) in call.takings.enumerated() where permit.cost > 0 {
+            var limits: [Model.Limits] = limits(of: permit.name, plan: permit.plan)
+            if case .throttle(_, let rate, _) = call { limits = [Model.Limits(rate: rate)] }
+            var key: Key = keys[permit.name] ?? Key()
+            if answer?.status != .refused { key.spending.mayPay(permit.cost) }
+            if let answer, answer.status == .ok, !answer.isReplayed, rules[permit.rule]?.isShadow != true {
+                var taken = Taken(tokens: permit.cost, time: time, dueIn: answer.dueIn ?? 0)
+                taken.isOfLog = rules[permit.rule]?.needsLog == true
+                switch call.plain {
+                case .reserve(let id, _, let life): (taken.ticket, taken.life) = (.reservation(id, permit: index), life)
+                case .charge: taken.isCharge = true
+                default: taken.ticket = .turn(asked: time, dueIn: taken.dueIn, cost: permit.cost)
+                }
+                if !taken.isCharge || !key.wasErased {
+                    key.passes.add(taken, within: moment, underOneOf: limits)
+                    key.spending.add(taken, underOneOf: limits)
+                }
+            }
+            keys[permit.name] = key
+            // A plan that may end leaves the key with its usual limits.
+            let later: [Model.Limits] = key.plans.count > 1 ? self.limits(of: permit.name, plan: nil) : []
+            keys[permit.name]!.passes.mayDrain(underOneOf: limits + later)
+        }
+        guard let answer, answer.status == .ok else { return }
+        switch call.plain {
+        case .put(let rule): put(rule)
+        case .delete(let rule): rules[rule] = nil
+        case .key(let rule, let key, _, let change):
+            let name = Model.Name(rule: rule, key: key)
+            if keys[name] == nil { keys[name] = Key() }
+            if !answer.isReplayed { note(change, of: name, returning: answer.settled?.returned[0] ?? 0, at: moment) }
+            if let state = answer.state { note(state, of: name, at: time) }
+        default: break
+        }
+    }
+
+    /// The limits of which one decides a call.
+    private func limits(of name: Model.Name, plan: String?) -> [Model.Limits] {
+        guard let rule = rules[name.rule], case let key = keys[name] ?? Key() else { return [] }
+        return key.plans.map { stored in
+            let plan: String? = rule.known(stored) ?? rule.known(plan) ?? rule.plan(ofAddress: name.key)
+            return rule.limits(of: name.key, plan: plan, terms: key.terms)
+        }
+    }
+
+    // MARK: What operators do
+
+    private mutating func put(_ rule: Model.Rule) {
+        let keepsPeriods: Bool = rules[rule.name]?.allQuotas.map(\.period) == rule.allQuotas.map(\.period)
+        rules[rule.name] = rule
+        for name in keys.keys where name.rule == rule.name {
+            let plans: [String?] = [nil] + rule.plans.keys.map(Optional.some)
+            keys[name]!.passes.mayDrain(underOneOf: plans.map { rule.limits(of: name.key, plan: $0) })
+            if !keepsPeriods { keys[name]!.spending.forgetUsage() }
+        }
+    }
+
+    private mutating func note(
+        _ change: Model.Change, of name: Model.Name, returning tokens: Int, at moment: ClosedRange<Double>
+    ) {
+        var key: Key = keys[name]!
+        switch change {
+        case .all(let changes): return changes.forEach { note($0, of: name, returning: tokens, at: moment) }
+        case .look, .block, .until(nil, _): return
+        case .plan(let plan): key.plans = [plan]
+        case .until(_, let then): key.plans.append(then)
+        case .quota(let quota): key.terms.quota = quota
+        case .grant(let tokens): key.spending.granted += tokens
+        case .credit(let tokens): key.spending.addCredits(tokens)
+        case .setCredits(let tokens): key.spending.setCredits(tokens)
+        case .refund: key.spending.refund(tokens, by: moment.upperBound)
+        case .newWindow, .used, .startDay, .timeZone: key.spending.forgetUsage()
+        case .reset:
+            key.spending.forgetUsage()
+            key.passes = Passes()
+        case .erase: key = Key(wasErased: true)
+        }
+        keys[name] = key
+        let limits: [Model.Limits] = limits(of: name, plan: nil)
+        keys[name]!.passes.mayDrain(underOneOf: limits)
+    }
+
+    private mutating func note(_ state: Model.State, of name: Model.Name, at time: Double) {
+        guard let rule = rules[name.rule] else { return }
+        let quotas: [Model.Quota] = rule.limits(of: name.key, plan: state.plan, terms: keys[name]!.terms).quotas
+        let shown: [Spending.Shown] = zip(quotas.map(\.period.counter), state.quotas).map { counter, quota in
+            // The first call opens a window by the calendar of its own plan.
+            let calendars: Set<Model.Period> = Set(rule.allQuotas.map(\.period).filter { $0.counter == counter })
+            return (counter, quota.used, quota.used > 0 || calendars.count == 1 ? quota.end : nil)
+        }
+        keys[name]!.spending.show(shown, credits: state.credits, at: time)
+    }
+}
+
+extension Witness {
+    /// The tokens of one permit that has passed.
+    struct Taken {
+        var tokens: Int
+        var time: Double
+        /// How long its call waits for its turn, or its charge leaves the key in debt.
+        var dueIn: Double
+        var ticket: Ticket?
+        /// How long its reservation stays open.
+        var life: Double = 0
+        var isCharge: Bool = false
+        /// Whether its rule was certainly counted in the log.
+        var isOfLog: Bool = false
+    }
+}
+
+extension Model.Call {
+    /// Its permits, also if it brings its own rate.
+    var takings: [Model.Permit] {
+        if case .throttle(let key, _, let cost) = self { [Model.Permit("", key, cost: cost)] } else { permits }
+    }
+}

@@ -1,0 +1,117 @@
+import Testing
+
+@testable import MillraceLimiterModel
+
+/// The witness gets made-up answers, one a second. Each test has the last right answer and the first wrong one.
+final class WitnessTests {
+    private var witness = Witness(precision: 0.1)
+    private var time = Double(february20)
+
+    @discardableResult
+    private func see(_ call: Model.Call, _ edit: (inout Model.Answer) -> Void = { _ in }) -> String? {
+        var answer = Model.Answer(.ok)
+        edit(&answer)
+        time += 1
+        return witness.see([Histories.Concurrent(call, answer: answer, metFault: false)], at: time)
+    }
+
+    private func permit(_ cost: Int) -> Model.Permit { Model.Permit("r", "k", cost: cost) }
+
+    @discardableResult
+    private func take(_ cost: Int, dueIn: Double = 0) -> String? { see(.acquire([permit(cost)])) { $0.dueIn = dueIn } }
+
+    private func change(_ change: Model.Change, returning tokens: Int = 0) {
+        #expect(see(.key(rule: "r", key: "k", change)) { $0.settled = Model.Settled(returned: tokens) } == nil)
+    }
+
+    @discardableResult
+    private func look(used: Int, credits: Int = 0) -> String? {
+        let quota = Model.State.Quota(limit: 0, used: used, previousUsed: 0, end: Double(february20) + day)
+        var state = Model.State(plan: nil, blockedUntil: nil, rateRemaining: nil, quotas: [quota])
+        state.credits = credits
+        return see(.key(rule: "r", key: "k", .look)) { $0.state = state }
+    }
+
+    /// One token takes 100 seconds, and 125 or 1 under the plans.
+    private func putRate() {
+        let plans = ["slow": 125, "fast": 1].mapValues { Model.Plan(rate: Model.Rate(1, per: $0, burst: 10)) }
+        see(.put(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), plans: plans).counted(by: .log)))
+    }
+
+    private func putQuota() {
+        see(.put(Model.Rule("r", quotas: monthly(100), plans: ["small": Model.Plan(quotas: monthly(60))])))
+        look(used: 0)
+    }
+
+    @Test(arguments: [(2_000, true), (1_000, false)])
+    func aCancelledReservationMakesNoRoomBesideATurn(dueIn: Double, isRight: Bool) {
+        putRate()
+        see(.reserve(id: 1, permit(10)))
+        take(10, dueIn: 1_000)
+        change(.plan("slow"))
+        see(.commit(id: 1, actual: 0))
+        #expect((take(10, dueIn: dueIn) == nil) == isRight)
+    }
+
+    @Test(arguments: [(10, true), (0, false)])
+    func aFasterRateMakesNoRoomBesideATurn(dueIn: Double, isRight: Bool) {
+        putRate()
+        take(10)
+        take(10, dueIn: 1_000)
+        change(.plan("fast"))
+        time += 998
+        #expect((take(10, dueIn: dueIn) == nil) == isRight)
+    }
+
+    @Test(arguments: [7, 8]) func aReservationCountsWhatItHasUsed(cost: Int) {
+        putRate()
+        see(.reserve(id: 1, permit(10)))
+        see(.commit(id: 1, actual: 3))
+        #expect((take(cost) == nil) == (cost == 7))
+    }
+
+    @Test(arguments: [15, 16]) func aQuotaCountsWhatAnEarlierPlanHasAdmitted(cost: Int) {
+        putQuota()
+        take(50)
+        change(.plan("small"))
+        change(.credit(5))
+        #expect((take(cost) == nil) == (cost == 15))
+    }
+
+    @Test(arguments: [30, 0]) func aRefundLeavesATurnAlone(used: Int) {
+        putQuota()
+        take(50)
+        take(40, dueIn: 100)
+        let asked = time
+        change(.refund(90), returning: used == 30 ? 50 : 90)
+        see(.charge(permit(30)))
+        witness.gaveUpTurn(of: permit(40), asked: asked, dueIn: 100)
+        #expect((look(used: used) == nil) == (used == 30))
+    }
+
+    @Test(arguments: [100, 200]) func creditsComeBackOnce(balance: Int) {
+        putQuota()
+        change(.credit(100))
+        take(100)
+        take(100, dueIn: 100)
+        let asked = time
+        change(.refund(100), returning: 100)
+        change(.reset)
+        witness.gaveUpTurn(of: permit(100), asked: asked, dueIn: 100)
+        #expect((look(used: 0, credits: balance) == nil) == (balance == 100))
+    }
+
+    @Test(arguments: [20, 21]) func tokensBeyondTheQuotaArePaidFor(balance: Int) {
+        putQuota()
+        change(.credit(30))
+        take(110)
+        #expect((look(used: 110, credits: balance) == nil) == (balance == 20))
+    }
+
+    @Test(arguments: [25, 24]) func creditsDoNotVanish(balance: Int) {
+        putQuota()
+        change(.credit(30))
+        take(5)
+        #expect((look(used: 5, credits: balance) == nil) == (balance == 25))
+    }
+}
