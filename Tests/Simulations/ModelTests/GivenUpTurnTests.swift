@@ -97,12 +97,13 @@ struct GivenUpTurnTests {
         #expect(answer.status == .ok && run.disagreement == nil)
     }
 
-    @Test(arguments: Home.allCases) func turnsStayUsedOnceTheRateHasChanged(home: Home) throws {
+    /// Two of the four tokens are given up, and each then takes 300 seconds.
+    @Test(arguments: Home.allCases) func onlyTheLogTakesTurnsBackOnceTheRateHasChanged(home: Home) throws {
         put(burst: 1, at: home)
         try turns(at: [1, 1, 0, 0])
         put(burst: 1, per: 300, at: home)
         run.perform(.restart([0]))
-        #expect(try turns(at: [1]) == [12])
+        #expect(try turns(at: [1]) == [home == .log ? 6 : 12])
     }
 
     @Test func aTurnThatAFasterRateHasDrainedFreesNothing() throws {
