@@ -43,8 +43,8 @@ struct RefillTests {
         #expect(script.takeAll() == 0)
     }
 
-    /// The node first hears of the new leader's run from a batch that is eight seconds old. Only the next batch tells it
-    /// how far that run has come, and after the reboot, the majority needs its word.
+    /// The node first hears of the new leader's run from a batch that is eight seconds old. Only the next batch tells
+    /// it how far that run has come, and after the reboot, the majority needs its word.
     @Test func aNodeThatHasCaughtUpStoresTheTimeAgain() throws {
         let script = Script([try rule("r", 100, per: 100 * second).counted(by: .log)])
         let (cluster, late) = (script.cluster, try #require(script.cluster.leader))
