@@ -10,6 +10,10 @@ enum BenchLoad: String, CaseIterable {
     case increx
     /// A rule with rates by plan.
     case plans
+    /// With ids, for customers as the billing guide has them: a stored plan, a start day, `usageBy` and `notifyAt`.
+    case customers
+    /// With ids, each call for a user and its team.
+    case teams
 
     private static let second: Int64 = 1_000_000_000
     private static let name: [UInt8] = Array("bench".utf8)
@@ -18,10 +22,26 @@ enum BenchLoad: String, CaseIterable {
 
     func rule() throws -> Rule {
         let rule = try Rule(name: "bench", limit: Limit(tokens: 10, per: BenchLoad.second, burst: 1_000))
-        guard self == .plans else { return try rule.with(quotas: [Quota(tokens: 10_000, per: .calendar(.month))]) }
+        let quotas: [Quota] = [try Quota(tokens: 10_000, per: .calendar(.month))]
+        if self == .customers {
+            return try rule.with(quotas: quotas, plans: [Plan(name: "pro", quotas: quotas)])
+                .keeping(Bookkeeping(usageBy: .day, notifyAt: [80, 100]))
+        }
+        guard self == .plans else { return try rule.with(quotas: quotas) }
         return try rule.with(plans: [
             Plan(name: "pro", limit: Limit(tokens: 100, per: 60 * BenchLoad.second, burst: 100))
         ])
+    }
+
+    /// What is stored for these keys before their first calls.
+    func signUp(_ keys: [[UInt8]]) -> [KeyRequest] {
+        guard self == .customers else { return [] }
+        return stride(from: 0, to: keys.count, by: 1_000).map { start in
+            let items: [KeyRequest.Item] = keys[start...].prefix(1_000).flatMap {
+                [KeyRequest.Item(key: $0, action: .plan("pro")), KeyRequest.Item(key: $0, action: .startDay(5))]
+            }
+            return KeyRequest(rule: "bench", items: items)
+        }
     }
 
     /// The call with this number.
@@ -31,8 +51,12 @@ enum BenchLoad: String, CaseIterable {
             ? directory.bucket(window: BenchLoad.window, key: key.span.bytes)
             : directory.bucket(rule: BenchLoad.name.span.bytes, key: key.span.bytes)!
         if self == .plans { bucket = directory.bucket(bucket, plan: "pro")! }
-        let call = Call(taking: 1, from: bucket, key: key)
-        guard self == .ids else { return call }
+        var call = Call(taking: 1, from: bucket, key: key)
+        if self == .teams, case let team = Array("team:".utf8) + key.suffix(3) {
+            let ofTeam: RequestedBucket = directory.bucket(rule: BenchLoad.name.span.bytes, key: team.span.bytes)!
+            call = Call(taking: [.init(bucket: bucket, key: key, cost: 1), .init(bucket: ofTeam, key: team, cost: 1)])
+        }
+        guard self == .ids || self == .customers || self == .teams else { return call }
         return call.idempotent(by: withUnsafeBytes(of: number) { IdempotencyKey($0.bytes) })
     }
 }

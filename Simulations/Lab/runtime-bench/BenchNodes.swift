@@ -47,6 +47,11 @@ final class BenchNodes {
         try wait(2_000_000_000)
     }
 
+    func change(_ request: KeyRequest) throws {
+        nodes[0].runtime.submit(request, number: 0, by: .unknown, now: now)
+        try wait(2 * BenchNodes.tick)
+    }
+
     /// Makes a call at one of the nodes, as the Redis port does. The runtime gets it with the next ``wait(_:)``.
     func call(at index: Int, _ make: (RuleDirectory) -> Call) {
         let node: Node = nodes[index % nodes.count]

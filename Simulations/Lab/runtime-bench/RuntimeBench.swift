@@ -27,6 +27,7 @@ struct RuntimeBench {
         var bench = RuntimeBench(
             load: load, keys: (0..<keys).map { Array("user:\($0)".utf8) }, depth: depth,
             nodes: try BenchNodes(rules: [load.rule()]))
+        for request in load.signUp(bench.keys) { try bench.nodes.change(request) }
         try bench.call(keys) { $0 }
         let time: Duration = try ContinuousClock().measure { try bench.measuredPart() }
         try bench.nodes.wait(1_000_000_000)
