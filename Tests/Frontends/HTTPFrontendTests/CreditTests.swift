@@ -52,7 +52,7 @@ import Testing
                 let answer: Answer = try await bench.call("POST", path, call(10))
                 #expect(answer.status == 429 && answer.body.contains(#""refusedBy":"quota""#), "\(answer)")
                 #expect((answer.headers["retry-after"] == nil) == (quota == 0), "\(answer)")
-                #expect(answer.body.contains(#""retryAfterMs":0,"#) == (quota == 0), "\(answer)")
+                #expect(!answer.body.contains(#""retryAfterMs":0,"#), "\(answer)")
                 #expect(answer.body.contains(#""needsCredits":true"#) == (quota == 0), "\(answer)")
             }
         }

@@ -131,7 +131,8 @@ struct DecisionAnswer {
 
     @inline(__always)
     private func writeFigures(_ decision: Decision, into body: inout TextBytes) {
-        let retryAfter = decision.isAllowed || decision.needsCredits ? 0 : decision.retryAfter
+        // A caller that does not know `needsCredits` sleeps for this time. With 0, it would call again without a pause.
+        let retryAfter = decision.isAllowed ? 0 : decision.needsCredits ? decision.resetAfter : decision.retryAfter
         body.add(decision.isAllowed ? #""allowed":true"# : #""allowed":false"#)
         body.add(#","limit":"#, decision.limit)
         body.add(#","remaining":"#, decision.remaining)
