@@ -82,7 +82,11 @@ let sources: [Target] = [
         name: "MillraceBasics", path: "Sources/Core/Basics",
         swiftSettings: settings + [.enableExperimentalFeature("BuiltinModule")]),
     library("Sources/Core/LimiterCore", "MillraceBasics"),
-    library("Sources/Core/Accounts", "MillraceLimiterCore"),
+    // The judge works on values, so it must not depend on the tables.
+    library("Sources/Core/Judge", "MillraceLimiterCore"),
+    library("Sources/Core/Tables", "MillraceLimiterCore"),
+    library("Sources/Core/PlainKeys", "MillraceJudge", "MillraceTables"),
+    library("Sources/Core/Accounts", "MillracePlainKeys"),
     library("Sources/Core/Raft", "MillraceBasics"),
     library("Sources/Core/Slots", "MillraceLimiterCore"),
 

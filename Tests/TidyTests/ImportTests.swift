@@ -46,11 +46,15 @@ import Testing
         for target in frontEnds { #expect(Self.closure(of: target).intersection(frontEnds) == [target]) }
     }
 
+    @Test func theJudgeReachesNoTable() { #expect(Self.closure(of: "Judge") == ["Judge", "LimiterCore", "Basics"]) }
+
     private static let client = closure(of: "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird")
 
     @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {
         let ours = Self.client.filter { Self.groups[$0] != nil && Self.groups[$0] != "Client" }
-        #expect(ours == ["Accounts", "Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"])
+        let accounts: Set = ["Accounts", "Judge", "PlainKeys", "Tables"]
+        #expect(
+            ours == accounts.union(["Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"]))
     }
 
     /// The tests run on Linux with Glibc, where the compiler would not notice.

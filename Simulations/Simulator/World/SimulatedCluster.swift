@@ -1,3 +1,4 @@
+import MillraceAccounts
 package import MillraceClusterState
 import MillraceHolders
 package import MillraceLimiterCore
@@ -127,6 +128,7 @@ package final class SimulatedCluster {
 
     /// A cluster whose nodes all start at time 0. The first leader proposes `options.rules`.
     package init(seed: UInt64, options: Options = Options()) {
+        checkAccountsAlways()
         self.seed = seed
         self.options = options
         parameters = options.parameters

@@ -1,8 +1,8 @@
 extension Mutant {
-    private static let keptWindows: String = "Sources/Core/Accounts/Kept/AccountTable+KeptWindows.swift"
-    private static let planEnds: String = "Sources/Core/Accounts/Billing/AccountTable+PlanEnds.swift"
-    private static let refunds: String = "Sources/Core/Accounts/Billing/AccountTable+Refunds.swift"
-    private static let notices: String = "Sources/Core/Accounts/Notices/AccountTable+Notices.swift"
+    private static let keptWindows: String = "Sources/Core/Judge/Windows/Bookkeeper.swift"
+    private static let planEnds: String = "Sources/Core/Judge/Key/KeyChanges.swift"
+    private static let refunds: String = "Sources/Core/Judge/Key/KeyChanges.swift"
+    private static let notices: String = "Sources/Core/Judge/Windows/Notifier.swift"
 
     /// Bugs in kept windows, planned ends, refunds, notices and erasing (docs/internals/log.md, "Accounts").
     static let customers: [Mutant] = [
@@ -18,22 +18,22 @@ extension Mutant {
         Mutant(
             "model.ended-plan-stays-on-the-bill",
             "The open window of a silent key is billed under a plan that has ended.",
-            .remove("updateBooks(of: customer)", in: planEnds)),
+            .remove("books.update(&account, as: customer)", in: planEnds)),
         Mutant(
             "model.later-plan-keeps-the-end",
             "A plan that is stored later still ends when the one before would have.",
             .statements(
-                "setPlan(name, of: customer)",
-                become: "let end = planEnds[account]; setPlan(name, of: customer); planEnds.set(end, of: account)",
-                in: "Sources/Core/Accounts/AccountTable+Changes.swift")),
+                "setPlan(name, of: &account, key: item.key)",
+                become: "let end = account.planEnd; setPlan(name, of: &account, key: item.key); account.planEnd = end",
+                in: "Sources/Core/Judge/Key/KeyChanges.swift")),
         Mutant(
             "model.reserved-tokens-are-spent",
             "Refunds and notices take the tokens of an open reservation for spent.",
-            .remove("(open.reserved, open.credits) = holds.held(in: id, since: counter.start)", in: refunds)),
+            .remove("self[counter: terms.id].held = held(terms.id, start)", in: "Sources/Core/Judge/Key/Account.swift")),
         Mutant(
             "model.refund-keeps-credits",
             "A refund does not return the credits that its tokens have taken.",
-            .remove("books.addCredits(credits, to: customer.account)", in: refunds)),
+            .remove("account.addCredits(credits)", in: refunds)),
         Mutant(
             "model.notice-comes-twice",
             "A window gets a notice again with each further call.",
@@ -41,9 +41,6 @@ extension Mutant {
         Mutant(
             "model.erased-key-keeps-its-windows",
             "An erased key that comes back has its earlier windows again.",
-            .statements(
-                "(kept[account], loans[account], waitingCalls[account]) = (nil, nil, nil)",
-                become: "(loans[account], waitingCalls[account]) = (nil, nil)",
-                in: "Sources/Core/Accounts/Billing/AccountTable+Erasing.swift")),
+            .expression("nil", becomes: "kept", within: "kept: nil", in: "Sources/Core/Judge/Key/Account.swift")),
     ]
 }

@@ -1,10 +1,11 @@
 extension Mutant {
-    private static let accountCalls: String = "Sources/Core/Accounts/AccountTable+Calls.swift"
-    private static let reservations: String = "Sources/Core/Accounts/AccountTable+Reservations.swift"
-    private static let counterTerms: String = "Sources/Core/Accounts/CounterTerms.swift"
+    private static let accountCalls: String = "Sources/Core/Judge/Calls/Judge.swift"
+    private static let reservations: String = "Sources/Core/Judge/Calls/Returns.swift"
+    private static let accountStore: String = "Sources/Core/Accounts/Store/AccountStore.swift"
+    private static let counterTerms: String = "Sources/Core/Judge/Windows/CounterTerms.swift"
 
     /// Bugs against the statements of docs/internals/model.md. They show that the judge allows too much, if it does.
-    static let model: [Mutant] = refusals + windowsAndRates + calls
+    static let model: [Mutant] = refusals + windowsAndRates + accounts + calls
 
     // MARK: - Refusals and blocks
 
@@ -12,7 +13,9 @@ extension Mutant {
         Mutant(
             "model.refusal-keeps-tokens",
             "A refused call does not return the tokens of its other rates (statement 1).",
-            .remove("store(key.bucket, as: key.account)", in: accountCalls)),
+            .insert(
+                "for i in accounts.indices { accounts[i].bucket = tried[i].bucket }",
+                before: "let (answers, isHopeless) = refuse(", in: accountCalls)),
         Mutant(
             "model.names-the-shorter-wait",
             "A refusal by a quota or a block ignores the longer wait of the rate (statement 1).",
@@ -21,15 +24,11 @@ extension Mutant {
         Mutant(
             "model.invalid-call-blocks",
             "A call that can never pass blocks a key that is over its rate (statement 1).",
-            .remove("(ruling.block, answers[i].blockedUntil) = (nil, 0)", in: accountCalls)),
+            .remove("penalty.block = nil", in: accountCalls)),
         Mutant(
             "model.lock-out-forgotten",
             "A refusal says that the key is blocked, but the log does not store the block (statement 2).",
-            .remove(
-                """
-                ruling.block = Block(
-                    until: clock.time + blockFor, limit: LimitNumber(request.limits), isLockOut: knowsCalls)
-                """, in: ruling)),
+            .remove("account.block = block", in: ruling)),
     ]
 
     // MARK: - Windows and rates
@@ -54,7 +53,28 @@ extension Mutant {
             "The cluster follows wall clocks that leap a year ahead (statement 7).",
             .expression(
                 "reading.wall - running > ClusterClock.longestLeap", becomes: "false",
-                in: "Sources/Core/Accounts/ClusterClock.swift")),
+                in: "Sources/Core/Judge/Time/ClusterClock.swift")),
+    ]
+
+    // MARK: - Loading, judging and saving
+
+    private static let accounts: [Mutant] = [
+        Mutant(
+            "model.permits-do-not-add-up",
+            "Each permit of a call is judged as if its key had no other (statement 1).",
+            .expression(
+                "tried[permit.key]", becomes: "(isAlone ? tried : accounts)[permit.key]",
+                within: "examine(permit, of: tried[permit.key]", in: accountCalls)),
+        Mutant(
+            "model.save-forgets-terms",
+            "The store does not save the credits that a call has spent (statement 5).",
+            .expression(
+                "account.terms", becomes: "(books.terms[id] ?? account.terms)", within: "books.store(account.terms",
+                in: accountStore)),
+        Mutant(
+            "model.load-returns-an-ended-block",
+            "A key is loaded with a block that has ended, until a sweep finds that (statement 2).",
+            .expression("$0.until > clock.time", becomes: "$0.until > 0", in: accountStore)),
     ]
 
     // MARK: - Reservations, ids and credits
@@ -78,24 +98,30 @@ extension Mutant {
         Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",
-            .expression("part.time", becomes: "clock.time", within: "countedAt: part.time", in: reservations)),
+            .expression("part.time", becomes: "now.time", within: "countedAt: part.time", in: reservations)),
         Mutant(
             "model.rest-keeps-credits",
             "A reservation's rest does not bring back the credits that paid for it (statement 5).",
-            .remove("books.addCredits(credits, to: part.account)", in: reservations)),
+            .remove(
+                "account.addCredits(credits)", within: "account.addCredits(credits) account.newCredits += credits",
+                in: reservations)),
         Mutant(
             "model.permits-forget-their-id",
             "The log does not keep the idempotency key of a call for several permits (statement 8).",
-            .remove("for permit in permits { remember(permit) }", in: accountCalls)),
+            .remove(
+                "if verdict == .admitted { calls.remember(request, under: policy, at: now) }",
+                in: "Sources/Core/Accounts/Operations/CallStep.swift")),
         Mutant(
             "model.grant-forgets-its-id",
             "The log does not keep the idempotency key of a change (statement 8).",
-            .remove(
-                "remember(call, in: first, rule: rule, result: UInt64(returned), isGrant: isGrant)",
-                in: "Sources/Core/Accounts/AccountTable+Changes.swift")),
+            .expression(
+                "CallID(of: request)", becomes: "CallID?.none", within: "if let call = CallID(of: request)",
+                in: "Sources/Core/Accounts/Operations/ChangeStep.swift")),
         Mutant(
             "model.loser-stays-counted",
             "A call that the log refuses for one quota stays counted in its others (statement 1).",
-            .remove("keys.setCounter(id, of: key.account, to: counter)", in: accountCalls)),
+            .insert(
+                "for i in accounts.indices { accounts[i].tallies = tried[i].tallies }",
+                before: "let verdict: Verdict = verdicts[first]", in: accountCalls)),
     ]
 }

@@ -1,15 +1,15 @@
 extension Mutant {
     private static let accountAllowances = "Sources/Core/LimiterCore/Accounts/AccountAllowances.swift"
-    private static let accountChanges = "Sources/Core/Accounts/AccountTable+Changes.swift"
-    private static let accountImage = "Sources/Core/Accounts/AccountImage.swift"
+    private static let accountChanges = "Sources/Core/Judge/Key/KeyChanges.swift"
+    private static let storeCoding = "Sources/Core/Accounts/Store/AccountStore+Coding.swift"
     private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
-    private static let accountTable = "Sources/Core/Accounts/AccountTable.swift"
-    private static let clusterClock = "Sources/Core/Accounts/ClusterClock.swift"
+    private static let proposers = "Sources/Core/Accounts/Records/Proposers.swift"
+    private static let clusterClock = "Sources/Core/Judge/Time/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
-    static let ruling: String = "Sources/Core/Accounts/AccountTable+Ruling.swift"
-    private static let survey = "Sources/Core/Accounts/QuotaSurvey.swift"
-    private static let windows = "Sources/Core/Accounts/AccountTable+Windows.swift"
-    private static let wallClocks = "Sources/Core/Accounts/WallClocks.swift"
+    static let ruling: String = "Sources/Core/Judge/Calls/Examiner.swift"
+    private static let survey = "Sources/Core/Judge/Calls/QuotaSurvey.swift"
+    private static let windows = "Sources/Core/Judge/Calls/Returns.swift"
+    private static let wallClocks = "Sources/Core/Accounts/Proposing/WallClocks.swift"
 
     /// Bugs in the rules of "Quotas" in docs/internals/proof.md.
     static let quotas: [Mutant] = counts + clocks + changedKeys + lostTokens
@@ -21,11 +21,11 @@ extension Mutant {
             "quotas.allowance-not-counted",
             "The log does not count an allowance as used.",
             .expression(
-                "counted + lent", becomes: "counted", in: "Sources/Core/Accounts/Ruling.swift")),
+                "counted + lent", becomes: "counted", in: "Sources/Core/Judge/Calls/Ruling.swift")),
         Mutant(
             "quotas.batch-twice",
             "The log applies a repeated batch again.",
-            .expression("batch.number > known.number", becomes: "true", in: accountTable)),
+            .expression("batch.number > known.number", becomes: "true", in: proposers)),
         Mutant(
             "quotas.returns-to-any-window",
             "Tokens come back to a later window than the one that has counted them, or after a reset.",
@@ -33,7 +33,7 @@ extension Mutant {
         Mutant(
             "quotas.snapshot-forgets-usage",
             "A replica that is read from a snapshot has no counters.",
-            .remove("keys.setCounter(id, of: id, to: counter)", in: accountImage)),
+            .remove("keys.setCounter(id, of: id, to: counter)", in: storeCoding)),
     ]
 
     // MARK: - When windows begin and end
@@ -62,7 +62,7 @@ extension Mutant {
             "quotas.outlives-window",
             "An allowance lives as long at the end of a window as at its beginning.",
             .expression(
-                "min(AccountAnswer.maximumLife, end - clock.time - endingMargin)",
+                "min(AccountAnswer.maximumLife, end - time - endingMargin)",
                 becomes: "AccountAnswer.maximumLife",
                 in: ruling)),
         Mutant(
@@ -102,8 +102,8 @@ extension Mutant {
             "quotas.plan-resets",
             "A key that gets another plan loses its usage.",
             .insert(
-                "if case .plan = item.action { _ = reset(customer, by: limits) }",
-                before: "return [(done, knowsCalls ? forgotten : [])]",
+                "if case .plan = item.action { _ = reset(&account, as: customer, counters) }",
+                before: "return [(done, now.semantics.resetsInPlace ? [] : forgotten)]",
                 in: accountChanges)),
     ]
 

@@ -1,9 +1,9 @@
 extension Mutant {
-    static let loggedBucket: String = "Sources/Core/Accounts/Rates/LoggedBucket.swift"
-    private static let rateRuling: String = "Sources/Core/Accounts/Rates/RateRuling.swift"
-    private static let accountRates: String = "Sources/Core/Accounts/Rates/AccountTable+Rates.swift"
-    private static let refillClock: String = "Sources/Core/Accounts/Rates/RefillClock.swift"
-    private static let refillWatch: String = "Sources/Core/Accounts/Rates/RefillWatch.swift"
+    static let loggedBucket: String = "Sources/Core/Judge/Rates/LoggedBucket.swift"
+    private static let rateRuling: String = "Sources/Core/Judge/Rates/RateRuling.swift"
+    private static let accountRates: String = "Sources/Core/Judge/Rates/KeyRate.swift"
+    private static let refillClock: String = "Sources/Core/Judge/Time/RefillClock.swift"
+    private static let refillWatch: String = "Sources/Core/Accounts/Proposing/RefillWatch.swift"
     private static let stateMoves: String = "Sources/Cluster/ClusterState/ReplicatedState+Moves.swift"
     private static let ownerMoves: String = "Sources/Cluster/Owners/Owner/Owner+Moves.swift"
 
@@ -16,7 +16,7 @@ extension Mutant {
         Mutant(
             "rates.move-forgets-usage",
             "The log starts the keys of a rule that has moved with full buckets.",
-            .remove("bucket.inherit(key.rate.convert(key.time, to: bucket.cell.rate))", in: accountRates)),
+            .remove("new.inherit(rate.convert(time, to: new.cell.rate))", in: accountRates)),
         Mutant(
             "rates.move-skips-bounds",
             "An owner says that it has followed a move, but has not written down what it has admitted on slack.",

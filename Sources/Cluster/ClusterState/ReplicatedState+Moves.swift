@@ -89,8 +89,7 @@ extension ReplicatedState {
             let bound: Bound = ranges[range].bounds[id]!
             // As at a new owner, the margin allows for the clocks of those that still have allowances.
             guard case let time = bound.time + parameters.margin - ranges[range].stamp, time > 0 else { continue }
-            accounts.inherit(
-                .init(of: id, rule: rule(of: bound.tag)!, plan: bound.tag.plan, rate: bound.tag.tokenTime, time: time))
+            accounts.inherit(time, at: bound.tag.tokenTime, of: id, rule: rule(of: bound.tag)!, plan: bound.tag.plan)
         }
         return keys.count
     }

@@ -122,7 +122,7 @@ extension NodeRuntime {
         if let plan = request.plan, policy.index(of: PlanID(name: plan)) == nil { return nil }
         let hasOverrides: Bool = !directory.rules[place].rule.overrides.isEmpty
         let own: Int? = bucket(of: request).flatMap {
-            policy.index(of: state.accounts.tier(of: $0.id, in: policy, requested: $0.plan).tier.id)
+            policy.index(of: state.accounts.tier(of: $0.id, in: policy, requested: $0.plan).id)
         }
         let tiers: [Int] = [own ?? 0] + policy.tiers.indices
         let tier: Int? = tiers.first { policy.tiers[$0].limit != nil } ?? (hasOverrides ? 0 : nil)
@@ -136,8 +136,9 @@ extension NodeRuntime {
         let isKnown: Bool = decided.decision.outcome != .unavailable && !decided.decision.isIsolated
         if open.isCommitted {
             var state: KeyState? = isKnown ? keyState(by: decided.decision, for: open.request) : nil
-            state?.terms = self.state.accounts.terms(of: open.request.items[0].key, rule: open.request.rule)
-            state?.planEnd = self.state.accounts.planEnd(of: open.request.items[0].key, rule: open.request.rule)
+            let account: Account = self.state.accounts.account(of: open.request.items[0].key, rule: open.request.rule)
+            state?.terms = account.ownTerms ?? KeyTerms()
+            state?.planEnd = account.endOfPlan(after: self.state.accounts.clock.time)
             let isLost: Bool = state == nil && open.request.isReadOnly
             answer(decided.number, isLost ? .unavailable("the key's owner cannot be reached: try again") : .done(state))
         } else if isKnown {

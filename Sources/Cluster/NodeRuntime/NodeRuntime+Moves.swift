@@ -37,7 +37,7 @@ extension NodeRuntime {
         case .window, .windowInRule, .ownRate: return
         }
         let policy: AccountPolicy = directory.policies[place]
-        let plan: PlanID = state.accounts.tier(of: request.account, in: policy, requested: requested).tier.id
+        let plan: PlanID = state.accounts.tier(of: request.account, in: policy, requested: requested).id
         let bucket: RequestedBucket = directory.rate(ofRule: place, tier: policy.index(of: plan) ?? 0, key: key.array)
         let axis: AxisTime = owner.leastAxis(of: bucket.range, state: state, now: now)
         request.terms!.inherited = state.usageWithoutBound(

@@ -1,359 +1,356 @@
 package import MillraceBasics
+package import MillraceJudge
 package import MillraceLimiterCore
+import MillracePlainKeys
+import MillraceTables
 
-/// The accounts of all keys: their counters, stored plans and blocks. It is part of the replicated state, so all nodes
-/// come to the same decisions, and a crash loses none (design, section 10).
+/// The accounts of all keys, as a state machine. It is part of the replicated state, so all nodes come to the same
+/// decisions, and a crash loses none (design, section 10).
+///
+/// It moves the clock, does what has fallen due, and hands each operation to its step.
 package struct AccountTable: ~Copyable {
-    /// The last batch of a node that has counted.
-    struct Proposer: Hashable, Sendable {
-        var process: NodeProcessID
-        var number: UInt64
-        /// The entry with this process's first batch.
-        var since: LogIndex
-    }
-
-    package internal(set) var clock = ClusterClock()
-    var keys = KeyStore()
-    var blocks: ShardedTable<Block> = ShardedTable()
-    var plans: ShardedTable<StoredPlan> = ShardedTable()
-    var rates = RateTable()
-    package var homes = RuleHomes()
-    var plain = PlainTable()
-    var books = KeyBooks()
-    var kept = KeptWindowTable()
-    var retention = Retention()
-    var planEnds = PlanEnds()
-    var notices = NoticeLog()
-    var erasures = Erasures()
-    var ids = RememberedCalls()
-    var turns = SharedTurns()
-    var closing = WindowClosing()
-    package internal(set) var holds = Holds()
-    var pastPeriods = PastPeriods()
-    /// The last times that an operator has set the clock, and the number of all, modulo 256.
-    var clockSteps: [ClockStep] = []
-    var era: UInt8 = 0
-    package var semantics: Semantics = .newest {
-        didSet {
-            // Earlier snapshots have no loans, so replicas may know different ones.
-            if knowsCalls != oldValue.knowsCalls { loans = OpenLoans() }
-            history.follow(semantics)
-            guard knowsRates != oldValue.knowsRates else { return }
-            retention = Retention()
-            forgetPrecedents()
-            followRetention(afterFormat12: true)
-        }
-    }
-    var knowsCalls: Bool { semantics.knowsCalls }
-    var knowsRates: Bool { semantics.knowsRates }
+    var books = Books()
+    var calls = CallMemory()
     var history = KeyHistory()
-    /// The most recent one comes last.
-    var proposers: [Proposer] = []
-    /// The rules in force, by their hashes.
-    private(set) var policies = WorkTable<UInt64, AccountPolicy>()
-    /// Whether any of them says `notifyAt`.
-    private(set) var hasNotices: Bool = false
-    /// The keys that have a rate of their own, by their accounts.
-    private(set) var overrides = WorkTable<BucketID, Limit>()
-    private(set) var hash = KeyedHash(secret: (0, 0))
-    private(set) var blocksByLimit = WorkTable<LimitNumber, Int>()
-    private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
-    /// Allowances, by steady time.
-    var loans = OpenLoans()
-    /// The calls that wait for their turn, by the cluster's time.
-    var waitingCalls = OpenLoans()
+    var plain = PlainKeys()
+    var proposers = Proposers()
+    var retention = Retention()
+    /// No part of the state: a cache of rulings.
+    var precedents = Precedents()
     /// No part of the state: the rules that calls have moved to the log, until the caller takes them.
     package var movedRules: [UInt64] = []
     /// The same for the plans that have ended under rules at the owners, each as the change that it amounts to.
     package var endedPlans: [KeyRequest] = []
     /// The same for the requests that have erased a key.
     package var erasedKeys: [KeyRequest] = []
-    /// No part of the state: a cache of rulings.
-    var precedents = WorkTable<Precedent.Case, Precedent>()
-    /// No part of the state: it is kept for its memory.
-    private var spareRuling: Ruling?
 
-    /// The maximum number of nodes whose last batch is remembered.
-    static let maximumProposers: Int = 256
+    /// One batch writes down so many ends of plans, and those of the keys that it uses.
+    static let endedAtOnce: Int = 4_096
 
     package init() {}
 
-    /// Takes the rules in force.
-    package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
-        self.hash = hash
-        forgetPrecedents()
-        (policies, overrides) = (WorkTable(), WorkTable())
-        for rule in rules.map(\.rule) where policies[self.hash(ofRule: rule.name)] == nil {
-            policies.insert(AccountPolicy(rule), as: self.hash(ofRule: rule.name))
-            for override in rule.overrides {
-                let key: [UInt8] = Array(override.key.utf8)
-                let id: BucketID = account(of: key.span.bytes, rule: self.hash(ofRule: rule.name))
-                if overrides[id] == nil { overrides.insert(override.limit, as: id) }
-            }
+    // MARK: Formats and rules
+
+    package var semantics: Semantics {
+        get { books.now.semantics }
+        set {
+            let old: Semantics = semantics
+            books.now.semantics = newValue
+            // Earlier snapshots have no loans, so replicas may know different ones.
+            if old.lacksCalls != newValue.lacksCalls { books.store.loans = OpenLoans() }
+            history.follow(newValue)
+            guard old.keepsOneWindow != newValue.keepsOneWindow else { return }
+            retention = Retention()
+            precedents.forget(in: &books.store.keys)
+            retention.follow(&books, afterOneWindow: true)
         }
-        hasNotices = rules.contains { !$0.rule.bookkeeping.notifyAt.isEmpty }
-        followRetention()
-        notePeriods(of: rules.map(\.rule))
     }
 
-    /// Remembers rules and their periods, so that an erasure finds all counters of a key.
-    package mutating func notePeriods(of rules: [Rule]) {
-        guard !semantics.erasesInPart else { return }
-        for rule in rules { pastPeriods.add(AccountPolicy(rule).periods, to: hash(ofRule: rule.name)) }
-        pastPeriods.makeRoom(keeping: policies)
+    /// Takes the rules in force.
+    package mutating func follow(_ rules: [VersionedRule], hash: KeyedHash) {
+        books.now.hash = hash
+        precedents.forget(in: &books.store.keys)
+        books.rules.follow(rules.map(\.rule), at: books.now)
+        retention.follow(&books)
+    }
+
+    /// Remembers earlier versions of rules, so that an erasure finds all counters of a key.
+    package mutating func notePeriods(of rules: [Rule]) { books.rules.notePeriods(of: rules, at: books.now) }
+
+    /// Notes that these rules may have other rates.
+    package mutating func noteChange(ofRules names: [String]) {
+        books.rules.changed.formUnion(names.map { hash(ofRule: $0) }.filter { homes[$0] != nil })
     }
 
     /// Frees the stored plans and terms of rules that no rollback can bring back.
     package mutating func forgetPlans(ofRules names: Set<String>) {
-        guard knowsCalls, !names.isEmpty else { return }
-        let (rules, known) = (Set(names.map { hash(ofRule: $0) }), plans)
-        known.forEach { id, stored in if rules.contains(stored.rule) { store(nil as StoredPlan?, as: id) } }
-        books.forget(rules: rules)
-        planEnds.forget(rules: rules)
-        keys.changeNames { name in
-            var freed: AccountName = name
-            if rules.contains(name.rule), name.heldUntil == .max { freed.heldUntil = 0 }
-            return freed
+        guard !semantics.keepsNoNames, !names.isEmpty else { return }
+        for (id, rule) in books.store.keys(heldBy: Set(names.map { hash(ofRule: $0) })) {
+            books.update(id, rule: rule) { KeyChanges(at: $1).forgetPlans(of: &$0) }
         }
     }
 
-    /// Whether ``forgetPlans(ofRules:)`` could free anything.
-    package var hasPlansOrTerms: Bool { plans.count + books.terms.count + planEnds.count > 0 }
-
-    /// Whether a review of the keys, or the end of a plan, waits for a batch at this time.
-    package func hasWork(at time: Int64) -> Bool { retention.review != nil || planEnds.earliest ?? .max <= time }
-
-    /// Whether a notice may come when a loan expires, or a turn is due.
-    package var awaitsLoans: Bool { !notices.awaited.isEmpty }
-
-    package func hash(ofRule name: String) -> UInt64 {
-        let bytes: [UInt8] = Array(name.utf8)
-        return hash.seed(ofRule: bytes.span.bytes)
+    /// Replaces the offsets of the time zones that keys have. Open windows keep their ends.
+    package mutating func renew(_ zones: [TimeZoneRules]) {
+        for zone in zones where books.store.books.zones[zone.name] != nil { books.store.books.zones[zone.name] = zone }
     }
 
-    /// The account of a key of the rule with this hash.
-    func account(of key: RawSpan, rule: UInt64) -> BucketID {
-        hash.bucket(rule: rule, key: key, identity: (0, 0), tau: 0).1
+    /// Forgets the nodes' batches and the readers' cursors, because the accounts go to a new cluster.
+    package mutating func beginCluster() {
+        proposers = Proposers()
+        books.notices.beginCluster()
     }
 
-    // MARK: Applying
+    // MARK: A batch
 
     /// Applies a batch, and returns the outcome of each operation; nil if the batch does not count. Unless the
     /// batch `isAnswered` here, outcomes may be ``AccountOutcome/unheard``.
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound, isAnswered: Bool = true)
         -> [AccountOutcome]?
     {
-        let before: ClusterClock = clock
-        if knowsCalls { clock.advance(by: batch.clock, withRates: knowsRates) } else { clock.follow(batch.clock) }
-        if knowsCalls { closing.follow(from: before, to: clock) }
-        if !semantics.dropsUsageEarly { clock.holdRetention(since: before) }
-        endPlans(since: before)
-        let expired: [Reserved] = holds.takeExpired(at: clock.steady, remembers: knowsRates)
-        // About 250,000 values a second, and more than new keys can add.
-        let steps: Int = 4 * batch.operations.count + Int(min(1 << 18, (clock.time - before.time) >> 12))
-        sweep(steps)
-        rates.sweep(&keys, from: before.refill.time, to: clock.refill.time)
-        if hasChangedRules { followChangedRules() }
-        continueReview()
-        loans.sweep(from: before.steady, to: clock.steady)
-        waitingCalls.sweep(from: before.time, to: clock.time)
-        giveNotices(since: before, expired: expired)
-        // A snapshot of format 11 would lack what a batch of format 12 does.
-        guard batch.deadline.map({ knowsCalls && clock.steady <= $0 }) ?? true, accept(batch, at: index) else {
-            return nil
-        }
+        advance(by: batch.clock, operations: batch.operations.count)
+        // A snapshot without calls would lack what a batch with a deadline does.
+        guard batch.deadline.map({ !semantics.lacksCalls && clock.steady <= $0 }) ?? true,
+            proposers.accept(batch, at: index)
+        else { return nil }
         var outcomes: [AccountOutcome] = []
-        var ruling: Ruling = spareRuling.take() ?? Ruling()
-        defer { spareRuling = ruling }
         outcomes.reserveCapacity(batch.operations.count)
         let operations: Span<AccountOperation> = batch.operations.span
         while outcomes.count < operations.count {
-            // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
-            clock.time += 1
-            if outcomes.count % 16 == 0, keys.isLarge {
-                prefetch(operations.extracting(droppingFirst: outcomes.count))
-            }
-            if case .request(let request) = operations[outcomes.count], request.call == 0 {
-                if let followed = followPrecedent(for: request, at: clock) {
-                    admit(request, as: followed, drift: drift)
-                    outcomes.append(isAnswered ? .answer(answer(to: request, as: followed)) : .unheard)
-                    continue
-                }
-                if let increment = increment(for: request, at: clock) {
-                    admit(request, as: increment, drift: drift)
-                    outcomes.append(isAnswered ? .answer(answer(to: request, as: increment)) : .unheard)
-                    continue
-                }
-            }
-            let call: UInt32 = operations.inPlace(at: outcomes.count) { $0.call }
             let first: Int = outcomes.count
+            // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
+            books.now.clock.time += 1
+            if first % 16 == 0, books.store.keys.isLarge { prefetch(operations.extracting(droppingFirst: first)) }
+            if case .request(let request) = operations[first], request.call == 0,
+                let outcome = admitQuickly(request, drift: drift, isAnswered: isAnswered)
+            {
+                outcomes.append(outcome)
+                continue
+            }
+            let call: UInt32 = operations.inPlace(at: first) { $0.call }
             let end: Int = call == 0 ? first + 1 : batch.operations[first...].prefix { $0.call == call }.endIndex
-            let used: [(account: BucketID, place: Int)] =
-                hasNotices || planEnds.count > 0 ? accounts(in: batch.operations[first..<end]) : []
-            for key in used { endPlanIfDue(of: key.account) }
-            if call == 0 {
-                outcomes.append(apply(operations[first], at: index, drift: drift, &ruling))
-            } else if batch.operations[first..<end].contains(where: \.isWholeRequest) {
-                outcomes += decide(call: batch.operations[first..<end], at: index, drift: drift)
-            } else {
-                outcomes += apply(together: batch.operations[first..<end], drift: drift)
-            }
-            for key in used where mayHaveSpent(by: batch.operations[key.place], outcomes[key.place]) {
-                giveNotices(to: key.account)
-            }
+            apply(batch.operations[first..<end], at: index, drift: drift, into: &outcomes)
         }
         return outcomes
     }
 
-    /// The accounts in which these operations count, each with the place of its operation.
-    private func accounts(in operations: ArraySlice<AccountOperation>) -> [(account: BucketID, place: Int)] {
-        operations.indices.flatMap { place -> [(account: BucketID, place: Int)] in
-            guard case .end(let id, _, _) = operations[place] else {
-                return operations[place].account.map { [($0, place)] } ?? []
-            }
-            return holds[id]?.parts.map { ($0.account, place) } ?? []
-        }
+    /// Moves the clock, and does what has fallen due since the last batch.
+    private mutating func advance(by reading: ClockReading, operations: Int) {
+        let before: ClusterClock = clock
+        books.now.advance(by: reading)
+        endPlans(since: before)
+        let expired: [Reserved] = books.holds.takeExpired(
+            at: clock.steady, remembers: !semantics.forgetsEndedReservations)
+        // About 250,000 values a second, and more than new keys can add.
+        let steps: Int = 4 * operations + Int(min(1 << 18, (clock.time - before.time) >> 12))
+        books.store.sweep(steps, from: before, to: books.now.clock)
+        plain.sweep(steps, at: books.now.clock)
+        calls.sweep(steps, at: books.now.clock)
+        if hasChangedRules { followChangedRules() }
+        retention.continueReview(&books)
+        // Tokens count as spent if nobody has returned them in time.
+        for reserved in expired { for part in reserved.parts { books.notify(part.account) } }
+        guard awaitsLoans, before.steady >> 30 != clock.steady >> 30 else { return }
+        let awaiting: [BucketID] = books.store.awaitingNotices.sorted()
+        books.store.awaitingNotices = []
+        for id in awaiting { books.notify(id) }
     }
 
-    /// False for a look and a refusal. A node may answer those by itself, so nothing may follow from them.
-    private func mayHaveSpent(by operation: AccountOperation, _ outcome: AccountOutcome) -> Bool {
-        guard case .request = operation, case .answer(let answer) = outcome else { return true }
-        return answer.counted > 0 || answer.lent > 0
+    /// The short ways of the commonest calls; nil if the request needs the judge.
+    private mutating func admitQuickly(_ request: borrowing AccountRequest, drift: DriftBound, isAnswered: Bool)
+        -> AccountOutcome?
+    {
+        if let followed = precedents.follow(request, books, calls, at: books.now.clock) {
+            assert(
+                followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong precedent"
+            )
+            followed.admit(request, &books, &calls)
+            return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
+        }
+        guard let increment = Increment(for: request, books, plain, at: books.now.clock) else { return nil }
+        assert(
+            increment.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong increment")
+        increment.admit(request, &books.store.keys)
+        return isAnswered ? .answer(increment.answer(to: request, at: books.now.clock)) : .unheard
     }
 
-    /// Makes the changes of a ruling. Its tokens may belong to a `reservation`.
-    mutating func store(_ ruling: Ruling, about request: AccountRequest, reservation: UInt64? = nil) {
-        var customer: Customer? = request.limits.rule.map {
-            Customer(account: request.account, rule: $0, key: request.key)
-        }
-        if case .rule(_, let plan) = request.limits { customer?.plan = plan }
-        if ruling.bringsName, let customer { updateBooks(of: customer) }
-        ruling.windows.span.forEachInPlace { _, window in
-            guard window.isChanged else { return }
-            if request.purpose == .reset {
-                keep(windows(displacedBy: window), of: customer)
-                keys.setCounter(window.terms.id, of: request.account, to: nil)
-            } else {
-                store(window, of: customer)
-            }
-        }
-        // By now a new key has its cell.
-        if let rate = ruling.rate, rate.isChanged {
-            var bucket: LoggedBucket = rate.bucket
-            if let reservation, ruling.answer.admitted > 0, rates.hasRoomForPledges {
-                bucket.keepPlace(as: reservation)
-            }
-            store(bucket, as: request.account)
-        }
-        books.addCredits(-ruling.paid, to: request.account)
-        if ruling.answer.lent > 0, !ruling.windows.isEmpty {
-            let until: Int64 = ruling.windows.reduce(0) { max($0, $1.counter.lentUntil) } + AccountAnswer.returningTime
-            loans.add(
-                OpenLoans.Loan(time: ruling.answer.time, tokens: ruling.answer.lent, until: until),
-                to: request.account, earlierUntil: ruling.returnsUntil, at: clock.steady, semantics)
-        }
-        if request.wait > 0, ruling.answer.admitted > 0, ruling.answer.counted > 0 {
-            waitingCalls.add(
-                OpenLoans.Loan(time: clock.time, tokens: ruling.answer.counted, until: clock.time + request.wait),
-                to: request.account, at: clock.time, semantics)
-        }
-        guard let block = ruling.block, var customer else { return }
-        store(block, as: request.account)
-        // Exports and notices go by the plan of the last request that has counted.
-        if knowsRates { customer.plan = nil }
-        name(customer)
-    }
-
-    /// Whether a batch is newer than all of its node that have counted. Tokens would come back twice otherwise.
-    func isNew(_ batch: AccountBatch) -> Bool {
-        guard let known = proposers.first(where: { $0.process.node == batch.proposer.node }) else { return true }
-        // An earlier process cannot have applied an entry that a later one has proposed.
-        return known.process == batch.proposer ? batch.number > known.number : batch.after >= known.since
-    }
-
-    /// Notes a batch as the last one of its node. Returns false if it is not new.
-    private mutating func accept(_ batch: AccountBatch, at index: LogIndex) -> Bool {
-        guard isNew(batch) else { return false }
-        let since: LogIndex = proposers.first { $0.process == batch.proposer }?.since ?? index
-        proposers.removeAll { $0.process.node == batch.proposer.node }
-        proposers.append(Proposer(process: batch.proposer, number: batch.number, since: since))
-        if proposers.count > AccountTable.maximumProposers { proposers.removeFirst() }
-        return true
-    }
-
+    /// Applies one operation, or the operations of one call.
     private mutating func apply(
-        _ operation: AccountOperation, at index: LogIndex, drift: DriftBound, _ ruling: inout Ruling
-    ) -> AccountOutcome {
+        _ operations: ArraySlice<AccountOperation>, at index: LogIndex, drift: DriftBound,
+        into outcomes: inout [AccountOutcome]
+    ) {
+        let operation: AccountOperation = operations.first!
+        if books.store.planEnds.earliest ?? .max <= clock.time {
+            for id in operations.flatMap({ accounts(of: $0) }) { endPlanIfDue(of: id) }
+        }
         switch operation {
-        case .plain(let commands): return execute(commands, drift: drift)
-        case .request(let request):
-            if isPlain(request) { return .answer(decide(withoutLending: request, drift: drift)) }
-            rule(on: request, at: clock, drift: drift, into: &ruling)
-            if ruling.movesRule, let refusals = refuseWithoutMoving([request], drift: drift) {
-                return .answer(refusals[0])
+        case .request(let request) where request.call == 0 && plain.has(request, at: clock):
+            outcomes.append(.answer(plain.decide(withoutLending: request, in: &books, drift: drift)))
+        case .request(let request) where request.call == 0: decide(operations, at: index, drift: drift, into: &outcomes)
+        case .request where operations.contains(where: \.isWholeRequest),
+            .reserve where operations.contains(where: \.isWholeRequest):
+            decide(operations, at: index, drift: drift, into: &outcomes)
+        case .request, .reserve:
+            let answers: [AccountAnswer] = QuotaCallStep(drift: drift).apply(operations, &books, &calls)
+            for case (.request(let request), let answer) in zip(operations, answers)
+            where answer.counted > 0 || answer.lent > 0 {
+                books.notify(request.account)
             }
-            store(ruling, about: request)
-            learn(from: ruling, about: request)
-            if ruling.movesRule { move(for: request, reserves: false, at: index) }
-            // Under a shadow rule, a refused call passes all the same.
-            if ruling.answer.admitted > 0 || request.terms?.need == .optional && ruling.isDecided {
-                let wait: Int64 = request.terms?.need == .required ? ruling.answer.rate?.dueIn ?? 0 : 0
-                ruling.answer.firstResult = remember(request, dueIn: request.purpose == .take ? wait : 0)
-            }
-            if ruling.joinsTurn { joinTurn(of: request, due: ruling.answer.firstResult) }
-            return .answer(ruling.answer)
-        case .putBack(let returned):
-            putBack(returned)
-            if var bucket = bucket(of: returned.account), bucket.endLoan(returned.time, unspent: returned.tokens) {
-                store(bucket, as: returned.account)
-            }
-        case .giveUp(let turn): return .ended(giveUp(turn))
-        case .forgetIDs(let second): ids.forget(before: second, at: clock)
-        case .forgetWindows(let time): if knowsRates, semantics.dropsUsageEarly { retention.beginReview(cutting: time) }
-        case .forgetNotices(let number): notices.drop(through: number)
-        case .reserve: return apply(together: [operation], drift: drift)[0]
-        case .end(let id, let actual, let call?): return end(reservation: id, actual: actual, as: call)
-        case .end(let id, let actual, nil): return end(reservation: id, actual: actual)
+            outcomes += answers.map { .answer($0) }
+        default:
+            let changed: [BucketID] = books.rules.hasNotices ? accounts(of: operation) : []
+            outcomes.append(apply(other: operation, at: index, drift: drift))
+            for id in changed { books.notify(id) }
+        }
+    }
+
+    /// The accounts in which an operation counts.
+    private func accounts(of operation: AccountOperation) -> [BucketID] {
+        guard case .end(let id, _, _) = operation else { return operation.account.map { [$0] } ?? [] }
+        return books.holds[id]?.parts.map(\.account) ?? []
+    }
+
+    /// Lets the judge decide a request for each permit, and perhaps their reservation.
+    private mutating func decide(
+        _ operations: ArraySlice<AccountOperation>, at index: LogIndex, drift: DriftBound,
+        into outcomes: inout [AccountOutcome]
+    ) {
+        var (requests, reserved): ([AccountRequest], Reserved?) = ([], nil)
+        for operation in operations {
+            if case .request(let request) = operation { requests.append(request) }
+            if case .reserve(let reservation, _) = operation { reserved = reservation }
+        }
+        let result: CallStep.Result = CallStep(drift: drift).apply(requests, reserving: reserved, &books, &calls)
+        for i in requests.indices where result.decision.rulings[i].verdict == .movesRule {
+            move(for: requests[i], reserves: reserved != nil, at: index)
+        }
+        if requests[0].call == 0 { precedents.learn(from: result.decision.rulings[0], about: requests[0], &books) }
+        var next: IndexingIterator<[AccountAnswer]> = result.answers.makeIterator()
+        for operation in operations {
+            outcomes.append(.answer(operation.account == nil ? result.word : next.next()!))
+        }
+    }
+
+    private mutating func apply(other operation: AccountOperation, at index: LogIndex, drift: DriftBound)
+        -> AccountOutcome
+    {
+        switch operation {
+        case .request, .reserve: preconditionFailure("a call is not applied by itself")
+        case .plain(let commands):
+            return plain.execute(commands, in: &books, drift: drift).map { .plain($0) }
+                ?? .answer(AccountAnswer(.notYet))
+        case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
+        case .end(let id, let actual, let call):
+            return ReturnStep.end(reservation: id, actual: actual, as: call, &books, &calls)
+        case .giveUp(let turn): return .ended(ReturnStep.giveUp(turn, &books, &calls))
+        case .putBack(let returned): ReturnStep.endLoan(returned, &books)
         case .drains(let account, let interval, let unit):
-            holds.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
+            books.holds.update(of: account) { $0.drain(account, interval: interval, unit: unit) }
+        case .lockOut(let id, let rule, let key):
+            books.update(id, rule: rule) { account, now in
+                guard let time = account.policy?.blockFor, account.block == nil else { return }
+                account.block = Block(lockOutFor: time, rule: rule, at: now)
+                Bookkeeper(at: now).name(&account, as: Customer(key: key.map { KeyBytes($0) }))
+            }
+        case .forgetIDs(let second): calls.ids.forget(before: second, at: books.now.clock)
+        case .forgetNotices(let number): books.notices.drop(through: number)
+        case .forgetWindows(let time):
+            if semantics.dropsUsageEarly, !semantics.keepsOneWindow { retention.beginReview(cutting: time) }
         case .setClock: setClockToWall()
         case .readClock: break
-        case .lockOut(let account, let rule, let key):
-            guard let time = policies[rule]?.blockFor, blockedUntil(account, at: clock) == nil else { break }
-            let limit = LimitNumber(.rule(rule, plan: .none))
-            store(Block(until: clock.time + time, limit: limit, isLockOut: knowsCalls), as: account)
-            name(Customer(account: account, rule: rule, key: key.map { KeyBytes($0) }))
-        case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
         }
         return .answer(AccountAnswer())
     }
 
-    /// The counters of a key under any plan.
-    func allCounters(of account: BucketID, by limits: AccountLimits) -> ShortList<CounterTerms> {
-        switch limits {
-        case .rateOfPlan, .ownRate: []
-        case .window(let window): [CounterTerms(window, of: account, clock: clock)]
-        case .windowInRule(let rule, let window): [CounterTerms(window, of: account, rule: rule, policies[rule])]
-        case .rule(let rule, let plan):
-            policies[rule].map { policy in
-                let tier: AccountPolicy.Tier = policy.tiers[policy.index(of: plan) ?? 0]
-                var all = ShortList<CounterTerms>()
-                policy.forEachCounter(of: account, in: tier, limit: LimitNumber(limits), own: books.terms(of: account))
-                { all.append($0) }
-                return all
-            } ?? []
+    private mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
+        guard let step = ChangeStep(request, books) else { return .noSuchRule }
+        if let answer = step.earlyAnswer(calls, at: books.now) { return answer }
+        for id in step.accounts { endPlanIfDue(of: id) }
+        let (answer, records) = step.apply(&books, &calls)
+        if answer.hasChanged, request.items[0].action == .erase {
+            history.forget(request.items[0].key, ofRule: request.rule)
+            if !semantics.erasesInPart { erasedKeys.append(request) }
+        }
+        history.add(records, ofRule: request.rule, by: origin, version: index)
+        return answer
+    }
+
+    /// Erases a key from a trial, which may have been deleted. The history has the erasure under the tried rule.
+    package mutating func erase(fromTrial request: KeyRequest) {
+        guard let step = ChangeStep(request, books) else { return }
+        _ = step.apply(request.items[0], to: step.accounts[0], updatesBills: false, &books)
+        history.forget(request.items[0].key, ofRule: request.rule)
+    }
+
+    /// Sets the cluster's clock to the wall clocks.
+    private mutating func setClockToWall() {
+        let (old, step): (ClusterClock, Int64) = (clock, -clock.offset)
+        defer { books.now.clock.retentionLimit = .max }
+        guard abs(step) >= ClockStep.smallest else { return }
+        precedents.forget(in: &books.store.keys)
+        // Between its two halves, a key fits neither clock. So the store saves it without any check.
+        for (id, counters) in books.store.everythingTimed {
+            let account: Account = books.store.load(id, in: Account.Setting(), counters: counters, at: old)
+            books.store.save(account.moved(by: step, from: books.now), at: old)
+        }
+        books.holds.moveTimes { $0.moved(by: old.part(of: step, forTimesFrom: $0)) }
+        plain.move(by: step, from: old)
+        retention.move(by: step, from: old)
+        books.now.setClock(by: step)
+        guard step < 0, !semantics.dropsUsageEarly else { return }
+        for id in books.store.kept.cells.ids {
+            guard var account = books.load(named: id) else { continue }
+            Bookkeeper(at: books.now).reopenKeptWindows(of: &account)
+            books.save(account)
         }
     }
 
-    // MARK: The tables
+    // MARK: Planned ends
 
-    /// Makes a later request to an account faster. With many keys, its cell is in no cache, and the processor can wait
-    /// for several at once.
-    package func prefetch(_ bucket: borrowing RequestedBucket, _ step: LookUpStep) {
-        if bucket.isAccount { keys.prefetch(bucket.id, isOfRule: bucket.ruleHash != 0, step) }
+    /// Writes down the ends since the last batch, each as of its own time. Call it before anything is swept.
+    private mutating func endPlans(since before: ClusterClock) {
+        guard books.store.planEnds.earliest ?? .max <= clock.time else { return }
+        let now: ClusterClock = clock
+        defer { books.now.clock = now }
+        for _ in 0..<AccountTable.endedAtOnce {
+            guard let id = books.store.planEnds.takeDue(at: now.time) else { return }
+            let time: Int64 = max(before.time, books.store.planEnds.time(of: id))
+            books.now.clock.time = time
+            books.now.clock.refill.time = max(before.refill.time, now.refill.time - (now.time - time))
+            endPlanIfDue(of: id)
+        }
     }
 
-    /// The same for the first sixteen operations. All take one step before any takes the next, so their waits overlap.
+    private mutating func endPlanIfDue(of id: BucketID) {
+        guard let entry = books.store.planEnds[id], entry.end.until <= clock.time else { return }
+        var account: Account = books.load(id, rule: entry.rule)
+        let key: KeyBytes? = account.name?.key
+        KeyChanges(at: books.now).endPlan(of: &account)
+        books.notify(&account)
+        books.save(account)
+        guard account.setting.home == nil, let rule = account.policy?.name, let key else { return }
+        endedPlans.append(KeyRequest(rule: rule, key: key.array, action: .plan(entry.end.then)))
+    }
+
+    // MARK: Rates that change or move
+
+    private mutating func followChangedRules() {
+        let (rules, now): (Set<UInt64>, Int64) = (books.rules.changed, clock.refill.time)
+        books.rules.changed = []
+        guard books.store.keys.mayHaveRates(of: rules) else { return }
+        var draining: [(id: BucketID, rule: UInt64)] = []
+        books.store.keys.forEachRate {
+            if $1.keptUntil > now, rules.contains($1.rule) { draining.append(($0, $1.rule)) }
+        }
+        for (id, rule) in draining { books.update(id, rule: rule) { KeyRate.followRule(&$0, at: $1) } }
+    }
+
+    /// Moves a rule because a request needs the log.
+    private mutating func move(for request: AccountRequest, reserves: Bool, at index: LogIndex) {
+        guard let rule = request.limits.rule else { return }
+        let cause: MoveCause =
+            switch request.limits {
+            case .ownRate: .ownLimit
+            default: reserves ? .reservation : request.id != nil ? .idempotencyKey : .severalPermits
+            }
+        if homes.move(rule, for: cause, at: index) { movedRules.append(rule) }
+    }
+
+    /// Takes over what a key has used at its owner, as virtual time from now on. Call it right after a batch, whose
+    /// time is later than the owner's grants.
+    package mutating func inherit(_ time: Int64, at rate: TokenTime, of id: BucketID, rule: UInt64, plan: UInt32) {
+        books.update(id, rule: rule) { KeyRate.inherit(time, at: rate, plan: plan, &$0, at: $1) }
+    }
+
+    /// Notes that the log has taken over these rules' keys in one range. For `doubt` more nanoseconds, requests may
+    /// bring usage that had no bound.
+    package mutating func tookOver(_ rules: [UInt64], from range: RangeID, doubt: Int64) {
+        let until: Int64 = doubt > 0 ? clock.refill.time + min(doubt, Limit.maximumTolerance) : 0
+        for rule in rules { homes.arrived(rule, from: range, inheritsUntil: until) }
+    }
+
+    /// Makes the look-ups of the first sixteen operations faster. All take one step before any takes the next, so
+    /// their waits overlap.
     @inline(never)
     private func prefetch(_ operations: Span<AccountOperation>) {
         var wanted = InlineArray<16, (account: BucketID, isOfRule: Bool)?>(repeating: nil)
@@ -361,65 +358,10 @@ package struct AccountTable: ~Copyable {
             if case .request(let request) = operation { wanted[i] = (request.account, request.limits.rule != nil) }
         }
         for i in wanted.indices {
-            if let key = wanted[i] { keys.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
+            if let key = wanted[i] { books.store.keys.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
         }
-        for i in wanted.indices { if let key = wanted[i] { keys.prefetch(key.account, isOfRule: key.isOfRule, .page) } }
-    }
-
-    func counter(_ id: BucketID, of account: BucketID, at clock: ClusterClock) -> Counter? {
-        keys.counter(id, of: account).flatMap { $0.isOver(at: clock) ? nil : $0 }
-    }
-
-    func blockedUntil(_ account: BucketID, at clock: ClusterClock) -> Int64? {
-        blocks[account].flatMap { $0.until > clock.time ? $0.until : nil }
-    }
-
-    /// Whether any key may be blocked.
-    package var hasBlocks: Bool { blocks.count > 0 }
-
-    /// Whether a key was blocked at the time of the last batch.
-    package func mayBeBlocked(_ account: BucketID) -> Bool { blockedUntil(account, at: clock) != nil }
-
-    /// The number of the last batch of a process that has counted; 0 if there is none.
-    package func lastBatch(of process: NodeProcessID) -> UInt64 {
-        proposers.first { $0.process == process }?.number ?? 0
-    }
-
-    /// Forgets the nodes' batches and the readers' cursors, because the accounts go to a new cluster.
-    package mutating func beginCluster() {
-        proposers = []
-        notices.beginCluster()
-    }
-
-    mutating func store(_ plan: StoredPlan?, as account: BucketID) {
-        keysByPlan.move(from: plans.set(account, to: plan), to: plan)
-    }
-
-    mutating func store(_ block: Block?, as account: BucketID) {
-        blocksByLimit.move(from: blocks.set(account, to: block)?.limit, to: block?.limit)
-    }
-
-    private mutating func sweep(_ steps: Int) {
-        let clock: ClusterClock = clock
-        keys.sweep(steps, at: clock)
-        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { blocksByLimit.add(-1, to: $0.limit) })
-        plain.sweep(steps, at: clock)
-        books.sweep(steps, at: clock)
-        kept.sweep(steps, at: clock)
-        notices.sweep(steps, at: clock)
-        erasures.sweep(steps, at: clock)
-        ids.sweep(steps, at: clock)
-        turns.sweep(steps, at: clock, ids: ids)
-    }
-
-    // MARK: Figures
-
-    /// False if the buckets of all keys in the log are full.
-    package var mayHaveBuckets: Bool { keys.mayHaveBuckets(at: clock.refill.time) }
-    package var nameCount: Int { keys.customers.count }
-
-    /// The number of counters, blocks and stored plans that this replica has.
-    package var counts: (counters: Int, blocks: Int, plans: Int) {
-        (keys.counterCount + plain.count, blocks.count, plans.count)
+        for i in wanted.indices {
+            if let key = wanted[i] { books.store.keys.prefetch(key.account, isOfRule: key.isOfRule, .page) }
+        }
     }
 }

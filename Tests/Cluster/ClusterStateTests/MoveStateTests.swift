@@ -183,7 +183,7 @@ struct MoveStateTests {
             }
             let haveSameBytes: Bool = original.snapshot() == copy.snapshot()
             #expect(haveSameBytes, "seed \(seed)")
-            keys += original.accounts.keys.otherRates.count
+            keys += original.accounts.used.buckets
         }
         #expect(keys > FuzzRun.share(of: 100))
     }

@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct AccountBatcherTests {
     /// A node with its batcher. Callers are numbers.
@@ -96,7 +97,7 @@ struct AccountBatcherTests {
         let third = node.flush()[0]
         #expect(node.commit(third) == [1])
         var used: [Int64] = []
-        KeyImage(of: node.ledger.table.keys).counters.forEach { used.append($1.used) }
+        KeyImage(of: node.ledger.table.books.store.keys).counters.forEach { used.append($1.used) }
         #expect(used == [2])
     }
 

@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// Customers under "api" beside a flood under "web", with a node that proposes by the budget.
 final class BudgetTests {

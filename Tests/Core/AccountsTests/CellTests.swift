@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// A usual customer has one cell, and its usual call follows a precedent. Neither may change an answer or a snapshot.
 struct CellTests {
@@ -22,7 +23,7 @@ struct CellTests {
         log.wait(130 * day)
         for _ in 0..<200 { _ = log.ledger.apply(.readClock) }
         let later = (log.ledger.table.used.places, log.ledger.table.counts.counters)
-        let bytesOfNames: Int = log.ledger.table.keys.customers.names.capacity
+        let bytesOfNames: Int = log.ledger.table.books.store.keys.customers.names.capacity
         #expect(later == (0, 0) && bytesOfNames == 0)
     }
 
@@ -85,7 +86,7 @@ struct CellTests {
             short.wait(time)
             full.wait(time)
             let request: AccountRequest = short.request(cost: cost, key: key, window: window)
-            if short.table.increment(for: request, at: short.table.clock) != nil { increments += 1 }
+            if short.shortWay(for: request) != nil { increments += 1 }
             let answers: [AccountAnswer] = [
                 short.ask(cost: cost, key: key, window: window),
                 full.ask(cost: cost, key: key, want: 1, window: window),
@@ -118,8 +119,8 @@ struct CellTests {
                     log.apply([.change(KeyRequest(rule: "api", key: Array(key.utf8), action: action), by: .unknown)])
                 default:
                     let request: AccountRequest = CellTests.call(in: log, key: key, &random)
-                    if let found = log.ledger.table.followPrecedent(for: request, at: log.ledger.table.clock) {
-                        if found.isNewKey { followed.new += 1 } else { followed.known += 1 }
+                    if let isNewKey = log.ledger.shortWay(for: request) {
+                        if isNewKey { followed.new += 1 } else { followed.known += 1 }
                     }
                     log.ask(request)
                 }

@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct ErasingTests {
     private let log = RateLog(rule(rate(), quota(100), plans: shopPlans).keeping(by: .day, notifyAt: [50]))

@@ -1,7 +1,9 @@
 import MillraceLimiterCore
+import MillraceTables
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct ExportTests {
     private let api = rule(quota(100), plans: [try! Plan(name: "pro", quotas: [quota(1_000)])])
@@ -84,7 +86,7 @@ struct ExportTests {
         try ledger.restart()
         let page = ledger.page { $0.usage = .previous }
         let limits = Dictionary(uniqueKeysWithValues: zip(page.names, page.keys.map { $0.usage[0].limit }))
-        let bills = ledger.table.books.bills.count
+        let bills = ledger.table.books.store.books.bills.count
         #expect(limits == ["a": 100, "b": 100, "down": 1_000] && bills == 4)
     }
 

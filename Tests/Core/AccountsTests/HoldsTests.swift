@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct HoldsTests {
     @Test func theTotalsAreThoseOfAWalkThroughAllReservations() {
@@ -20,8 +21,8 @@ struct HoldsTests {
                 let isAdded: Bool = holds.add(reserved, until: open.last!.deadline)
                 #expect(isAdded)
             case 11 where now % 7 == 0:
-                holds.update(of: account) { $0.forget(counter: counter, since: now - 20) }
-                for i in open.indices { open[i].reserved.forget(counter: counter, since: now - 20) }
+                holds.update(of: account) { $0.apply(.forgetCounter(counter, since: now - 20), to: account) }
+                for i in open.indices { open[i].reserved.apply(.forgetCounter(counter, since: now - 20), to: account) }
             default:
                 if !open.isEmpty {
                     holds.settle(open.remove(at: random.below(open.count)).reserved.id, remembers: true)

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct KeptWindowTests {
     /// Uses so many tokens on the 10th of each month, from January on.
@@ -75,7 +76,7 @@ struct KeptWindowTests {
             log.wait(hour)
             log.take(cost)
         }
-        let bytes: Int = log.ledger.table.kept.expectedBytes
+        let bytes: Int = log.ledger.table.books.store.kept.expectedBytes
         #expect(log.rows().map(\.used) == [3, 4] && bytes == 0)
     }
 
@@ -193,8 +194,8 @@ struct KeptWindowTests {
         let log = RateLog(rule(quota(100), plans: [try! Plan(name: "pro", quotas: [quota(1_000_000)])]))
         log.edit(.plan("pro"))
         use([900_000, 900_000, 900_000, 1], in: log)
-        let bytes: Int = log.ledger.table.kept.expectedBytes
-        #expect(log.rows().count == 4 && bytes == 72 && MemoryLayout<(BucketID, KeptWindowTable.Cell)>.stride <= 3 * 32)
+        let bytes: Int = log.ledger.table.books.store.kept.expectedBytes
+        #expect(log.rows().count == 4 && bytes == 72 && MemoryLayout<(BucketID, KeptWindows)>.stride <= 3 * 32)
     }
 
     // MARK: New windows

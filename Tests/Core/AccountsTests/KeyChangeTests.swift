@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct KeyChangeTests {
     private let plans = [

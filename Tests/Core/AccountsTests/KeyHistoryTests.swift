@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct KeyHistoryTests {
     private let log = RateLog(rule(quota(100), plans: shopPlans))

@@ -1,6 +1,7 @@
 import MillraceLimiterCore
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 extension Ledger {
     /// A request as nodes of this version make it: with its key, and perhaps an id.

@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 let second: Int64 = 1_000_000_000
 let hour = 3_600 * second
@@ -114,6 +115,9 @@ struct Ledger: ~Copyable {
         guard case .changed(let answer) = outcome else { preconditionFailure("no answer") }
         return answer
     }
+
+    /// Whether the key of a request is new, if the request will not need the judge; nil if it will.
+    func shortWay(for request: AccountRequest) -> Bool? { table.isNewOnShortWay(request, at: table.clock) }
 
     var bytes: [UInt8] {
         var writer = ByteWriter()

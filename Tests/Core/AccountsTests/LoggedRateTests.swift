@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// One key's rate in the log: ten tokens a second, and a burst of 100.
 struct LoggedRateTests {
@@ -174,9 +175,9 @@ struct LoggedRateTests {
         log.take(100)
         var request: AccountRequest = log.permit(1)
         request.terms!.maximumWait = hour
-        var bucket: LoggedBucket = log.ledger.table.bucket(of: request.account)!
-        for id in 1..<UInt64(Pledges.maximumPlaces) { bucket.keepPlace(as: id) }
-        log.ledger.table.store(bucket, as: request.account)
+        log.ledger.table.books.update(request.account, rule: nil) { account, _ in
+            for id in 1..<UInt64(Pledges.maximumPlaces) { account.bucket!.keepPlace(as: id) }
+        }
         #expect((0..<2).map { _ in log.ledger.apply(.request(request)).answer.wait } == [100, nil])
     }
 

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct NameStoreTests {
     @Test(arguments: 1...4 as ClosedRange<UInt64>) func itHoldsWhatAListHolds(seed: UInt64) {

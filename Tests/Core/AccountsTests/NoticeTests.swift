@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct NoticeTests {
     private let log = RateLog(rule(quota(100), plans: shopPlans).keeping(notifyAt: [80, 100]))
@@ -33,7 +34,7 @@ struct NoticeTests {
 
     @Test func aCallThatFollowsAPrecedentIsTold() {
         log.ask(log.permit(1, key: "first"))
-        let follows: Bool = log.ledger.table.followPrecedent(for: log.permit(80), at: log.ledger.table.clock) != nil
+        let follows: Bool = log.ledger.shortWay(for: log.permit(80)) != nil
         log.take(80)
         #expect(follows && log.shares == [80])
     }
@@ -115,7 +116,7 @@ struct NoticeTests {
     @Test func aSlowReaderIsToldWhatItHasMissed() {
         var notices = NoticeLog()
         let notice = Notice(rule: "api", key: [107], period: .calendar(.day), end: 1, percent: 80, at: 0)
-        for _ in 0...Notice.maximumCount { notices.add(notice, of: BucketID(high: 1, low: 1), isFixed: true) }
+        for _ in 0...Notice.maximumCount { notices.add(notice) }
         let pages: [NoticePage] = [0, 1].map {
             notices.page(after: Notice.Cursor(cluster: 1, count: $0), top: 1, in: 1) { _ in true }
         }
@@ -127,7 +128,7 @@ struct NoticeTests {
         for percent in [80, 100] {
             notices.beginCluster()
             let notice = Notice(rule: "api", key: [107], period: .calendar(.day), end: 1, percent: percent, at: 0)
-            notices.add(notice, of: BucketID(high: 1, low: 1), isFixed: true)
+            notices.add(notice)
         }
         let page: NoticePage = notices.page(after: Notice.Cursor(cluster: 1, count: 7), top: 9, in: 2) { _ in true }
         #expect(page.missed && page.notices.map(\.notice.percent) == [100])

@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// The log says why a reservation is not open.
 struct PastReservationTests {

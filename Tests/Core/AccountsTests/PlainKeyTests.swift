@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// Plain keys beside snapshots, the clock and the budget. The tests of the Redis port have their commands.
 struct PlainKeyTests {

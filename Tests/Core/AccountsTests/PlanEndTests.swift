@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct PlanEndTests {
     private let log = RateLog(rule(quota(100), plans: shopPlans))
@@ -54,7 +55,7 @@ struct PlanEndTests {
         log.edit(.plan("pro"), .until(.at(date(2, 1)), then: "trial"))
         log.take(30)
         let follows: () -> Bool = {
-            log.ledger.table.followPrecedent(for: log.permit(1), at: log.ledger.table.clock) != nil
+            log.ledger.shortWay(for: log.permit(1)) != nil
         }
         #expect(follows())
         log.wait(day - second / 2)
@@ -109,7 +110,9 @@ struct PlanEndTests {
         ledger.change(.until(.at(date(11, 1)), then: "pro"), key: "dated")
         ledger.wall -= 3 * day
         _ = ledger.apply(.setClock)
-        let ends: [Int64?] = ["lasting", "dated"].map { ledger.table.planEnd(of: Array($0.utf8), rule: "api")?.until }
+        let ends: [Int64?] = ["lasting", "dated"].map {
+            ledger.table.account(of: Array($0.utf8), rule: "api").planEnd?.end.until
+        }
         #expect(ends.map { ($0! + second / 2) / second } == [date(8, 1) / second, date(11, 1) / second])
     }
 }

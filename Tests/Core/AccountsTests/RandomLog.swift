@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import TestSupport
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// Makes seeded batches with every kind of operation that a log format has, and hashes all that they bring about.
 ///

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// Random calls for one key in the log, and damaged bytes.
 struct RandomRateTests {

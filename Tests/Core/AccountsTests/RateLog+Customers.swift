@@ -1,6 +1,7 @@
 import MillraceLimiterCore
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 extension Rule {
     func keeping(_ windows: Int? = nil, by unit: CalendarUnit? = nil, notifyAt: [Int] = []) -> Rule {

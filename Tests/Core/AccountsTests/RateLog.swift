@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// Ten tokens a second, and a burst of 100, unless it says otherwise.
 func rate(_ tokens: Int64 = 10, burst: Int64 = 100) -> Limit { try! Limit(tokens: tokens, per: second, burst: burst) }

@@ -2,7 +2,8 @@ import TestSupport
 import Testing
 
 /// Every replica judges each entry, also while nodes of two releases share a log. So the entries of a released format
-/// must keep their outcomes and their snapshots to the byte. The program of bdaaa6d9 has given these hashes.
+/// must keep their outcomes and their snapshots to the byte. The program of bdaaa6d9 has given the
+/// hashes of formats 11 to 13. Those of a format that is not released yet change only with a mend.
 struct RecordedHashTests {
     private static let recorded: [Int: [UInt64]] = [
         11: [
@@ -16,6 +17,10 @@ struct RecordedHashTests {
         13: [
             0x9d62_7b61_af35_b8dc, 0x3be4_6ba7_13a1_b7f5, 0x73f4_ca37_2524_de23, 0x2823_ccc5_5933_1211,
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
+        ],
+        14: [
+            0x8d1b_965b_a427_9f9b, 0x91e8_0e29_ffca_09e0, 0xb8f3_972e_142a_70ca, 0x411b_2052_fb14_37b0,
+            0xd925_c554_f7b4_8831, 0xfe6c_4856_a67a_00ba,
         ],
     ]
 
@@ -31,13 +36,13 @@ struct RecordedHashTests {
         }
     }
 
-    @Test(arguments: [11, 12, 13])
+    @Test(arguments: [11, 12, 13, 14])
     func entriesKeepTheirMeaning(format: Int) throws {
         #expect(try hash(ofGroup: 0, format: format, restarts: false) == Self.recorded[format]![0])
     }
 
     /// Snapshots of format 11 lack the loans, so a restart changes later answers there.
-    @Test(.slow, arguments: [11, 12, 13])
+    @Test(.slow, arguments: [11, 12, 13, 14])
     func theyKeepItInMoreRunsAndThroughSnapshots(format: Int) throws {
         let hashes: [UInt64] = try (0..<6).map {
             try hash(ofGroup: $0, format: format, restarts: format > 11 && $0 == 0)

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// The clock of rates, with three processes. Times are real ones.
 struct RefillClockTests {

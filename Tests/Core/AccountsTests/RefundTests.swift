@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct RefundTests {
     private let log = RateLog(rule(rate(), quota(1_000)))
@@ -68,12 +69,22 @@ struct RefundTests {
         #expect(log.billed() == 10)
     }
 
+    @Test func aLoanThatReturnsAfterItsRefundLeavesAReservationItsTokens() {
+        let loan: AccountAnswer = log.take(5, want: 20)
+        log.call([log.permit(30)], reserving: 1)
+        log.wait(2 * second)
+        #expect(refund(50) == 25)
+        log.endLoan(of: loan, unspent: 20)
+        log.end(1, actual: 30)
+        #expect(log.billed() == 30)
+    }
+
     @Test func aKeyWithManyLoansGetsItsRefund() {
         let log = RateLog(rule(quota(1_000_000)))
         var request: AccountRequest = log.permit(1)
         request.want = 5
         let answers: [AccountOutcome] = log.apply(Array(repeating: .request(request), count: 1_030))
-        #expect(answers.count { $0.answer.lent == 5 } == OpenLoans.maximumPerAccount)
+        #expect(answers.count { $0.answer.lent == 5 } == KeyLoans.maximumCount)
         #expect(log.edit(.refund(2_000)) == .refunded(1_030, isReplayed: false))
     }
 

@@ -1,7 +1,9 @@
 import MillraceLimiterCore
+import MillraceTables
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct RememberedCallTests {
     @Test func anIdOutlivesItsWindowAndASnapshotButNotItsHour() throws {
@@ -115,7 +117,7 @@ struct RememberedCallTests {
         var table = PagedTable<RememberedCalls.Entry>()
         var ledger = Ledger(rule(quota(5)))
         ledger.take(1, id: "a")
-        ledger.table.ids.entries.forEach { _, entry in
+        ledger.table.calls.ids.entries.forEach { _, entry in
             for i: UInt64 in 1...2_000 { table.set(BucketID(high: i &* 0x9e37_79b9_7f4a_7c15, low: i), to: entry) }
         }
         let bytes = table.capacity * MemoryLayout<(BucketID, RememberedCalls.Entry)>.stride / 2_000

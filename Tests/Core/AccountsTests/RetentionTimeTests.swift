@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// The nodes reboot with a wrong year, and an operator sets the clock right.
 struct RetentionTimeTests {

@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct SlidingQuotaTests {
     @Test(arguments: [(5, 0), (64, 0), (129, 0), (400, hour / 64)] as [(Int64, Int64)])

@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// A call that waits for its turn has taken its tokens, but has not spent them.
 struct WaitingCallTests {

@@ -2,6 +2,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// Calls for several permits. "api" has a rate and a quota, and "small" a burst of 10.
 struct WholeCallTests {

@@ -3,6 +3,7 @@ import MillraceLimiterCore
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 /// A window that a request brings in place of its rule's limits.
 struct WindowInRuleTests {

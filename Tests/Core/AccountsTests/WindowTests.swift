@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import MillraceAccounts
+@testable import MillraceJudge
 
 struct WindowTests {
     @Test func aWindowAdmitsItsTokensAndTheNextOneShowsThem() {

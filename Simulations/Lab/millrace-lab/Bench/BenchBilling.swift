@@ -9,10 +9,10 @@ import NIOPosix
 import Synchronization
 
 extension Bench {
-    /// `millrace bench billing`: what idempotency keys, a second permit and exports cost.
+    /// `millrace bench billing`: what idempotency keys, a customer's terms, a second permit and exports cost.
     struct Billing: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Calls with ids or two permits against plain ones, and a large export against a small one.",
+            abstract: "Calls of real customers and teams against plain ones, and a large export against a small one.",
             discussion: "Each part starts three nodes. The calls go over HTTP, to a tenth of the keys.")
 
         @OptionGroup var load: Load
@@ -43,41 +43,57 @@ extension Bench {
 }
 
 extension Bench.Billing {
+    /// The customers of `billed` are as in the billing guide. Each also gets a stored plan and a start day.
+    private static let rules: String = """
+        rules:
+          - {name: plain, rate: 1000/s, quota: 1000000/month}
+          - name: billed
+            rate: 10/s
+            quota: 1000/month
+            plans: {pro: {rate: 1000/s, quota: 1000000/month}}
+            usageBy: day
+            notifyAt: [80%, 100%]
+        """
     /// No two requests have the same id, so none is a replay.
     private static let sent = Atomic<UInt64>(0)
 
     private func calls(at nodes: NodeProcesses) async throws {
-        let count = UInt64(keys / 10)
-        func rate(hasIDs: Bool = false, hasTeam: Bool = false) async throws -> Double {
+        let count: Int = keys / 10
+        try command(["rules", "apply"], file: Self.rules, at: nodes)
+        let customers: String = (0..<count).map { "user:\($0),pro,\(1 + $0 % 28)\n" }.joined()
+        try command(["key", "load", "billed"], file: "key,plan,startDay\n" + customers, at: nodes)
+        func rate(of rule: String = "plain", hasIDs: Bool = true, hasTeam: Bool = false) async throws -> Double {
             try await LoadGenerator(
                 port: nodes.httpPort(of: 1), connections: load.connections, pipeline: 1, framing: .http
             ) { _ in
                 let number: UInt64 = Self.sent.add(1, ordering: .relaxed).newValue
-                let user: UInt64 = SplitMix64.mix(number) % count
-                let permit: String = #"{"rule":"bench","key":"user:\#(user)"}"#
+                let user: UInt64 = SplitMix64.mix(number) % UInt64(count)
+                let permit: String = #"{"rule":"\#(rule)","key":"user:\#(user)"}"#
                 let body: String =
-                    hasTeam ? #"{"permits":[\#(permit),{"rule":"bench","key":"team:\#(user / 10)"}]}"# : permit
+                    hasTeam ? #"{"permits":[\#(permit),{"rule":"\#(rule)","key":"team:\#(user / 10)"}]}"# : permit
                 let id: String =
                     hasIDs ? "Idempotency-Key: 123e4567-e89b-12d3-a456-\(100_000_000_000 + number)\r\n" : ""
                 let head: String = "POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\n\(id)"
                 return Array("\(head)Content-Length: \(body.utf8.count)\r\n\r\n\(body)".utf8)
             }.rate(seconds: load.seconds, group: MultiThreadedEventLoopGroup.singleton.next())
         }
-        var (plain, withIDs, withTeams): ([Double], [Double], [Double]) = ([], [], [])
+        var (bare, plain, billed, teams): ([Double], [Double], [Double], [Double]) = ([], [], [], [])
         for round in 0..<load.rounds {
             Bench.tell("calls", round: round, of: load.rounds)
+            bare.append(try await rate(hasIDs: false))
             plain.append(try await rate())
-            withIDs.append(try await rate(hasIDs: true))
-            withTeams.append(try await rate(hasTeam: true))
+            billed.append(try await rate(of: "billed"))
+            teams.append(try await rate(hasTeam: true))
         }
-        Bench.row(
-            "calls with ids, \(count) keys", Bench.perSecond(median(withIDs)),
-            "without \(Bench.perSecond(median(plain)))", ratio: median(zip(withIDs, plain).map { $0 / $1 }),
-            target: "0.7x")
-        Bench.row(
-            "calls for two permits, \(count) keys", Bench.perSecond(median(withTeams)),
-            "for one \(Bench.perSecond(median(plain)))", ratio: median(zip(withTeams, plain).map { $0 / $1 }),
-            target: "0.5x")
+        func row(_ what: String, _ figures: [Double], beside name: String, _ others: [Double], target: String) {
+            Bench.row(
+                "\(what), \(count) keys", Bench.perSecond(median(figures)),
+                "\(name) \(Bench.perSecond(median(others)))",
+                ratio: median(zip(figures, others).map { $0 / $1 }), target: target)
+        }
+        row("calls with ids", plain, beside: "without", bare, target: "0.7x")
+        row("with a plan, days, notices", billed, beside: "plain", plain, target: "0.85x")
+        row("for a user and a team", teams, beside: "for one", plain, target: "0.6x")
     }
 
     private func exports(at nodes: NodeProcesses) async throws {

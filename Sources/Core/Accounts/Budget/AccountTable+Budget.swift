@@ -1,3 +1,4 @@
+import MillraceTables
 import MillraceBasics
 package import MillraceLimiterCore
 
@@ -6,10 +7,8 @@ package import MillraceLimiterCore
 extension AccountTable {
     /// What this replica holds. Reservations, loans and pledges have fixed limits instead.
     package var used: AccountBudget.Amounts {
-        let places: Int =
-            keys.places + plain.count + blocks.count + plans.count + books.places + turns.count + kept.places
-            + planEnds.count + notices.places + erasures.count
-        return AccountBudget.Amounts(places: places, ids: ids.count, buckets: keys.otherRates.count)
+        let places: Int = books.store.places + books.notices.places + plain.count + calls.turns.count
+        return AccountBudget.Amounts(places: places, ids: calls.ids.count, buckets: books.store.keys.otherRates.count)
     }
 
     /// `pending` is on its way to the log.
@@ -21,7 +20,7 @@ extension AccountTable {
 
     /// Whether a key is a known customer: it has usage that is still kept, a stored plan, terms, credits or a block.
     package func knows(_ account: BucketID) -> Bool {
-        plans.contains(account) || keys.name(of: account, at: clock) != nil
+        books.store.plans.contains(account) || books.store.keys.name(of: account, at: clock) != nil
     }
 
     /// Whether a key may get the counters or the bucket that it lacks.
@@ -29,25 +28,30 @@ extension AccountTable {
         let limit = LimitNumber(limits)
         let hasPlace: Bool = budget.hasPlace(besides: places(of: limit), isOfCaller: limit.isOfCaller)
         let hasBucket: Bool = budget.hasBucket(
-            besides: keys.otherRateCount(of: limit.isOfCaller ? 0 : limits.rule!), isOfCaller: limit.isOfCaller)
+            besides: books.store.keys.otherRateCount(of: limit.isOfCaller ? 0 : limits.rule!),
+            isOfCaller: limit.isOfCaller)
         if hasPlace && hasBucket || knows(account) { return true }
         switch limits {
         case .window, .windowInRule: return hasPlace
         case .ownRate: return hasBucket
         case .rule(let rule, _), .rateOfPlan(let rule, _):
-            if allCounters(of: account, by: limits).contains(where: { $0.tokens != nil }) { return hasPlace }
+            if books.load(account, under: limits).counters(under: limits, at: clock).contains(where: {
+                $0.tokens != nil
+            }) {
+                return hasPlace
+            }
             // Its refusal would take places, for a block and a name.
-            return hasBucket && policies[rule]?.blockFor == nil
+            return hasBucket && books.rules.policies[rule]?.blockFor == nil
         }
     }
 
     func hasRoom(toLockOut account: BucketID, of rule: UInt64, in budget: AccountBudget) -> Bool {
-        budget.hasPlace(besides: places(of: LimitNumber(.rule(rule, plan: .none))), isOfCaller: false) || knows(account)
+        budget.hasPlace(besides: places(of: LimitNumber(rule: rule)), isOfCaller: false) || knows(account)
     }
 
     /// About how many places the keys of a limit take.
     private func places(of limit: LimitNumber) -> Int {
-        keys.places(of: limit) + (blocksByLimit[limit] ?? 0) * limit.placesPerKey
+        books.store.keys.places(of: limit) + (books.store.blocksByLimit[limit] ?? 0) * limit.placesPerKey
     }
 
     /// About how many places a request takes for keys that are not known yet.
@@ -55,7 +59,7 @@ extension AccountTable {
         let rule: UInt64 = hash(ofRule: request.rule)
         var (places, named): (Int, Set<BucketID>) = (0, [])
         for item in request.items {
-            let id: BucketID = account(of: item.key.span.bytes, rule: rule)
+            let id: BucketID = books.now.account(of: item.key.span.bytes, rule: rule)
             guard item.action.places > 0, !knows(id) else { continue }
             places += item.action.places
             if named.insert(id).inserted { places += 1 + 2 * item.key.count / AccountBudget.bytesPerPlace }
@@ -72,7 +76,7 @@ extension AccountTable {
         if available > budget.room.places / 2 + allowed { return (allowed, allowed) }
         let expected: Int = commands.reduce(0) { sum, command in
             if case .stamp = command.action { return sum + 2 }
-            return command.action != .read && plain.value(command.key, at: clock) == nil ? sum + 1 : sum
+            return command.action != .read && !plain.contains(command.key, at: clock) ? sum + 1 : sum
         }
         return (allowed, min(allowed, expected))
     }
@@ -82,10 +86,12 @@ extension AccountTable {
         let budget: AccountBudget = budget(of: room)
         var operations: [AccountOperation] = []
         // Notices never expire, so they would keep new keys out of a small budget for good.
-        if budget.isShort, notices.placesOfEntries > room.places / 4, let last = notices.endOfOldestQuarter {
+        if budget.isShort, books.notices.places > room.places / 4, let last = books.notices.endOfOldestQuarter {
             operations.append(.forgetNotices(through: last))
         }
-        if budget.isShortOfIDs, let floor = ids.higherFloor(at: clock) { operations.append(.forgetIDs(before: floor)) }
+        if budget.isShortOfIDs, let floor = calls.ids.higherFloor(at: clock) {
+            operations.append(.forgetIDs(before: floor))
+        }
         return operations
     }
 }

@@ -1,0 +1,179 @@
+package import MillraceBasics
+package import MillraceJudge
+package import MillraceLimiterCore
+import MillracePlainKeys
+import MillraceTables
+
+// What a node reads of its replica. It is as of the last batch.
+
+extension AccountTable {
+    package var clock: ClusterClock { books.now.clock }
+    package var holds: Holds { _read { yield books.holds } }
+
+    package var homes: RuleHomes {
+        _read { yield books.rules.homes }
+        _modify { yield &books.rules.homes }
+    }
+
+    package func hash(ofRule name: String) -> UInt64 { books.now.hash(ofRule: name) }
+
+    /// The number of the last batch of a process that has counted; 0 if there is none.
+    package func lastBatch(of process: NodeProcessID) -> UInt64 { proposers.lastBatch(of: process) }
+
+    // MARK: Whether a batch is due
+
+    /// Whether a review of the keys, or the end of a plan, waits for a batch at this time.
+    package func hasWork(at time: Int64) -> Bool {
+        retention.review != nil || books.store.planEnds.earliest ?? .max <= time
+    }
+
+    /// Whether keys wait for their rules' new rates.
+    package var hasChangedRules: Bool { !books.rules.changed.isEmpty }
+    /// Whether a notice may come when a loan expires, or a turn is due.
+    package var awaitsLoans: Bool { !books.store.awaitingNotices.isEmpty }
+    /// False if the buckets of all keys in the log are full.
+    package var mayHaveBuckets: Bool { books.store.keys.mayHaveBuckets(at: clock.refill.time) }
+
+    // MARK: Requests
+
+    /// What the log would say to a request at this time, or else at that of the last batch.
+    package func ruling(on request: AccountRequest, at clock: ClusterClock? = nil, drift: DriftBound) -> Ruling {
+        var ruling = Ruling()
+        examine(request, at: clock ?? self.clock, drift: drift, into: &ruling)
+        return ruling
+    }
+
+    func examine(_ request: AccountRequest, at clock: ClusterClock, drift: DriftBound, into ruling: inout Ruling) {
+        var now: Moment = books.now
+        now.clock = clock
+        let account: Account = books.load(request.account, under: request.limits, at: clock)
+        Examiner(at: now, drift: drift).examine(
+            calls.permit(for: request, of: account, at: now), of: account, into: &ruling)
+    }
+
+    /// Tells a caller which of its key's tokens are only reserved, and so may be back before their window ends.
+    ///
+    /// No verdict depends on this. So only the node that answers the caller works it out, and not each replica.
+    package func addReservations(to outcome: inout AccountOutcome, of request: borrowing AccountRequest) {
+        guard books.holds.hasAny(of: request.account), case .answer(var answer) = outcome else { return }
+        var limits: AccountLimits = request.limits
+        if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
+        let account: Account = books.load(request.account, under: limits)
+        let held: [AccountAnswer.Held] = account.counters(under: limits, at: clock).filter { $0.tokens != nil }.map {
+            terms in
+            let start: Int64 = account.window(terms, at: books.now).counter.start
+            let deadline: Int64 = books.holds.firstDeadline(in: terms.id, since: start) ?? 0
+            let end: Int64 = min((Amount(clock.time) + max(0, deadline - clock.steady)).value, Period.latestTime)
+            return AccountAnswer.Held(tokens: books.holds.held(in: terms.id, since: start).tokens, firstEnd: end)
+        }
+        guard held.count == answer.windows.count, held.contains(where: { $0.tokens > 0 }) else { return }
+        answer.held = held
+        outcome = .answer(answer)
+    }
+
+    /// Whether the key of a request is new, if the request will take one of the short ways; nil if it will not.
+    func isNewOnShortWay(_ request: borrowing AccountRequest, at clock: ClusterClock) -> Bool? {
+        precedents.follow(request, books, calls, at: clock)?.isNewKey
+            ?? Increment(for: request, books, plain, at: clock)?.isNewKey
+    }
+
+    /// Makes a later request to an account faster. With many keys, its cell is in no cache, and the processor can wait
+    /// for several at once.
+    package func prefetch(_ bucket: borrowing RequestedBucket, _ step: LookUpStep) {
+        if bucket.isAccount { books.store.keys.prefetch(bucket.id, isOfRule: bucket.ruleHash != 0, step) }
+    }
+
+    /// Whether a rule's keys may have usage that the log could not take over with their bounds.
+    package func mayInherit(_ rule: UInt64) -> Bool { homes[rule]?.mayInherit(at: clock) ?? true }
+
+    package func identity(of key: IdempotencyKey, in scope: BucketID) -> BucketID {
+        CallMemory.identity(of: key, in: scope, at: books.now)
+    }
+
+    /// Whether a call with this identity has passed, and was not given up.
+    package func remembers(_ call: BucketID) -> Bool {
+        calls.ids.entry(call, at: clock).map { $0.result != RememberedCalls.Entry.givenUp } ?? false
+    }
+
+    // MARK: Keys
+
+    /// Whether any key may be blocked.
+    package var hasBlocks: Bool { books.store.blocks.count > 0 }
+    /// Whether ``forgetPlans(ofRules:)`` could free anything.
+    package var hasPlansOrTerms: Bool { counts.plans + books.store.books.terms.count + books.store.planEnds.count > 0 }
+
+    package func mayBeBlocked(_ id: BucketID) -> Bool { books.store.blocks[id]?.until ?? 0 > clock.time }
+
+    /// The plan that is stored for a key. Its rule may no longer have it.
+    package func storedPlan(of id: BucketID) -> PlanID? {
+        books.store.planEnds.count == 0
+            ? books.store.plans[id]?.plan : books.load(id, rule: nil).storedPlan(at: clock.time)
+    }
+
+    /// The plan that decides for a key.
+    package func tier(of id: BucketID, in policy: AccountPolicy, requested: PlanID) -> AccountPolicy.Tier {
+        policy.tier(stored: storedPlan(of: id), requested: requested).tier
+    }
+
+    /// A key of a rule, with what its reservations hold.
+    package func account(of key: [UInt8], rule name: String) -> Account {
+        let rule: UInt64 = hash(ofRule: name)
+        var account: Account = books.load(books.now.account(of: key.span.bytes, rule: rule), rule: rule)
+        books.noteHolds(of: &account)
+        return account
+    }
+
+    /// Whether a refund would return more once the key's loans have come back, since some of them may be spent.
+    package func loansHoldBack(_ request: KeyRequest) -> Bool {
+        guard let item = request.items.first, case .refund(let tokens) = item.action else { return false }
+        return KeyChanges(at: books.now).loansHoldBack(refundOf: tokens, to: account(of: item.key, rule: request.rule))
+    }
+
+    package func page(_ query: KeyQuery, ofRule name: String) -> KeyAnswer {
+        KeyListing(query, ofRule: name, in: books)?.page(retention) ?? .noSuchRule
+    }
+
+    /// The number of keys for which a plan is stored. Those of earlier releases count for each rule with such a plan.
+    package func keyCount(onPlan name: String, ofRule rule: String) -> Int {
+        [hash(ofRule: rule), 0].reduce(0) {
+            $0 + (books.store.keysByPlan[StoredPlan(plan: PlanID(name: name), rule: $1)] ?? 0)
+        }
+    }
+
+    /// How many keys of a rule have a planned end, by the plan that follows it.
+    package func plannedEnds(ofRule rule: String) -> [String?: Int] {
+        books.store.planEnds.followers[hash(ofRule: rule)] ?? [:]
+    }
+
+    /// The time zones that keys have had as their own, by name.
+    package var zonesOfKeys: [TimeZoneRules] { books.store.books.zones.values.sorted { $0.name < $1.name } }
+
+    /// The last changes of keys, newest first.
+    package var pastChanges: [PastKeyChange] { history.all.reversed() }
+
+    package func notices(after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, isWanted: (String) -> Bool)
+        -> NoticePage
+    {
+        books.notices.page(after: cursor, top: top, in: cluster, isWanted: isWanted)
+    }
+
+    // MARK: Figures
+
+    /// The number of counters, blocks and stored plans that this replica has.
+    package var counts: (counters: Int, blocks: Int, plans: Int) {
+        (books.store.keys.counterCount + plain.count, books.store.blocks.count, books.store.plans.count)
+    }
+
+    package var nameCount: Int { books.store.keys.customers.count }
+    package var idCount: Int { calls.ids.count }
+    /// How many notices there have been.
+    package var noticeCount: UInt64 { books.notices.count }
+    /// See ``RememberedCalls/shortenedLife(at:)``.
+    package var shortenedLifeOfIDs: Int64? { calls.ids.shortenedLife(at: clock) }
+    /// How many windows earlier releases have dropped for lack of memory.
+    package var droppedWindows: UInt64 { retention.dropped.count }
+    /// For a day after that, the latest end of one that went.
+    package var windowsMissingUntil: Int64? {
+        clock.time < retention.dropped.warnsUntil ? retention.dropped.lastEnd : nil
+    }
+}

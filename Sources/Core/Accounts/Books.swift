@@ -1,0 +1,150 @@
+import MillraceBasics
+import MillraceJudge
+import MillraceLimiterCore
+import MillracePlainKeys
+import MillraceTables
+import Synchronization
+
+/// Whether each save checks the invariants of its account. Debug builds do, and the simulator switches it on.
+private let checksAccounts = Atomic<Bool>(_isDebugAssertConfiguration())
+
+/// Makes each later save of an account in this process check its invariants, also in a release build.
+package func checkAccountsAlways() { checksAccounts.store(true, ordering: .relaxed) }
+
+/// The keys with all that surrounds them: it loads an ``Account`` in its setting, and saves it with its effects.
+struct Books: Sendable {
+    var now = Moment()
+    var rules = Rulebook()
+    var store = AccountStore()
+    var holds = Holds()
+    var notices = NoticeLog()
+    private let inPlace = InPlace()
+
+    // MARK: Loading
+
+    /// A key of the rule with this hash, or of none. It has the counters of the rule's periods, and `counters`.
+    func load(_ id: BucketID, rule: UInt64?, counters: [BucketID] = [], at clock: ClusterClock? = nil) -> Account {
+        var setting = Account.Setting()
+        if let rule {
+            (setting.rule, setting.policy, setting.home) = (rule, rules.policies[rule], rules.homes[rule])
+            (setting.override, setting.outlivesErasure) = (rules.overrides[id], holds.outlivesErasure(of: id))
+        }
+        if !rules.homes.moving.isEmpty { setting.awaitedOwnLimits = rules.homes[RuleHomes.ownLimits]?.awaited ?? 0 }
+        setting.keepsPledges = store.pledges.hasRoom
+        (setting.keepsLoans, setting.keepsWaitingCalls) = (store.loans.hasRoom, store.waitingCalls.hasRoom)
+        return store.load(id, in: setting, counters: counters, at: clock ?? now.clock)
+    }
+
+    /// A key as it is needed under these limits.
+    func load(_ id: BucketID, under limits: AccountLimits, at clock: ClusterClock? = nil) -> Account {
+        load(id, rule: limits.rule, counters: limits.counters(of: id), at: clock)
+    }
+
+    /// A key under the rule that its name has; nil if it has no name.
+    func load(named id: BucketID) -> Account? {
+        store.keys.name(of: id, at: now.clock).map { load(id, rule: $0.rule) }
+    }
+
+    /// The keys of a call, each once. Returns the place of each key among them, too.
+    func load(_ keys: [(id: BucketID, rule: UInt64?, counters: [BucketID])]) -> (accounts: [Account], places: [Int]) {
+        var accounts: [Account] = []
+        accounts.reserveCapacity(keys.count)
+        let places: [Int] = keys.map { key in
+            if let place = accounts.indices.first(where: { accounts[$0].id == key.id }) { return place }
+            let same = keys.lazy.filter { $0.id == key.id }
+            accounts.append(
+                load(key.id, rule: same.compactMap(\.rule).first, counters: Array(same.flatMap(\.counters))))
+            return accounts.count - 1
+        }
+        return (accounts, places)
+    }
+
+    /// Tells a key what its reservations hold.
+    func noteHolds(of account: inout Account) {
+        if holds.hasAny(of: account.id) { account.noteHolds(at: now, holds.held) }
+    }
+
+    /// The same before tokens come back that are no reservation's own.
+    func protectHolds(of account: inout Account) { if !now.semantics.returnsHeldTokens { noteHolds(of: &account) } }
+
+    // MARK: Saving
+
+    mutating func save(_ account: Account) {
+        let old: Account? = checksAccounts.load(ordering: .relaxed) ? reloaded(account) : nil
+        store.save(account, at: now.clock)
+        for effect in account.effects {
+            switch effect {
+            case .notice(let notice): notices.add(notice)
+            case .changeHolds(let change):
+                holds.update(of: account.id) { [id = account.id] in $0.apply(change, to: id) }
+            case .shareBill, .namePlan: break
+            }
+        }
+        guard let old, case let new = reloaded(account),
+            let fault = account.brokenInvariant(saved: new, since: old, at: now)
+        else { return }
+        preconditionFailure("the account \(account.id) is broken: \(fault)")
+    }
+
+    private func reloaded(_ account: Account) -> Account {
+        var stored: Account = store.load(
+            account.id, in: account.setting, counters: account.tallies.map(\.id), at: now.clock)
+        noteHolds(of: &stored)
+        return stored
+    }
+
+    /// Loads a key, changes it, and saves it.
+    mutating func update<Result>(
+        _ id: BucketID, rule: UInt64?, counters: [BucketID] = [], _ change: (inout Account, Moment) -> Result
+    ) -> Result {
+        var account: Account = load(id, rule: rule, counters: counters)
+        defer { save(account) }
+        return change(&account, now)
+    }
+
+    // MARK: Notices
+
+    /// Adds the notices that a key is due to its effects.
+    func notify(_ account: inout Account) {
+        guard account.policy?.bookkeeping.notifyAt.isEmpty == false else { return }
+        noteHolds(of: &account)
+        Notifier.notify(&account, at: now)
+    }
+
+    /// Gives a key the notices that it is due.
+    mutating func notify(_ id: BucketID) {
+        guard rules.hasNotices, var account = load(named: id) else { return }
+        notify(&account)
+        save(account)
+    }
+}
+
+extension Books: CallerWindows {
+    var clock: ClusterClock { now.clock }
+
+    func window(_ id: BucketID) -> Counter? {
+        store.keys.otherCounters[id].flatMap { $0.isOver(at: clock) ? nil : $0 }
+    }
+
+    mutating func removeWindow(_ id: BucketID) {
+        update(id, rule: nil, counters: [id]) { account, _ in account[counter: id].counter = nil }
+    }
+
+    mutating func decide(_ request: AccountRequest, drift: DriftBound) -> AccountAnswer {
+        var accounts: [Account] = [load(request.account, under: request.limits)]
+        let decision: Judge.Decision = Judge(at: now, drift: drift).decide([Permit(request)], on: &accounts)
+        save(accounts[0])
+        return decision.answers[0]
+    }
+}
+
+extension AccountLimits {
+    /// The counter of a caller's window. A rule says by itself which counters it has.
+    func counters(of account: BucketID) -> [BucketID] {
+        switch self {
+        case .window: [account]
+        case .windowInRule(_, let window): [CounterTerms.id(of: window.end.period!, in: account)]
+        case .rule, .rateOfPlan, .ownRate: []
+        }
+    }
+}

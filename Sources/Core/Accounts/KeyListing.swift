@@ -1,0 +1,149 @@
+import MillraceJudge
+package import MillraceLimiterCore
+import MillraceTables
+
+/// A page of a rule's keys, or of their usage, as of the last batch.
+struct KeyListing {
+    private let query: KeyQuery
+    private let rule: UInt64
+    private let policy: AccountPolicy
+    private let books: Books
+    private var now: Moment { books.now }
+
+    /// A page looks at no more names, so that it does not keep its node from its heartbeats.
+    private static let maximumSearched: Int = 32_768
+    /// Reading an account counts as so many names, a row as one, and a byte of its key as a 64th.
+    private static let costOfAccount: Int = 16
+
+    /// Nil if there is no such rule.
+    init?(_ query: KeyQuery, ofRule name: String, in books: Books) {
+        rule = books.now.hash(ofRule: name)
+        guard let policy = books.rules.policies[rule] else { return nil }
+        (self.query, self.policy, self.books) = (query, policy, books)
+    }
+
+    func page(_ retention: Retention) -> KeyAnswer {
+        if let reason = policy.refusal(ofPlan: query.plan, rule: policy.name) ?? policy.refusal(ofPeriod: query.per) {
+            return .refused(reason)
+        }
+        var page: KeyPage = query.key.map(page(ofKey:)) ?? search()
+        page.isIncomplete =
+            books.store.keys.hasUnnamedCounters(of: LimitNumber(rule: rule))
+            || policy.tiers.contains { books.store.keysByPlan[StoredPlan(plan: $0.id, rule: 0)] != nil }
+        if case .since(let time)? = query.usage {
+            let times: [Int64] = policy.periods.filter(query.wants).map {
+                retention.missingUntil(of: rule, counter: $0.counter, at: now.clock.retentionTime)
+            }
+            page.missingUntil = times.filter { max(time, now.clock.birth) < $0 }.max()
+        }
+        return .listed(page)
+    }
+
+    private func page(ofKey key: [UInt8]) -> KeyPage {
+        var page = KeyPage()
+        let account: Account = books.load(now.account(of: key.span.bytes, rule: rule), rule: rule)
+        if let entry = entry(of: account), query.lists(entry) { page.keys = [entry] }
+        return page
+    }
+
+    private func search() -> KeyPage {
+        var (page, work, last): (KeyPage, Int, BucketID?) = (KeyPage(), 0, query.after?.last)
+        let isAtEnd: Bool = books.store.keys.customers.scanNames(after: last) { id, name in
+            guard work < KeyListing.maximumSearched else { return false }
+            work += 1
+            if name.rule == rule, mayList(id, name), case let account = books.load(id, rule: rule),
+                let entry = entry(of: account)
+            {
+                guard page.keys.count < query.top else { return false }
+                let rows: Int = query.usage == nil ? 0 : (account.kept?.bytes.count ?? 0) / 4
+                work += KeyListing.costOfAccount + name.key.count / 64 + rows
+                if query.lists(entry) { page.keys.append(entry) }
+            }
+            last = id
+            return true
+        }
+        page.next = isAtEnd ? nil : last.map(KeyQuery.Cursor.init(after:))
+        return page
+    }
+
+    /// The tests that need no account.
+    private func mayList(_ id: BucketID, _ name: AccountName) -> Bool {
+        name.key.withBytes { $0.starts(with: query.prefix) }
+            && (!query.isBlockedOnly || books.store.blocks.contains(id))
+    }
+
+    /// Nil if the question is not for this key.
+    private func entry(of account: Account) -> KeyPage.Entry? {
+        guard let name = account.name, mayList(account.id, name), !query.isBlockedOnly || account.block != nil,
+            case let (tier, isStored) = account.tier(in: policy, requested: name.plan, at: now.time),
+            // An ended window may have had another plan.
+            query.plan ?? tier.name == tier.name || query.usage ?? .current != .current
+        else { return nil }
+        var state = KeyState(plan: tier.name, isPlanStored: isStored, blockedUntil: account.block?.until, limits: [])
+        (state.terms, state.planEnd) = (account.ownTerms ?? KeyTerms(), account.endOfPlan(after: now.time))
+        var usage: [WindowUsage] = []
+        for terms in account.counters(requesting: name.plan, at: now.time) {
+            let window: Window = account.window(terms, at: now)
+            if let figures = window.figures {
+                state.limits.append(LimitStanding(quota: figures, window.particulars, after: 0, at: now.time))
+            }
+            guard let which = query.usage, query.wants(terms.period!) else { continue }
+            usage += rows(of: window, in: account, which).map { line($0, of: terms) }.datedApart
+        }
+        if let plan = query.plan { usage.removeAll { $0.plan != plan } }
+        return KeyPage.Entry(key: name.key.array, state: state, usage: usage)
+    }
+
+    /// The windows of one period that an export has, oldest first.
+    private func rows(of window: Window, in account: Account, _ which: KeyQuery.Window) -> [KeptWindow] {
+        let (counter, tally): (UInt64, Tally) = (window.terms.period!.counter, account[counter: window.terms.id])
+        let bill: Bill = tally.bill(of: window, at: now.time)
+        let current = KeptWindow(counter: counter, used: window.counter.used, billed: bill.current)
+        let previous = KeptWindow(counter: counter, used: window.counter.previousUsed, billed: bill.previous)
+        switch which {
+        case .current: return current.used > 0 || window.figures?.end ?? 0 > 0 ? [current] : []
+        case .previous: return previous.used > 0 ? [previous] : []
+        case .since(let time):
+            let older: [KeptWindow] = (account.kept?.all ?? []) + tally.windows(displacedBy: window, at: now)
+            let all: [KeptWindow] =
+                older.filter { $0.counter == counter && policy.keeps($0, at: now.clock) } + [previous, current]
+            return KeptWindow.ordered(all.filter { $0.used > 0 && $0.billed.end > time })
+        }
+    }
+
+    private func line(_ row: KeptWindow, of terms: CounterTerms) -> WindowUsage {
+        let (billed, period): (Bill.Window, Period) = (row.billed, terms.period!)
+        var line = WindowUsage(period: period, start: billed.start, end: billed.end, used: row.used)
+        (line.fromCredits, line.limit) = (billed.fromCredits, billed.limit < 0 ? nil : billed.limit)
+        line.plan =
+            policy.index(of: billed.plan).flatMap { policy.tiers[$0].name } ?? books.store.books.planNames[billed.plan]
+        line.isFinal =
+            now.closing.isClosedToReservations(billed.end, of: period, at: now.clock)
+            || now.closing.isClosed(billed.end, of: period, at: now.clock)
+                && !books.holds.hasAny(in: terms.id, before: billed.end)
+        return line
+    }
+}
+
+extension KeyQuery {
+    /// Whether it is for the rows of this period. `1h` also names an aligned hour.
+    package func wants(_ period: Period) -> Bool {
+        !period.isSliding && per.map { $0.unit == period.unit && $0.length == period.length } != false
+    }
+
+    /// An export leaves out the keys without rows.
+    fileprivate func lists(_ entry: KeyPage.Entry) -> Bool { usage == nil || !entry.usage.isEmpty }
+}
+
+extension AccountPolicy {
+    /// Why an export cannot name this period; nil if it can.
+    fileprivate func refusal(ofPeriod named: Period?) -> String? {
+        var query = KeyQuery()
+        query.per = named
+        guard let named, !periods.contains(where: query.wants) else { return nil }
+        let known: [String] = periods.filter { !$0.isSliding }.map(\.name)
+        return "rule '\(name)' has no quota with windows per \(named.name): "
+            + (known.isEmpty
+                ? "add one to the rule first" : "name one of its periods: \(known.joined(separator: ", "))")
+    }
+}

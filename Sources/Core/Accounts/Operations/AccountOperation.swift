@@ -1,0 +1,173 @@
+public import MillraceLimiterCore
+
+/// What the log does to accounts (design, section 10).
+public enum AccountOperation: Hashable, Sendable {
+    case request(AccountRequest)
+    case putBack(AccountReturn)
+    /// The key was over its limit, and its rule says `blockFor`. The rule is named by its hash.
+    case lockOut(BucketID, rule: UInt64, key: [UInt8]? = nil)
+    indirect case change(KeyRequest, by: ChangeOrigin)
+    /// Keeps a reservation. It comes last in its call.
+    indirect case reserve(Reserved, call: UInt32)
+    case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil)
+    /// Undoes a call that waits for its turn, once none of its callers does.
+    indirect case giveUp(GivenUpTurn)
+    /// Lets the ids of requests before this second of steady time go, because memory is short.
+    case forgetIDs(before: UInt32)
+    /// Lets the kept windows that have ended up to this time go, because memory is short.
+    case forgetWindows(until: Int64)
+    /// Lets the notices up to this number go, for the same reason.
+    case forgetNotices(through: UInt64)
+    /// A key with open reservations has got another rate.
+    case drains(BucketID, interval: Int64, unit: Int64)
+    /// Sets the cluster's clock to the wall clocks.
+    case setClock
+    /// Does nothing, but its batch brings the cluster's clock up to date.
+    case readClock
+    /// Redis's plain commands, and the scripts of libraries.
+    case plain(PlainCommands)
+
+    /// Neighbours in a batch with the same number count together or not at all, unless it is 0.
+    package var call: UInt32 {
+        switch self {
+        case .request(let request): request.call
+        case .reserve(_, let call): call
+        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .forgetNotices,
+            .giveUp:
+            0
+        }
+    }
+
+    /// Whether it must count together with the operation before it.
+    package func continuesCall(of previous: AccountOperation) -> Bool { call != 0 && call == previous.call }
+
+    /// Whether it is a request that the log decides whole, with its rate.
+    var isWholeRequest: Bool { if case .request(let request) = self { request.terms != nil } else { false } }
+
+    /// Whether it only brings tokens back.
+    var returnsTokens: Bool {
+        switch self {
+        case .putBack, .giveUp: true
+        case .request, .lockOut, .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs,
+            .forgetWindows, .forgetNotices:
+            false
+        }
+    }
+
+    /// Whether only log format 13 has it.
+    package var concernsRate: Bool {
+        switch self {
+        case .request(let request): request.terms != nil || request.limits.isRate
+        case .putBack(let returned): returned.limits.isRate
+        case .giveUp(let turn): turn.tokens?.quotas?.limits.isRate == true
+        case .end(_, .each, _), .forgetWindows, .forgetNotices: true
+        default: false
+        }
+    }
+
+    /// Whether log format 11 has it.
+    var isOfFormat11: Bool {
+        switch self {
+        case .request(let request):
+            call == 0 && !request.needsLog && request.key == nil && request.id == nil && request.wait == 0
+                && request.terms == nil
+        case .putBack(let returned): returned.isOfFormat11
+        case .lockOut(_, _, let key): key == nil
+        case .change(let request, _): request.isOfFormat11
+        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .forgetNotices,
+            .giveUp:
+            false
+        }
+    }
+
+    /// The same without what log format 11 and client protocol 3 can do without.
+    package var inFormat11: AccountOperation {
+        switch self {
+        case .request(var request):
+            request.reduceToFormat11()
+            return .request(request)
+        case .putBack(var returned):
+            (returned.earlier, returned.paid, returned.counters) = (AccountReturn.Earlier(), 0, [])
+            return .putBack(returned)
+        case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
+        default: return self
+        }
+    }
+
+    /// The size of the key that it names.
+    package var keyBytes: Int {
+        switch self {
+        case .request(let request): request.key?.count ?? 0
+        case .lockOut(_, _, let key): key?.count ?? 0
+        default: 0
+        }
+    }
+
+    /// The maximum number of operations in a log entry or a message.
+    public static let maximumPerBatch: Int = 4_096
+
+    /// The account whose later requests must not overtake it.
+    package var account: BucketID? {
+        switch self {
+        case .request(let request): request.account
+        case .putBack(let returned): returned.account
+        case .lockOut(let account, _, _): account
+        case .giveUp(let turn): turn.account
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .forgetNotices:
+            nil
+        }
+    }
+
+    /// The hash of the rule that a holder's operation is about; nil for a window that a caller has brought.
+    public var rule: UInt64? {
+        let limits: AccountLimits
+        switch self {
+        case .request(let request): limits = request.limits
+        case .putBack(let returned): limits = returned.limits
+        case .lockOut(_, let rule, _): return rule
+        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+            .forgetNotices, .giveUp:
+            return nil
+        }
+        return switch limits {
+        case .rule(let rule, _), .rateOfPlan(let rule, _): rule
+        case .window, .windowInRule, .ownRate: nil
+        }
+    }
+
+    /// Whether an embedded client may send it.
+    package var isOfClient: Bool {
+        if case .giveUp(let turn) = self { return turn.isOfClient }
+        if case .request(var request) = self {
+            guard request.purpose == .take || request.purpose == .charge else { return false }
+            if request.terms.take() != nil { return AccountOperation.request(request).isOfClient }
+        }
+        return rule != nil && inFormat11.isOfFormat11 && keyBytes <= Rule.maximumKeyBytes
+    }
+}
+
+/// What an operation has come to.
+public enum AccountOutcome: Hashable, Sendable {
+    /// To all operations of holders.
+    case answer(AccountAnswer)
+    /// To a change. If it is done, it has no state yet.
+    case changed(KeyAnswer)
+    /// To the end of a reservation or a turn; nil if the turn was not open, or stays so.
+    indirect case ended(EndedReservation?)
+    /// To the end of a reservation that has changed nothing.
+    case notEnded(IneffectiveEnd)
+    /// To plain commands that were executed, one for each.
+    case plain([PlainResult])
+    /// To a request of another node. Only that node needs the answer.
+    case unheard
+}
+
+extension AccountRequest {
+    mutating func reduceToFormat11() { (key, needsLog, wait, call) = (nil, false, 0, 0) }
+}
+
+extension AccountReturn {
+    var isOfFormat11: Bool { counters.isEmpty && earlier == Earlier() && paid == 0 }
+}

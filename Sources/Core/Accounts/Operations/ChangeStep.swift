@@ -1,0 +1,107 @@
+import MillraceBasics
+package import MillraceJudge
+package import MillraceLimiterCore
+
+/// Applies an operator's request: all of its changes, or none. ``KeyChanges`` makes each.
+struct ChangeStep {
+    private let request: KeyRequest
+    private let rule: UInt64
+    private let policy: AccountPolicy
+    /// That of each item.
+    let accounts: [BucketID]
+
+    /// Nil if there is no such rule. The keys of a deleted rule can still be erased.
+    init?(_ request: KeyRequest, _ books: Books) {
+        let (now, rule): (Moment, UInt64) = (books.now, books.now.hash(ofRule: request.rule))
+        let erasesDeleted: Bool = request.items[0].action == .erase && books.rules.pastPeriods[rule] != nil
+        guard
+            let policy = books.rules.policies[rule]
+                ?? (erasesDeleted ? (try? Rule(name: request.rule, limit: .unlimited)).map(AccountPolicy.init) : nil)
+        else { return nil }
+        (self.request, self.rule, self.policy) = (request, rule, policy)
+        accounts = request.items.map { now.account(of: $0.key.span.bytes, rule: rule) }
+    }
+
+    /// The answer to a request that is invalid or a repeat, whatever its keys have; nil for any other.
+    func earlyAnswer(_ calls: borrowing CallMemory, at now: Moment) -> KeyAnswer? {
+        if let reason = policy.refusal(ofPlan: request.plan, rule: request.rule) { return .refused(reason) }
+        if case .known(let refusal, let result) = calls.recall(CallID(of: request), in: accounts[0], at: now) {
+            return refusal == .replayed ? answer(returning: Int64(clamping: result), isReplayed: true) : .conflict
+        }
+        return now.semantics.leavesRatesToOwners && !request.isOfFormat12 ? .lacksFormat13 : nil
+    }
+
+    /// Returns what the history says of the changes, too.
+    func apply(_ books: inout Books, _ calls: inout CallMemory) -> (answer: KeyAnswer, records: [KeyChanges.Record]) {
+        if let refusal = refusal(books) { return (refusal, []) }
+        let changed: [(item: KeyRequest.Item, id: BucketID)] = zip(request.items, accounts).filter {
+            $0.0.action != .show
+        }
+        // A window that is about to end keeps the bill that it has now.
+        var ending: Set<BucketID> = []
+        for (item, id) in changed where item.action == .newWindow && ending.insert(id).inserted {
+            books.update(id, rule: rule) { Bookkeeper(at: $1).update(&$0, as: Customer(key: KeyBytes(item.key))) }
+        }
+        var records: [KeyChanges.Record] = []
+        for (item, id) in changed {
+            if item.action == .newWindow { ending.remove(id) }
+            records += apply(item, to: id, updatesBills: item.action != .erase && !ending.contains(id), &books)
+        }
+        for (_, id) in changed where !policy.bookkeeping.notifyAt.isEmpty { books.notify(id) }
+        let returned: Int64 = if case .refund(let tokens)? = records.first?.item.action { tokens } else { 0 }
+        if let call = CallID(of: request) {
+            calls.remember(
+                call, in: accounts[0], under: books.rules.policies[rule], result: UInt64(returned),
+                isGrant: request.items.contains(where: \.action.isLikeGrant), at: books.now)
+        }
+        return (answer(returning: returned, isReplayed: false), records)
+    }
+
+    private func refusal(_ books: Books) -> KeyAnswer? {
+        let check = KeyChangeCheck(of: request, under: policy, zones: books.store.books.zones, at: books.now)
+        if let reason = check.refusal(loading: { books.load(accounts[$0], rule: rule) }) { return .refused(reason) }
+        guard case .refund = request.items[0].action,
+            !KeyChanges(at: books.now).knowsWhatIsSpent(by: books.load(accounts[0], rule: rule))
+        else { return nil }
+        return .unavailable("the key has more loans or waiting calls than the cluster can tell apart: try again")
+    }
+
+    func apply(_ item: KeyRequest.Item, to id: BucketID, updatesBills: Bool, _ books: inout Books)
+        -> [KeyChanges.Record]
+    {
+        let other: [Period] = item.action.resetsRate ? books.rules.otherPeriods(of: rule, policy) : []
+        var account: Account = books.load(id, rule: rule, counters: other.map { CounterTerms.id(of: $0, in: id) })
+        if case .refund = item.action { books.noteHolds(of: &account) }
+        let changes = KeyChanges(at: books.now)
+        let records: [KeyChanges.Record] = changes.apply(
+            item, to: &account, requesting: changes.plan(of: item, in: request, policy), other: other)
+        if updatesBills { Bookkeeper(at: books.now).update(&account, as: Customer(key: KeyBytes(item.key))) }
+        books.save(account)
+        if item.action == .erase { books.notices.forget(item.key, ofRule: request.rule) }
+        return records
+    }
+
+    private func answer(returning tokens: Int64, isReplayed: Bool) -> KeyAnswer {
+        if case .refund = request.items[0].action { return .refunded(tokens, isReplayed: isReplayed) }
+        return isReplayed ? .replayed(nil) : .done(nil)
+    }
+}
+
+extension KeyRequest.Action {
+    /// Whether it is worth money each time. Its id is then remembered for a week, since such repeats may come late.
+    fileprivate var isLikeGrant: Bool {
+        switch self {
+        case .grant, .credit, .refund, .newWindow: true
+        case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .erase: false
+        }
+    }
+}
+
+extension CallID {
+    package init?(of request: KeyRequest) {
+        guard let key = request.idempotencyKey, !request.isReadOnly else { return nil }
+        var writer = ByteWriter()
+        for item in request.items { writer.write(item) }
+        self.init(key, ofChanges: writer.bytes)
+    }
+}

@@ -1,0 +1,95 @@
+import MillraceJudge
+import MillraceLimiterCore
+
+/// Applies the operations that bring tokens back: it loads the keys, asks ``Returns``, and saves them.
+enum ReturnStep {
+    static func endLoan(_ returned: AccountReturn, _ books: inout Books) {
+        var account: Account = load(for: returned, books)
+        Returns(at: books.now).endLoan(returned, of: &account)
+        books.save(account)
+    }
+
+    private static func load(for returned: AccountReturn, _ books: Books) -> Account {
+        let counters: [BucketID] = returned.counterIDs + returned.limits.counters(of: returned.account)
+        var account: Account = books.load(returned.account, rule: returned.limits.rule, counters: counters)
+        books.protectHolds(of: &account)
+        return account
+    }
+
+    // MARK: Turns
+
+    /// Undoes a call whose last caller has left (docs/internals/proof.md, "Waiting"). Returns what an owner's rate must
+    /// get back.
+    static func giveUp(_ turn: GivenUpTurn, _ books: inout Books, _ calls: inout CallMemory) -> EndedReservation? {
+        guard let tokens = turn.key == nil ? turn.tokens : calls.leave(turn, key: turn.key!, at: books.now) else {
+            return nil
+        }
+        let isInLog: Bool = turn.key == nil && turn.isInLog
+        var keeping: [BucketID] = []
+        if let quotas = tokens.quotas, case var account = load(for: quotas, books) {
+            keeping = Returns(at: books.now).putBack(quotas, to: &account, returnsWhatItPaid: isInLog)
+            books.save(account)
+        }
+        if let key = turn.key { calls.markGivenUp(turn, key: key, keptIn: keeping, at: books.now) }
+        books.update(turn.account, rule: tokens.rate.parts.first?.rule) { account, now in
+            if isInLog { account.updateBucket { $0.takeBack(tokens.rate.cost, of: tokens.rate.id) } }
+            if turn.stoppedAt > 0 { Returns(at: now).endLockOut(of: &account, since: turn.stoppedAt) }
+        }
+        return EndedReservation(turn: tokens.rate)
+    }
+
+    // MARK: Reservations
+
+    /// Ends a reservation. With an idempotency key, it does so once.
+    ///
+    /// The reservation's accounts are not known afterwards, so the key is also remembered under its id: once for each
+    /// actual cost, since an entry has room for one result.
+    static func end(
+        reservation id: UInt64, actual: ActualCosts, as call: CallID?, _ books: inout Books, _ calls: inout CallMemory
+    )
+        -> AccountOutcome
+    {
+        guard let call else { return end(reservation: id, actual: actual, &books) }
+        let now: Moment = books.now
+        let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
+        let all: [Reserved.Part] = books.holds[id]?.parts ?? []
+        let parts: ArraySlice<Reserved.Part> = all.prefix(now.semantics.forgetsEndedReservations ? 1 : .max)
+        for scope in [own[0]] + parts.map(\.account) {
+            guard case .known(let refusal, let first) = calls.recall(call, in: scope, at: now) else { continue }
+            guard refusal == .replayed else {
+                var answer = AccountAnswer(refusal)
+                answer.firstResult = first
+                return .answer(answer)
+            }
+            let others: [UInt64] = own.dropFirst().map {
+                if case .known(_, let result) = calls.recall(call, in: $0, at: now) { result } else { 0 }
+            }
+            return .notEnded(.replayed(([first] + others).map { .init(firstResult: $0) }))
+        }
+        let outcome: AccountOutcome = end(reservation: id, actual: actual, &books)
+        guard case .ended(let ended?) = outcome else { return outcome }
+        let policy: AccountPolicy? = parts.first.flatMap { books.rules.policies[$0.rule] }
+        for (scope, result) in zip(own, ended.results) {
+            calls.remember(call, in: scope, under: policy, result: result.firstResult, at: now)
+        }
+        for part in parts {
+            let result: UInt64 = ended.results[0].firstResult
+            calls.remember(call, in: part.account, under: books.rules.policies[part.rule], result: result, at: now)
+        }
+        return outcome
+    }
+
+    private static func end(reservation id: UInt64, actual: ActualCosts, _ books: inout Books) -> AccountOutcome {
+        guard let reserved = books.holds[id] else { return .notEnded(.notOpen(books.holds.past[id])) }
+        guard actual.fits(permits: reserved.parts.count) else {
+            return .notEnded(.wrongLength(permits: reserved.parts.count))
+        }
+        books.holds.settle(id, remembers: !books.now.semantics.forgetsEndedReservations)
+        var (accounts, keys) = books.load(
+            reserved.parts.map { ($0.account, $0.limits?.rule, $0.counters.compactMap(\.self)) })
+        let results: [EndedReservation.Result] = Returns(at: books.now).end(
+            reserved, actual: actual, keys: keys, on: &accounts)
+        for account in accounts { books.save(account) }
+        return .ended(EndedReservation(reserved, actual: actual, results: results))
+    }
+}

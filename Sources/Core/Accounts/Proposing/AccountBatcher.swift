@@ -1,0 +1,411 @@
+package import MillraceBasics
+package import MillraceLimiterCore
+
+/// A node's operations on accounts, on their way to the log.
+///
+/// It answers what changes nothing from the node's own replica, and puts the rest into batches. Each operation gets
+/// exactly one outcome, and the log applies it at most once.
+package struct AccountBatcher: Sendable {
+    /// Who waits for the outcome of an operation. Each numbers its operations.
+    package enum Caller: Hashable, Sendable {
+        case holder(UInt64)
+        case client(id: UInt64, number: UInt64)
+        /// A request about keys.
+        case keyRequest(UInt64)
+        /// A change that ends with a completion, like one of the rules.
+        case change(UInt64)
+        case plain(UInt64)
+        case nobody
+    }
+
+    /// What the node knows beside its accounts.
+    package struct Context {
+        package var room: AccountBudget.Amounts
+        package var drift: DriftBound
+        /// Whether the node has a leader, and has applied all that it knows to be committed.
+        package var isCurrent: Bool
+
+        package init(room: AccountBudget.Amounts, drift: DriftBound, isCurrent: Bool) {
+            (self.room, self.drift, self.isCurrent) = (room, drift, isCurrent)
+        }
+    }
+
+    private struct Pending {
+        var operation: AccountOperation
+        var caller: Caller
+        var since: ClockTime
+        /// What it may take of the budget.
+        var takes: AccountBudget.Amounts
+        /// That of its operation, which is costly to read.
+        var account: BucketID?
+        let inPlace = InPlace()
+
+        /// Whether nobody waits for it any more. Returned tokens are never too late.
+        func isLate(at now: ClockTime) -> Bool {
+            guard now - since > AccountBatcher.requestTimeout else { return false }
+            return switch operation {
+            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs, .forgetWindows, .forgetNotices: true
+            case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
+            case .putBack, .giveUp, .drains: false
+            }
+        }
+    }
+
+    private struct Batch {
+        var number: UInt64
+        var pending: [Pending]
+        var since: ClockTime
+        /// Nil if it is due at once.
+        var proposedAt: ClockTime?
+        /// Whether one of its callers was told that nobody could decide. Then it is never proposed again.
+        var isGivenUp: Bool = false
+
+        var operations: [AccountOperation] { pending.indices.map { pending[$0].operation } }
+
+        func isLate(at now: ClockTime) -> Bool {
+            var isLate: Bool = false
+            pending.span.forEachInPlace { if $1.isLate(at: now) { isLate = true } }
+            return isLate
+        }
+    }
+
+    private let process: NodeProcessID
+    private var queue: [Pending] = []
+    private var inFlight: [Batch] = []
+    private var nextBatch: UInt64 = 1
+    /// The number of pending operations of each account. A later one must not overtake them.
+    private var pendingByAccount = WorkTable<BucketID, Int>()
+    /// What the pending operations may take of the budget, and what the last request may take for its key.
+    private var promised = AccountBudget.Amounts()
+    private var newKey = AccountBudget.Amounts()
+    private var recentIDs = RecentIDs()
+    /// What the replica has said about the last request.
+    private var ruling = Ruling()
+    /// Whether a batch is due even without operations: to overtake one that was given up, or to move the clock.
+    package var needsBatch: Bool = false
+    /// Whether operations have come back to the queue, so that ``expire(now:)`` is due before the next flush.
+    package private(set) var hasRequeued: Bool = false
+    /// The cluster's clock at this process's last batch, with the time that the batch took.
+    private var anchor: (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)?
+    /// Requests for new keys that were refused for lack of memory.
+    package private(set) var refusedKeys: UInt64 = 0
+    /// The limit of the last of them.
+    package var limitWithoutRoom: BudgetedLimit?
+    /// Calls that were refused for lack of memory for their ids.
+    package private(set) var refusedIDs: UInt64 = 0
+
+    /// The maximum number of operations that wait for a batch. Beyond that, requests are answered `overloaded`.
+    package static var maximumQueued: Int { 65_536 }
+    private static var maximumBatches: Int { 2 }
+    /// A batch must stay below Raft's limit for a proposal, which is a mebibyte.
+    private static var maximumBytes: Int { 1_000_000 }
+    /// How long a batch waits before it is repeated, in nanoseconds.
+    static var proposalTimeout: Int64 { 150_000_000 }
+    /// How long the node's estimate of the cluster's time holds. Wall clocks may jump, and the node may be cut off.
+    private static var anchorLife: Int64 { 1_000_000_000 }
+    /// A look at a rate is out of date by the time that the last batch took. After an election, that is too long.
+    private static var longestDelayOfLook: Int64 { 50_000_000 }
+    /// Operations that have waited so long for a batch are dropped, since nobody waits for them any more.
+    package static var requestTimeout: Int64 { 1_250_000_000 }
+    package static var changeTimeout: Int64 { 5_000_000_000 }
+    /// How long after it was proposed a batch may reach the leader's log.
+    package static var travelTime: Int64 { 3_000_000_000 }
+
+    package init(process: NodeProcessID) { self.process = process }
+
+    /// The number of operations without an outcome.
+    package var pendingCount: Int { inFlight.reduce(queue.count) { $0 + $1.pending.count } }
+
+    /// Takes an operation. Returns its outcome if that is known at once.
+    package mutating func submit(
+        _ operation: AccountOperation, for caller: Caller, table: borrowing AccountTable, context: Context,
+        now: ClockTime
+    ) -> AccountOutcome? {
+        if case .request(var request) = operation {
+            return submit(&request, for: caller, table: table, context: context, now: now)
+        }
+        var operation: AccountOperation = table.semantics.lacksCalls ? operation.inFormat11 : operation
+        var takes = AccountBudget.Amounts()
+        let budget: AccountBudget = table.budget(of: context.room, pending: promised)
+        switch operation {
+        case .plain(let commands):
+            let room = table.room(for: commands.all, pending: promised.places, in: budget)
+            (operation, takes.places) = (.plain(PlainCommands(commands.all, room: room.allowed)), room.expected)
+        case .end(let id, let actual, var call?):
+            let parts: [Reserved.Part] = table.holds[id]?.parts ?? []
+            let rule: UInt64 = parts.first?.rule ?? 0
+            if budget.hasID(besides: recentIDs.count(of: rule, at: now)) {
+                takes.ids = 1 + parts.count
+                recentIDs.add(takes.ids, to: rule, at: now)
+            } else {
+                call.use = .refuse
+                operation = .end(reservation: id, actual: actual, id: call)
+            }
+        case .lockOut(let account, let rule, _):
+            guard table.hasRoom(toLockOut: account, of: rule, in: budget) else {
+                return .answer(AccountAnswer(.noRoom))
+            }
+            takes.places = 1
+        default: break
+        }
+        return add(Pending(operation: operation, caller: caller, since: now, takes: takes, account: operation.account))
+    }
+
+    /// The same for a request, which is too large to be copied at each step.
+    package mutating func submit(
+        _ request: inout AccountRequest, for caller: Caller, table: borrowing AccountTable, context: Context,
+        now: ClockTime
+    ) -> AccountOutcome? {
+        if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
+        var takes: AccountBudget.Amounts = request.mayOpen ? newKey : AccountBudget.Amounts()
+        if request.id?.use == .record {
+            takes.ids = 1
+            recentIDs.add(1, to: request.limits.rule ?? 0, at: now)
+        }
+        return add(
+            Pending(operation: .request(request), caller: caller, since: now, takes: takes, account: request.account))
+    }
+
+    /// Answers a request from the replica. If only the log can, it readies the request for that, and returns nil.
+    package mutating func answer(
+        _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
+    ) -> AccountAnswer? {
+        if table.semantics.lacksCalls { request.reduceToFormat11() }
+        let budget: AccountBudget = table.budget(of: context.room, pending: promised)
+        if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)) {
+            request.id!.use = .refuse
+        }
+        request.mayOpen = table.hasRoom(for: request.account, under: request.limits, in: budget)
+        // The replica could only say whether its key is new. While few are, it does no harm to assume that.
+        if request.needsLog, request.mayOpen, promised.places < context.room.places / 64 {
+            newKey = AccountBudget.Amounts(places: request.places, buckets: 1)
+            return nil
+        }
+        let estimate: ClusterClock? = clock(of: table, now: now)
+        if let isNew = table.isNewOnShortWay(request, at: estimate ?? table.clock) {
+            newKey = AccountBudget.Amounts(places: isNew ? request.places : 0)
+            return nil
+        }
+        table.examine(request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
+        newKey = AccountBudget.Amounts()
+        if ruling.isNew { newKey = ruling.windows.isEmpty ? .init(buckets: 1) : .init(places: request.places) }
+        guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
+            pendingByAccount[request.account] == nil, !table.plain.has(request, at: table.clock),
+            !table.hasChangedRules,
+            let answer = answer(to: request, by: ruling, knowsTime: estimate != nil)
+        else { return nil }
+        count(answer.refusal, of: request)
+        return answer
+    }
+
+    /// Returns a failure if the queue is full. A call that has begun to enter the queue enters it whole.
+    private mutating func add(_ pending: consuming Pending) -> AccountOutcome? {
+        if queue.count >= Self.maximumQueued, !pending.operation.continuesCall(of: queue[queue.count - 1].operation) {
+            // Tokens that come back have room of their own.
+            guard pending.operation.returnsTokens, queue.count < 2 * Self.maximumQueued else {
+                return Self.failure(.overloaded, of: pending.operation)
+            }
+        }
+        if let account = pending.account { pendingByAccount.add(1, to: account) }
+        promised.add(pending.takes)
+        queue.append(pending)
+        return nil
+    }
+
+    /// The cluster's clock now at the earliest; nil if this node has not seen it lately.
+    package func clock(of table: borrowing AccountTable, now: ClockTime) -> ClusterClock? {
+        guard let anchor, now - anchor.appliedAt < Self.anchorLife else { return nil }
+        let passed: Int64 = now - anchor.appliedAt
+        var clock: ClusterClock = table.clock
+        clock.time = max(clock.time, anchor.clock.time + passed)
+        clock.steady = max(clock.steady, anchor.clock.steady + passed)
+        clock.refill.time = max(clock.refill.time, anchor.clock.refill.time + passed)
+        return clock
+    }
+
+    /// The answer of a ruling that stores nothing, if the log would give the same one.
+    private func answer(to request: AccountRequest, by ruling: Ruling, knowsTime: Bool) -> AccountAnswer? {
+        var answer: AccountAnswer = ruling.answer
+        guard answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
+        guard ruling.dependsOnTime else { return answer }
+        guard knowsTime, let delay = anchor?.delay else { return nil }
+        if answer.refusal == .noRoom { return answer }
+        // The time may be later by as much as the last batch took.
+        answer.life -= delay
+        if request.cost == 0, answer.rate?.usage ?? 0 > 0, delay > Self.longestDelayOfLook { return nil }
+        if let rate = answer.rate, let terms = request.terms, rate.isShort, !ruling.neverPasses,
+            !rate.staysShort(of: request.cost, by: terms.priority, for: delay + terms.maximumWait)
+        {
+            return nil
+        }
+        return answer.life > 0 ? answer : nil
+    }
+
+    /// The batches to propose: new ones, and repeats of those that may be lost. `applied` is the last applied entry.
+    ///
+    /// Between ticks, a few operations wait for the batch in flight, so that batches grow with the load.
+    package mutating func flush(applied: LogIndex, now: ClockTime, isTick: Bool) -> [AccountBatch] {
+        while !queue.isEmpty, inFlight.count < Self.maximumBatches {
+            guard inFlight.isEmpty || isTick || queue.count >= GroupCommit.largeBatch else { break }
+            var (count, bytes): (Int, Int) = (0, 0)
+            queue.span.extracting(first: AccountOperation.maximumPerBatch).forEachInPlace { i, pending in
+                bytes += pending.operation.maximumBytes
+                if i == 0 || bytes <= Self.maximumBytes { count += 1 }
+            }
+            // The operations of a call stay together.
+            let call: UInt32 = count < queue.count ? queue[count].operation.call : 0
+            while call != 0, count > 1, queue[count - 1].operation.call == call { count -= 1 }
+            let taken: [Pending] = count == queue.count ? queue.takeBatch() : Array(queue.prefix(count))
+            if !queue.isEmpty { queue.removeFirst(count) }
+            inFlight.append(Batch(number: nextBatch, pending: taken, since: now))
+            nextBatch += 1
+        }
+        func isDue(_ batch: Batch) -> Bool {
+            !batch.isGivenUp && batch.proposedAt.map { now - $0 > Self.proposalTimeout } ?? true
+        }
+        for i in inFlight.indices where isDue(inFlight[i]) && inFlight[i].isLate(at: now) {
+            (inFlight[i].isGivenUp, needsBatch) = (true, true)
+        }
+        if needsBatch, inFlight.last?.isGivenUp != false {
+            inFlight.append(Batch(number: nextBatch, pending: [], since: now))
+            nextBatch += 1
+        }
+        needsBatch = false
+        var due: [AccountBatch] = []
+        for i in inFlight.indices where isDue(inFlight[i]) {
+            inFlight[i].proposedAt = now
+            let operations: [AccountOperation] = inFlight[i].operations
+            due.append(
+                AccountBatch(proposer: process, number: inFlight[i].number, after: applied, operations: operations))
+        }
+        return due
+    }
+
+    /// The ``LeftoverBatches`` of this process, which must propose nothing afterwards.
+    package func leftovers(applied: LogIndex) -> [AccountBatch] {
+        var batches: [(number: UInt64, pending: [Pending])] = inFlight.map { ($0.number, $0.pending) }
+        let size: Int = Self.maximumBytes / 1_024
+        for (number, start) in zip(nextBatch..., stride(from: 0, to: queue.count, by: size)) {
+            batches.append((number, Array(queue[start...].prefix(size))))
+        }
+        var room: Int = LeftoverBatches.maximumOperations
+        return batches.compactMap { number, pending in
+            let kept: [AccountOperation] = Array(pending.map(\.operation).filter(\.returnsTokens).prefix(room))
+            room -= kept.count
+            var batch = AccountBatch(proposer: process, number: number, after: applied, operations: kept)
+            // It gets a real one when it is proposed. Only the last bytes of a message can do without any.
+            batch.deadline = 0
+            return kept.isEmpty ? nil : batch
+        }
+    }
+
+    /// Repeats the batches in flight with the next flush, because they may have been lost with a leader.
+    package mutating func repeatBatches() {
+        for i in inFlight.indices { inFlight[i].proposedAt = nil }
+    }
+
+    /// Repeats a batch whose copy has come to the log after its deadline.
+    package mutating func repeatBatch(_ number: UInt64) {
+        if let at = inFlight.firstIndex(where: { $0.number == number }) { inFlight[at].proposedAt = nil }
+    }
+
+    /// Takes a batch of this process that has counted, and returns who waits for each of its outcomes.
+    package mutating func applied(
+        _ number: UInt64, outcomes: [AccountOutcome], clock: ClusterClock, now: ClockTime
+    ) -> [Caller] {
+        guard let at = inFlight.firstIndex(where: { $0.number == number }),
+            inFlight[at].pending.count == outcomes.count
+        else { return [] }
+        let batch: Batch = inFlight[at]
+        anchor = (clock, now, now - batch.since)
+        // It has overtaken the earlier batches, so the log will never take those.
+        queue.insert(contentsOf: inFlight[..<at].flatMap(\.pending), at: 0)
+        hasRequeued = hasRequeued || at > 0
+        inFlight.removeSubrange(...at)
+        var callers: [Caller] = []
+        callers.reserveCapacity(outcomes.count)
+        batch.pending.span.forEachInPlace { i, pending in
+            end(pending)
+            count(outcomes[i], of: pending)
+            callers.append(pending.caller)
+        }
+        return callers
+    }
+
+    /// Handles a snapshot, which does not say what became of the batches that it contains.
+    package mutating func restored(_ table: borrowing AccountTable) -> [(caller: Caller, outcome: AccountOutcome)] {
+        let last: UInt64 = table.lastBatch(of: process)
+        let lost: [Pending] = inFlight.filter { $0.number <= last }.flatMap(\.pending)
+        inFlight.removeAll { $0.number <= last }
+        return fail(lost)
+    }
+
+    /// Drops what has waited too long for a batch.
+    package mutating func expire(now: ClockTime) -> [(caller: Caller, outcome: AccountOutcome)] {
+        hasRequeued = false
+        guard let first = queue.first, now - first.since > Self.requestTimeout else { return [] }
+        let late: [Pending] = queue.filter { $0.isLate(at: now) }
+        queue.removeAll { $0.isLate(at: now) }
+        return fail(late)
+    }
+
+    /// The clock may have stopped or jumped.
+    package mutating func distrustClock() { anchor = nil }
+
+    private mutating func fail(_ lost: [Pending]) -> [(caller: Caller, outcome: AccountOutcome)] {
+        for pending in lost { end(pending) }
+        return lost.map { ($0.caller, Self.failure(.timeout, of: $0.operation)) }
+    }
+
+    private static func failure(_ refusal: AccountAnswer.Refusal, of operation: AccountOperation) -> AccountOutcome {
+        guard case .change = operation else { return .answer(AccountAnswer(refusal)) }
+        return .changed(refusal == .timeout ? .unknown : .unavailable("too many requests are waiting: try again"))
+    }
+
+    private mutating func end(_ pending: Pending) {
+        promised.add(pending.takes, times: -1)
+        if let account = pending.account { pendingByAccount.add(-1, to: account) }
+    }
+
+    /// Counts refusals for lack of memory.
+    private mutating func count(_ outcome: AccountOutcome, of pending: Pending) {
+        switch outcome {
+        case .answer(let answer) where answer.refusal != .quota:
+            if case .request(let request) = pending.operation { count(answer.refusal, of: request) }
+        case .plain(let results) where results.contains { $0.failure == .noRoom }:
+            refusedKeys += UInt64(results.count { $0.failure == .noRoom })
+            limitWithoutRoom = .plainKeys
+        default: break
+        }
+    }
+
+    private mutating func count(_ refusal: AccountAnswer.Refusal, of request: AccountRequest) {
+        if refusal == .noRoom {
+            refusedKeys += UInt64(request.count)
+            limitWithoutRoom = BudgetedLimit(request.limits)
+        }
+        if refusal == .overloaded, request.id?.use == .refuse { refusedIDs += 1 }
+    }
+}
+
+extension AccountRequest {
+    /// What a new key takes of the budget.
+    fileprivate var places: Int {
+        LimitNumber(limits).placesPerKey + 2 * (key?.count ?? 0) / AccountBudget.bytesPerPlace
+    }
+}
+
+extension AccountOperation {
+    /// Its size in a log entry at most.
+    fileprivate var maximumBytes: Int {
+        switch self {
+        case .change(let request, _): 256 + 12 * request.items.count + request.textBytes
+        case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 144 + $1.watchedKey.count }
+        case .plain(let commands): commands.maximumBytes
+        case .putBack(let returned): 128 + 8 * returned.counters.count
+        case .giveUp: 512
+        case .end(_, .each(let list), _): 64 + 9 * list.count
+        default: 224 + keyBytes
+        }
+    }
+}

@@ -1,0 +1,114 @@
+import MillraceBasics
+import MillraceJudge
+import MillraceLimiterCore
+
+/// Makes a call with an idempotency key count once: the operation that counts it also remembers its key.
+///
+/// A key is remembered within a *scope*, which is usually the account of its call.
+struct CallMemory: Sendable {
+    var ids = RememberedCalls()
+    private(set) var turns = SharedTurns()
+
+    static func identity(of key: IdempotencyKey, in scope: BucketID, at now: Moment) -> BucketID {
+        var state = SipState(now.hash.secret)
+        state.absorb(scope.high)
+        state.absorb(scope.low)
+        state.absorb(key.high)
+        state.absorb(key.low)
+        let (high, low) = state.finish128()
+        return BucketID(high: high, low: low)
+    }
+
+    func entry(of key: IdempotencyKey, in scope: BucketID, at now: Moment) -> RememberedCalls.Entry? {
+        ids.entry(CallMemory.identity(of: key, in: scope, at: now), at: now.clock)
+    }
+
+    /// What is remembered of a call. The windows of `counters` may have kept one that was given up.
+    func recall(_ call: CallID?, in scope: BucketID, counters: @autoclosure () -> [BucketID] = [], at now: Moment)
+        -> Permit.Recall
+    {
+        guard let call else { return .new }
+        let first: RememberedCalls.Entry? = entry(of: call.key, in: scope, at: now)
+        if let first, first.result != RememberedCalls.Entry.givenUp {
+            return .known(first.fingerprint == call.fingerprint ? .replayed : .conflict, firstResult: first.result)
+        }
+        guard call.use != .refuse else { return .known(.overloaded, firstResult: 0) }
+        guard first != nil else { return .new }
+        return .givenUp(
+            keptIn: counters().filter { entry(of: call.key, in: $0, at: now)?.fingerprint == call.fingerprint })
+    }
+
+    /// A request as the judge takes it.
+    func permit(for request: AccountRequest, of account: borrowing Account, at now: Moment) -> Permit {
+        guard request.id != nil else { return Permit(request) }
+        let counters: [Tally] = account.tallies
+        return Permit(request, recall: recall(request.id, in: request.account, counters: counters.map(\.id), at: now))
+    }
+
+    mutating func remember(
+        _ call: CallID, in scope: BucketID, under policy: AccountPolicy?, result: UInt64, isGrant: Bool = false,
+        at now: Moment
+    ) {
+        let life: Int64 = max(
+            policy?.rememberIdsFor ?? IdempotencyKey.defaultLife, isGrant ? IdempotencyKey.lifeOfGrants : 0)
+        let id: BucketID = CallMemory.identity(of: call.key, in: scope, at: now)
+        ids.add(id, call, result: result, life: life, isGrant: isGrant, at: now.clock)
+    }
+
+    /// Remembers the key of a request that has passed. Returns its ``AccountAnswer/firstResult``.
+    @discardableResult
+    mutating func remember(
+        _ request: borrowing AccountRequest, under policy: AccountPolicy?, dueIn: Int64 = 0, at now: Moment
+    )
+        -> UInt64
+    {
+        guard let call = request.id, call.use == .record else { return 0 }
+        let wait: Int64 = max(request.wait, dueIn)
+        let result: UInt64 = wait > 0 ? UInt64(clamping: now.time + wait) : call.reservation
+        remember(call, in: request.account, under: policy, result: result, at: now)
+        return result
+    }
+
+    // MARK: Turns that repeats share
+
+    /// Notes that a repeat gets its first call's turn at an owner.
+    mutating func joinTurn(of request: AccountRequest, due: UInt64, at now: Moment) {
+        let call: BucketID = CallMemory.identity(of: request.id!.key, in: request.account, at: now)
+        turns.join(SharedTurns.Name(call: call, due: due), at: now.clock, ids: ids)
+    }
+
+    /// Notes that a caller has left such a turn. Returns the turn's tokens if that was the last one.
+    mutating func leave(_ turn: GivenUpTurn, key: IdempotencyKey, at now: Moment) -> GivenUpTurn.Tokens? {
+        // Otherwise nobody knows whether a repeat was served.
+        guard entry(of: key, in: turn.account, at: now)?.result == turn.due || Int64(clamping: turn.due) > now.time
+        else {
+            return nil
+        }
+        let name = SharedTurns.Name(call: CallMemory.identity(of: key, in: turn.account, at: now), due: turn.due)
+        return turns.leave(name, with: turn.tokens, at: now.clock, ids: ids)
+    }
+
+    /// Lets a repeat of a call that was given up be decided anew. The windows of `keeping` had to keep the call.
+    mutating func markGivenUp(_ turn: GivenUpTurn, key: IdempotencyKey, keptIn keeping: [BucketID], at now: Moment) {
+        guard var entry = entry(of: key, in: turn.account, at: now), entry.result == turn.due else { return }
+        entry.result = RememberedCalls.Entry.givenUp
+        for scope in [turn.account] + keeping { ids.set(CallMemory.identity(of: key, in: scope, at: now), to: entry) }
+    }
+
+    // MARK: Upkeep
+
+    mutating func sweep(_ steps: Int, at clock: ClusterClock) {
+        ids.sweep(steps, at: clock)
+        turns.sweep(steps, at: clock, ids: ids)
+    }
+
+    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+        ids.encode(into: &writer, at: clock)
+        turns.encode(into: &writer, at: clock, ids: ids)
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        try ids.read(from: &reader)
+        try turns.read(from: &reader)
+    }
+}

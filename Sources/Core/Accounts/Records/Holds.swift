@@ -1,0 +1,137 @@
+import MillraceBasics
+import MillraceLimiterCore
+
+/// The open reservations, and what they hold of each counter. A team can have 100,000 of them, so no call walks a
+/// key's reservations.
+package struct Holds: Sendable {
+    private var open = ReservationTable<Reserved>()
+    /// Empty before log format 13.
+    private(set) var past = PastReservations()
+    /// These two follow from ``open``.
+    private var byCounter: [BucketID: HeldTokens] = [:]
+    private var erasedParts: [BucketID: Int] = [:]
+
+    /// The number of permits in all open reservations.
+    package var count: Int { open.count }
+
+    package func contains(_ id: UInt64) -> Bool { open.contains(id) }
+
+    subscript(id: UInt64) -> Reserved? { open[id] }
+
+    func hasAny(of account: BucketID) -> Bool { open.hasAny(of: account) }
+
+    /// What reservations hold of a counter's window that began at `start`.
+    func held(in counter: BucketID, since start: Int64) -> Held {
+        byCounter.isEmpty ? (0, 0) : byCounter[counter]?.total(since: start) ?? (0, 0)
+    }
+
+    /// The steady time at which the first of those reservations expires; nil if there is none.
+    func firstDeadline(in counter: BucketID, since start: Int64) -> Int64? {
+        byCounter[counter]?.firstDeadline(since: start)
+    }
+
+    /// Whether a reservation that a counter has counted before this time is still open.
+    func hasAny(in counter: BucketID, before time: Int64) -> Bool { byCounter[counter]?.earliest ?? .max < time }
+
+    /// Whether a reservation from before a key's erasure is still open.
+    func outlivesErasure(of account: BucketID) -> Bool { !erasedParts.isEmpty && erasedParts[account] != nil }
+
+    // MARK: Changes
+
+    /// Returns false if too many are open.
+    mutating func add(_ reserved: Reserved, until deadline: Int64) -> Bool {
+        guard open.add(reserved.entry(until: deadline), as: reserved.id) else { return false }
+        tally(reserved, until: deadline, isOpen: true)
+        return true
+    }
+
+    /// Removes a reservation that is committed or cancelled. If it `remembers`, a late caller can learn that.
+    mutating func settle(_ id: UInt64, remembers: Bool) {
+        guard let entry = open.take(id) else { return }
+        tally(entry.value, until: entry.deadline, isOpen: false)
+        if remembers { past.add(id, .settled) }
+    }
+
+    /// Removes the reservations whose time has run out. All their tokens stay counted.
+    mutating func takeExpired(at steady: Int64, remembers: Bool) -> [Reserved] {
+        open.takeExpired(at: steady).map { entry in
+            tally(entry.value, until: entry.deadline, isOpen: false)
+            if remembers { past.add(entry.value.id, .expired) }
+            return entry.value
+        }
+    }
+
+    /// Changes each reservation of a key.
+    mutating func update(of account: BucketID, _ change: (inout Reserved) -> Void) {
+        for id in open.ids(of: account) {
+            let (old, deadline): (Reserved, Int64) = (open[id]!, open.deadline(of: id))
+            var new: Reserved = old
+            change(&new)
+            guard new != old else { continue }
+            tally(old, until: deadline, isOpen: false)
+            open.replace(id, with: new)
+            tally(new, until: deadline, isOpen: true)
+        }
+    }
+
+    /// Follows a step of the clock.
+    mutating func moveTimes(_ moved: (Int64) -> Int64) {
+        for var reserved in open.all.map(\.value) {
+            for i in reserved.parts.indices { reserved.parts[i].time = moved(reserved.parts[i].time) }
+            open.replace(reserved.id, with: reserved)
+        }
+        tallyAll()
+    }
+
+    private mutating func tally(_ reserved: Reserved, until deadline: Int64, isOpen: Bool) {
+        for part in reserved.parts {
+            if part.isErased { erasedParts.add(isOpen ? 1 : -1, to: part.account) }
+            for case (let place, let counter?) in part.counters.enumerated() {
+                let share = HeldTokens.Share(
+                    time: part.time, tokens: part.cost, credits: place == 0 ? part.credits : 0, deadline: deadline)
+                if isOpen {
+                    byCounter[counter, default: HeldTokens()].add(share)
+                } else if byCounter[counter]!.remove(share) == 0 {
+                    byCounter[counter] = nil
+                }
+            }
+        }
+    }
+
+    /// In the order of their times, each share goes to the end of its list.
+    private mutating func tallyAll() {
+        (byCounter, erasedParts) = ([:], [:])
+        for entry in open.all.sorted(by: { $0.value.parts.first?.time ?? 0 < $1.value.parts.first?.time ?? 0 }) {
+            tally(entry.value, until: entry.deadline, isOpen: true)
+        }
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter) {
+        writer.write(each: open.all) { writer, entry in
+            writer.write(entry.value)
+            writer.write(entry.deadline)
+            writer.write(entry.isKept)
+        }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(limit: open.capacity, bytesEach: 31)) {
+            var entry = try reader.readReserved(isStored: true).entry(until: try reader.readTime())
+            entry.isKept = try reader.readBool()
+            guard open.insert(entry, as: entry.value.id) else { throw DecodingFailure("a reservation twice") }
+        }
+        tallyAll()
+    }
+
+    mutating func readPast(from reader: inout ByteReader) throws(DecodingFailure) { try past.read(from: &reader) }
+}
+
+extension Reserved {
+    func entry(until deadline: Int64) -> ReservationTable<Reserved>.Entry {
+        .init(
+            self, keys: parts.map(\.account), rule: parts.first?.rule ?? 0, address: caller, deadline: deadline,
+            staleAt: deadline - life + Reserved.staleAge)
+    }
+}

@@ -1,0 +1,54 @@
+import MillraceJudge
+import MillraceLimiterCore
+
+/// The rules in force as accounts need them, by their hashes.
+struct Rulebook: Sendable {
+    private(set) var policies = WorkTable<UInt64, AccountPolicy>()
+    /// The keys that have a rate of their own, by their accounts.
+    private(set) var overrides = WorkTable<BucketID, Limit>()
+    /// Whether any rule says `notifyAt`.
+    private(set) var hasNotices: Bool = false
+    var homes = RuleHomes()
+    var pastPeriods = PastPeriods()
+    /// The rules that have changed since the last batch. Their keys get their new rates with the next one, because
+    /// only a batch has a time.
+    var changed: Set<UInt64> = []
+
+    mutating func follow(_ rules: [Rule], at now: Moment) {
+        (policies, overrides) = (WorkTable(), WorkTable())
+        for rule in rules {
+            guard case let hash = now.hash(ofRule: rule.name), policies[hash] == nil else { continue }
+            policies.insert(AccountPolicy(rule), as: hash)
+            for override in rule.overrides {
+                let key: [UInt8] = Array(override.key.utf8)
+                let id: BucketID = now.account(of: key.span.bytes, rule: hash)
+                if overrides[id] == nil { overrides.insert(override.limit, as: id) }
+            }
+        }
+        hasNotices = rules.contains { !$0.bookkeeping.notifyAt.isEmpty }
+        notePeriods(of: rules, at: now)
+    }
+
+    /// Remembers rules and their periods, so that an erasure finds all counters of a key.
+    mutating func notePeriods(of rules: [Rule], at now: Moment) {
+        guard !now.semantics.erasesInPart else { return }
+        for rule in rules { pastPeriods.add(AccountPolicy(rule).periods, to: now.hash(ofRule: rule.name)) }
+        pastPeriods.makeRoom(keeping: policies)
+    }
+
+    /// The periods in which a rule's keys may have counters, although the rule does not have them now.
+    func otherPeriods(of rule: UInt64, _ policy: AccountPolicy) -> [Period] {
+        let foreign: [Period] = policy.foreignPeriods
+        let past: [Period] = (pastPeriods[rule] ?? []).filter { old in
+            !policy.counters.contains(old.counter) && !foreign.contains { $0.counter == old.counter }
+        }
+        return foreign + past
+    }
+}
+
+extension Moment {
+    func hash(ofRule name: String) -> UInt64 {
+        let bytes: [UInt8] = Array(name.utf8)
+        return hash.seed(ofRule: bytes.span.bytes)
+    }
+}

@@ -1,0 +1,21 @@
+package import MillraceJudge
+
+extension Semantics {
+    /// What the entries of a log format mean. No other code of the accounts knows a format's number.
+    package init(logFormat format: UInt8) {
+        self.init()
+        if format <= 11 {
+            (followsAnyLeap, movesWindowEnds, lendsAnyQuota, countsRefusedGroups) = (true, true, true, true)
+            (blocksAnyRefusal, returnsFutureTokens, keepsNoNames, resetsInPlace) = (true, true, true, true)
+            (matchesAddressPrefixes, lacksCalls) = (true, true)
+        }
+        if format <= 12 {
+            (keepsOneWindow, leavesRatesToOwners, blockNamesPlan, forgetsEndedReservations) = (true, true, true, true)
+        }
+        if format <= 13 {
+            (dropsUsageEarly, forgetsTurnsAtNewRate, spendsWaitingCalls, losesCountOfLoans) = (true, true, true, true)
+            (erasesInPart, forgetsGifts, leavesTracesOfRefusals, lacksLedger) = (true, true, true, true)
+            (movesForHopelessCalls, returnsHeldTokens) = (true, true)
+        }
+    }
+}

@@ -1,0 +1,204 @@
+import MillraceBasics
+import MillraceJudge
+import MillraceLimiterCore
+import MillraceTables
+
+/// Keeps the parts of all keys, each in the table that suits it. Most keys have only a cell.
+///
+/// Replicas remove what has expired at different moments. So ``load(_:in:counters:at:)`` never returns such a part, and
+/// no snapshot has it.
+struct AccountStore: Sendable {
+    var keys = KeyStore()
+    var pledges = PledgeTable()
+    var books = KeyBooks()
+    var kept = KeptWindowTable()
+    var planEnds = PlanEnds()
+    var loans = OpenLoans()
+    var waitingCalls = OpenLoans()
+    var erasures: ShardedTable<Int64> = ShardedTable()
+    /// By the counters.
+    var told: ShardedTable<Tally.Told> = ShardedTable()
+    var awaitingNotices: Set<BucketID> = []
+    private(set) var blocks: ShardedTable<Block> = ShardedTable()
+    private(set) var plans: ShardedTable<StoredPlan> = ShardedTable()
+    private(set) var blocksByLimit = WorkTable<LimitNumber, Int>()
+    private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
+    private let inPlace = InPlace()
+
+    /// So long after an erasure, no turn from before it can be given up.
+    static let lifeOfErasures: Int64 = 2 * Rule.maximumDelay
+
+    /// Its part of the budget. Loans and pledges have fixed limits instead.
+    var places: Int {
+        keys.places + blocks.count + plans.count + books.places + kept.places + planEnds.count + erasures.count
+            + (told.count + awaitingNotices.count) / 2
+    }
+
+    // MARK: Loading
+
+    /// A key with the counters of its rule's periods, and with `others`.
+    func load(_ id: BucketID, in setting: Account.Setting, counters others: [BucketID], at clock: ClusterClock)
+        -> Account
+    {
+        let open: CustomerCells.Open? = keys.customers[id]
+        var tallies: [Tally] = []
+        if let counters = setting.policy?.counters, !counters.isEmpty {
+            tallies.reserveCapacity(counters.count + others.count)
+            for counter in counters {
+                tallies.append(tally(CounterTerms.id(ofCounter: counter, in: id), of: id, in: open, at: clock))
+            }
+        }
+        for other in others where !tallies.contains(where: { $0.id == other }) {
+            tallies.append(tally(other, of: id, in: open, at: clock))
+        }
+        let (terms, now): (StoredTerms?, Int64) = (books.terms[id], clock.refill.time)
+        return Account(
+            id: id, setting: setting, name: keys.name(in: open).filter { !clock.isPast($0.keptUntil) }, plan: plans[id],
+            planEnd: planEnds[id], terms: terms, zone: terms?.terms.timeZone.flatMap { books.zones[$0.name] },
+            block: blocks[id].filter { $0.until > clock.time },
+            bucket: keys.rate(of: id, in: open).flatMap {
+                $0.keptUntil > now ? LoggedBucket($0, pledges[id], at: now) : nil
+            },
+            loans: loans[id], waitingCalls: waitingCalls[id],
+            kept: kept.cells[id].filter { !clock.isPast($0.keptUntil) },
+            erasedAt: erasures[id].filter { clock.time - $0 <= AccountStore.lifeOfErasures },
+            awaitsNotice: !awaitingNotices.isEmpty && awaitingNotices.contains(id), tallies: tallies)
+    }
+
+    private func tally(_ id: BucketID, of account: BucketID, in open: CustomerCells.Open?, at clock: ClusterClock)
+        -> Tally
+    {
+        let counter: Counter? = keys.counter(id, of: account, in: open).filter { !$0.isOver(at: clock) }
+        return Tally(
+            id: id, counter: counter, ownBill: books.bill(id, at: clock),
+            sharedBill: counter?.sharedBill.flatMap { books.bill($0, at: clock) },
+            slide: books.slides[id].filter { !clock.isPast($0.keptUntil) }, told: told[id])
+    }
+
+    // MARK: Saving
+
+    /// Stores the parts that have changed.
+    mutating func save(_ account: Account, at clock: ClusterClock) {
+        let id: BucketID = account.id
+        // The name comes first, since a new key gets its cell with it.
+        account.forEachChangedPart { part in
+            switch part {
+            case .name: keys.customers.setName(of: id, to: account.name)
+            case .plan: store(account.plan, as: id)
+            case .planEnd: planEnds.set(account.planEnd, of: id)
+            case .terms: books.store(account.terms, as: id)
+            case .zone: if let zone = account.zone { books.zones[zone.name] = zone }
+            case .block: store(account.block, as: id)
+            case .bucket: store(account.bucket, as: id)
+            case .loans: loans[id] = account.loans
+            case .waitingCalls: waitingCalls[id] = account.waitingCalls
+            case .kept: kept.set(id, to: account.kept)
+            case .erasedAt: erasures.set(id, to: account.erasedAt)
+            case .awaitsNotice:
+                if account.awaitsNotice { awaitingNotices.insert(id) } else { awaitingNotices.remove(id) }
+            }
+        }
+        let shared: [BucketID] = shareBills(of: account, at: clock)
+        account.tallies.span.forEachInPlace { _, tally in
+            tally.changes.forEachPart { part in
+                switch part {
+                case .counter: keys.setCounter(tally.id, of: id, to: tally.counter)
+                case .ownBill: books.bills.set(tally.id, to: shared.contains(tally.id) ? nil : tally.ownBill)
+                case .sharedBill: books.bills.set(tally.counter!.sharedBill!, to: tally.sharedBill)
+                case .slide: books.store(tally.slide, as: tally.id)
+                case .told: told.set(tally.id, to: tally.told)
+                }
+            }
+        }
+    }
+
+    /// Stores what the new bills of a key have in common with others. Returns the counters that need no bill of their
+    /// own.
+    @discardableResult
+    mutating func shareBills(of account: Account, at clock: ClusterClock) -> [BucketID] {
+        var shared: [BucketID] = []
+        for effect in account.effects {
+            switch effect {
+            case .shareBill(let bill, let counter, let id):
+                shared.removeAll { $0 == id }
+                // A later change may have replaced the bill.
+                if books.share(bill, of: counter, at: clock), account[counter: id].ownBill == bill { shared.append(id) }
+            case .namePlan(let plan): books.name(plan, in: account.policy)
+            case .notice, .changeHolds: break
+            }
+        }
+        return shared
+    }
+
+    mutating func reserve(plans count: Int) { plans.reserve(count) }
+
+    mutating func store(_ plan: StoredPlan?, as account: BucketID) {
+        keysByPlan.move(from: plans.set(account, to: plan), to: plan)
+    }
+
+    mutating func store(_ block: Block?, as account: BucketID) {
+        blocksByLimit.move(from: blocks.set(account, to: block)?.limit, to: block?.limit)
+    }
+
+    private mutating func store(_ bucket: LoggedBucket?, as account: BucketID) {
+        keys.setRate(of: account, to: bucket?.stored)
+        pledges.set(account, to: bucket?.pledges)
+    }
+
+    // MARK: All keys
+
+    /// Whether nothing but a cell and a plan has a say in the calls of a key for a second from `time`.
+    func hasOnlyCellAndPlan(_ id: BucketID, at time: Int64) -> Bool {
+        !blocks.contains(id) && !books.terms.contains(id) && !pledges.contains(id) && waitingCalls[id] == nil
+            && planEnds.time(of: id) - time >= AccountAnswer.maximumLife + Examiner.endingMargin
+    }
+
+    /// Each identity under which a part with a time is stored, with the counters to load for it. A counter does not
+    /// know its account. So one outside of a cell comes as a key of its own, and so does a shared bill.
+    var everythingTimed: [(id: BucketID, counters: [BucketID])] {
+        var inCells: [BucketID: BucketID] = [:]
+        var all: [BucketID] = waitingCalls.ids
+        keys.customers.cells.forEach { id, cell in
+            all.append(id)
+            inCells[id] = keys.customers.shapes[cell.shape].counterID(in: id)
+        }
+        all += keys.otherCounters.ids + books.bills.ids + books.slides.ids + told.ids
+        all += blocks.ids + planEnds.entries.ids + kept.cells.ids + erasures.ids
+        let counters: Set<BucketID> = Set(inCells.values)
+        return Set(all).subtracting(counters).sorted().map { id in (id, inCells[id].map { [id, $0] } ?? [id]) }
+    }
+
+    /// The keys for which one of these rules holds a plan, terms or a name.
+    func keys(heldBy rules: Set<UInt64>) -> [(id: BucketID, rule: UInt64)] {
+        var found: [BucketID: UInt64] = [:]
+        plans.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
+        books.terms.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
+        planEnds.entries.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
+        _ = keys.customers.scanNames(after: nil) { id, name in
+            if rules.contains(name.rule), name.heldUntil == .max { found[id] = name.rule }
+            return true
+        }
+        return found.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+    }
+
+    /// Removes some of what has expired since the last batch.
+    mutating func sweep(_ steps: Int, from before: ClusterClock, to clock: ClusterClock) {
+        keys.sweep(steps, at: clock)
+        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { blocksByLimit.add(-1, to: $0.limit) })
+        books.sweep(steps, at: clock)
+        kept.sweep(steps, at: clock)
+        told.sweep(steps, where: { $0.end <= clock.time }) { _ in }
+        erasures.sweep(steps, where: { clock.time - $0 > AccountStore.lifeOfErasures }) { _ in }
+        // These three are in snapshots as they are, so all replicas sweep them at the same entries.
+        loans.sweep(from: before.steady, to: clock.steady)
+        waitingCalls.sweep(from: before.time, to: clock.time)
+        guard before.refill.time >> 34 != clock.refill.time >> 34 else { return }
+        for id in pledges.ids { store(load(id, in: Account.Setting(), counters: [], at: clock).bucket, as: id) }
+    }
+}
+
+extension Optional {
+    /// The value if it passes a test; nil otherwise.
+    @inline(__always)
+    fileprivate func filter(_ isKept: (Wrapped) -> Bool) -> Wrapped? { flatMap { isKept($0) ? $0 : nil } }
+}

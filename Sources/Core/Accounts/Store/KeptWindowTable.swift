@@ -1,0 +1,45 @@
+import MillraceBasics
+import MillraceJudge
+import MillraceLimiterCore
+import MillraceTables
+
+/// The ``KeptWindows`` of all keys, by their accounts.
+struct KeptWindowTable: Sendable {
+    private(set) var cells: ShardedTable<KeptWindows> = ShardedTable()
+    private var allocatedBytes: Int = 0
+
+    /// About the size of its encoding, and rather more.
+    var expectedBytes: Int { 72 * cells.count + allocatedBytes }
+    /// Its part of the budget: its memory, and its bytes in a snapshot.
+    var places: Int {
+        (MemoryLayout<(BucketID, KeptWindows)>.stride * cells.count + allocatedBytes + expectedBytes)
+            / AccountBudget.bytesPerPlace
+    }
+
+    mutating func set(_ account: BucketID, to windows: KeptWindows?) {
+        allocatedBytes += (windows?.allocatedBytes ?? 0) - (cells.set(account, to: windows)?.allocatedBytes ?? 0)
+    }
+
+    mutating func sweep(_ steps: Int, at clock: ClusterClock) {
+        cells.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+        writer.write(cells, where: { !clock.isPast($0.keptUntil) }) { writer, cell in
+            writer.write(cell.bytes)
+            writer.write(cell.keptUntil)
+        }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(bytesEach: 21, for: &cells)) {
+            try set(reader.readBucketID(), to: KeptWindows(bytes: reader.readKey(), keptUntil: reader.read()))
+        }
+    }
+}
+
+extension KeptWindows {
+    fileprivate var allocatedBytes: Int { bytes.count < MemoryLayout<KeyBytes>.size - 8 ? 0 : 40 + bytes.count }
+}

@@ -1,0 +1,140 @@
+import MillraceTables
+import MillraceBasics
+import MillraceLimiterCore
+
+extension KeyBooks {
+    /// A snapshot has the names of `keys` among the books.
+    func encode(into writer: inout ByteWriter, namesOf keys: KeyImage, at clock: ClusterClock) {
+        writer.write(each: planNames.values.sorted()) { $0.write($1) }
+        writer.write(each: zones.keys.sorted()) { $0.write(zones[$1]!) }
+        writer.write(keys.names, where: { !clock.isPast($0.keptUntil) }) { writer, name in
+            writer.write(name.key)
+            writer.write(name.rule)
+            writer.write(name.plan.rawValue)
+            writer.write(name.usedUntil)
+            writer.write(name.heldUntil)
+        }
+        writer.write(terms, where: { _ in true }) { writer, own in
+            writer.write(own.terms)
+            writer.write(own.rule)
+            writer.write(own.hasHadCredits)
+        }
+        writer.write(bills, where: { !clock.isPast($0.keptUntil) }) { writer, bill in
+            writer.write(bill.current)
+            writer.write(bill.previous)
+            writer.write(bill.keptUntil)
+            writer.write(bill.isFixed)
+        }
+        writer.write(slides, where: { !clock.isPast($0.keptUntil) }) { writer, slide in
+            slide.usage.encode(into: &writer)
+            writer.write(varying: slide.length - Period.lengths.lowerBound)
+            writer.write(slide.keptUntil)
+        }
+    }
+
+    mutating func read(from reader: inout ByteReader, namesInto keys: inout KeyStore) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumPlanNames, bytesEach: 5)) {
+            let name: String = try reader.readString(limit: Rule.maximumNameLength)
+            planNames[PlanID(name: name)] = name
+        }
+        for _ in 0..<(try reader.readCount(limit: KeyChangeCheck.maximumZones, bytesEach: 13)) {
+            let zone: TimeZoneRules = try reader.readZone()
+            zones[zone.name] = zone
+        }
+        let names: Int = try reader.readCount(bytesEach: 41)
+        keys.reserve(names: names)
+        for _ in 0..<names {
+            let account: BucketID = try reader.readBucketID()
+            try keys.customers.setName(
+                of: account,
+                to: AccountName(
+                    key: reader.readKey(), rule: reader.read(), plan: PlanID(rawValue: reader.read()),
+                    usedUntil: reader.read(), heldUntil: reader.read()))
+            keys.gatherCounter(of: account)
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 32, for: &terms)) {
+            let id: BucketID = try reader.readBucketID()
+            try store(
+                StoredTerms(terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool()), as: id
+            )
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 75, for: &bills)) {
+            try bills.set(
+                reader.readBucketID(),
+                to: Bill(
+                    current: reader.readBilled(), previous: reader.readBilled(), keptUntil: reader.read(),
+                    isFixed: reader.readBool()))
+        }
+        for _ in 0..<(try reader.readCount(bytesEach: 24, for: &slides)) {
+            let id: BucketID = try reader.readBucketID()
+            try store(
+                Slide(
+                    usage: SlidingUsage(from: &reader),
+                    length: reader.readVarying(upTo: Period.lengths.upperBound) + Period.lengths.lowerBound,
+                    keptUntil: reader.read()), as: id)
+        }
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func write(_ window: Bill.Window) {
+        write(window.start)
+        write(window.end)
+        write(varying: window.limit + 1)
+        write(window.plan.rawValue)
+        write(varying: window.fromCredits)
+        write(varying: window.granted)
+    }
+
+    mutating func write(_ key: KeyBytes) {
+        key.withBytes { bytes in
+            write(varying: Int64(bytes.count))
+            write(raw: bytes)
+        }
+    }
+
+    /// Its time zone keeps only its name.
+    mutating func write(_ terms: KeyTerms) {
+        write(UInt8(terms.startDay ?? 0))
+        write(terms.timeZone != nil)
+        if let zone = terms.timeZone { write(zone.withoutOffsets) }
+        write(plain: terms.quotas)
+        write(varying: terms.credits)
+    }
+
+    mutating func write(plain quotas: [Quota]) {
+        write(each: quotas) { writer, quota in
+            writer.write(varying: quota.tokens)
+            writer.write(plain: quota.period)
+        }
+    }
+}
+
+extension ByteReader {
+    fileprivate mutating func readBilled() throws(DecodingFailure) -> Bill.Window {
+        try Bill.Window(
+            start: readTime(), end: readTime(), limit: readVarying() - 1, plan: PlanID(rawValue: read()),
+            fromCredits: readVarying(), granted: readVarying(upTo: Quota.maximumTokens))
+    }
+
+    mutating func readKey() throws(DecodingFailure) -> KeyBytes {
+        try read(rawCount: Int(try readVarying())) { KeyBytes(copying: $0) }
+    }
+
+    mutating func readKeyTerms() throws(DecodingFailure) -> KeyTerms {
+        var terms = KeyTerms()
+        if case let day = try readVarying(upTo: 31), day > 0 { terms.startDay = Int(day) }
+        if try readBool() { terms.timeZone = try readZone() }
+        (terms.quotas, terms.credits) = (try readPlainQuotas(), try readVarying(upTo: Quota.maximumTokens))
+        return terms
+    }
+
+    mutating func readPlainQuotas() throws(DecodingFailure) -> [Quota] {
+        try readEach(limit: Quota.maximumPeriods, bytesEach: 2) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Quota in
+            let (tokens, period) = (try reader.readVarying(), try reader.readPlainPeriod())
+            guard let quota = try? Quota(tokens: tokens, per: period) else { throw DecodingFailure("an invalid quota") }
+            return quota
+        }
+    }
+}

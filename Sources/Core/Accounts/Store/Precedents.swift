@@ -1,0 +1,103 @@
+import MillraceJudge
+import MillraceLimiterCore
+import MillraceTables
+
+/// The short way for the commonest call: see ``Precedent``.
+struct Precedents {
+    /// A call that a precedent admits.
+    struct Followed {
+        fileprivate let precedent: Precedent
+        /// The key's cell before and after the call.
+        fileprivate let before: CustomerCell
+        fileprivate let after: CustomerCell
+        let isNewKey: Bool
+
+        func answer(to request: borrowing AccountRequest, at clock: ClusterClock) -> AccountAnswer {
+            precedent.answer(to: request.cost, from: before, at: clock)
+        }
+
+        /// Counts the call.
+        func admit(_ request: borrowing AccountRequest, _ books: inout Books, _ calls: inout CallMemory) {
+            if isNewKey {
+                books.store.keys.customers.add(
+                    after, as: request.account, key: request.key!, limit: LimitNumber(request.limits))
+            } else {
+                books.store.keys.customers.replace(after, as: request.account)
+            }
+            if request.id != nil { calls.remember(request, under: precedent.policy, at: books.now) }
+            if after.used >= precedent.firstShare { books.notify(request.account) }
+        }
+    }
+
+    private var known = WorkTable<Precedent.Case, Precedent>()
+
+    /// The maximum number of precedents. Callers choose plans, so their number needs a limit.
+    private static let maximumCount: Int = 4_096
+
+    /// Nil unless the request is one call that only takes tokens, and its key has nothing but a cell and a plan.
+    private func usualCase(of request: borrowing AccountRequest, _ books: Books, at time: Int64) -> Precedent.Case? {
+        guard case .rule(let rule, let plan) = request.limits, request.terms?.borrower == 0, request.purpose == .take,
+            request.count == 1, request.cost > 0, request.want == 0, request.wait == 0,
+            books.store.hasOnlyCellAndPlan(request.account, at: time),
+            books.rules.overrides.place(of: request.account) == nil
+        else { return nil }
+        let stored: StoredPlan? = books.store.plans[request.account]
+        return stored?.rule ?? rule == rule ? Precedent.Case(rule: rule, requested: plan, stored: stored?.plan) : nil
+    }
+
+    /// What a precedent says about a request; nil if the request needs the judge.
+    func follow(
+        _ request: borrowing AccountRequest, _ books: Books, _ calls: borrowing CallMemory, at clock: ClusterClock
+    )
+        -> Followed?
+    {
+        guard let usual = usualCase(of: request, books, at: clock.time), let precedent = known[usual],
+            case let cell = books.store.keys.customers.cells[request.account],
+            let before = cell ?? newCell(for: request, rule: usual.rule, by: precedent, books, at: clock),
+            before.shape == precedent.shape,
+            let after = precedent.cell(before, after: request.cost, by: request.terms!.priority, at: clock)
+        else { return nil }
+        if let call = request.id {
+            let id: BucketID = CallMemory.identity(of: call.key, in: request.account, at: books.now)
+            guard call.use == .record, call.reservation == 0, calls.ids.entry(id, at: clock) == nil else { return nil }
+        }
+        return Followed(precedent: precedent, before: before, after: after, isNewKey: cell == nil)
+    }
+
+    /// The cell of a key that has nothing at all yet; nil for any other key.
+    private func newCell(
+        for request: borrowing AccountRequest, rule: UInt64, by precedent: Precedent, _ books: Books,
+        at clock: ClusterClock
+    ) -> CustomerCell? {
+        let id: BucketID = CounterTerms.id(of: precedent.unit, in: request.account)
+        guard precedent.opensKeys, request.mayOpen, !books.store.keys.otherCounters.contains(id),
+            !books.store.keys.otherRates.contains(request.account), !books.store.books.bills.contains(id),
+            let key = request.key, key.withBytes({ books.now.account(of: $0.bytes, rule: rule) }) == request.account
+        else { return nil }
+        return CustomerCell(shape: precedent.shape, usedUntil: precedent.keptUntil, start: clock.time)
+    }
+
+    /// Keeps a ruling that was just saved as a precedent, if it can be one.
+    mutating func learn(from ruling: Ruling, about request: AccountRequest, _ books: inout Books) {
+        guard let usual = usualCase(of: request, books, at: books.now.time), let window = ruling.windows.first,
+            !window.isSpared, books.rules.homes[usual.rule]?.mayInherit(at: books.now.clock) == false,
+            let open = books.store.keys.customers[request.account], let policy = books.rules.policies[usual.rule]
+        else { return }
+        let old: Precedent? = known[usual]
+        let opensKeys: Bool =
+            old?.shape == open.cell.shape && old?.opensKeys == true
+            || window.stored == nil && usual.stored == nil && !books.store.books.bills.contains(window.terms.id)
+        guard let new = Precedent(ruling, under: policy, leaving: open, of: request.account, opensKeys: opensKeys)
+        else { return }
+        if known.count >= Precedents.maximumCount { forget(in: &books.store.keys) }
+        books.store.keys.customers.hold(shape: new.shape)
+        if let old = known.removeValue(forKey: usual) { books.store.keys.customers.letGo(shape: old.shape) }
+        known.insert(new, as: usual)
+    }
+
+    /// Call it when the rules change, or when the clock is set.
+    mutating func forget(in keys: inout KeyStore) {
+        for usual in known.keys() { keys.customers.letGo(shape: known[known: usual].shape) }
+        known = WorkTable()
+    }
+}

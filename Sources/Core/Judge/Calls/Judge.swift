@@ -1,0 +1,224 @@
+import MillraceBasics
+package import MillraceLimiterCore
+
+/// One request of a call, with what the log knows of its idempotency key.
+package struct Permit: Sendable {
+    /// What is remembered under an idempotency key.
+    package enum Recall: Sendable {
+        /// Nothing, or the request has no key.
+        case new
+        /// The request must not be decided. A repeat gets the first call's result.
+        case known(AccountAnswer.Refusal, firstResult: UInt64)
+        /// The first call was given up, but the windows of these counters had to keep it.
+        case givenUp(keptIn: [BucketID])
+    }
+
+    package var request: AccountRequest
+    package var recall: Recall
+    /// The place of its key among the accounts of its call.
+    package var key: Int = 0
+    /// The id under which its tokens may come back to its rate, if its call is a reservation.
+    package var place: UInt64?
+    private let inPlace = InPlace()
+
+    package init(_ request: AccountRequest, recall: Recall = .new) { (self.request, self.recall) = (request, recall) }
+}
+
+/// Decides a call of one to 16 permits, on the accounts of its keys (design, "In the log").
+package struct Judge {
+    private let examiner: Examiner
+    private let inPlace = InPlace()
+
+    /// What has become of a permit or a call.
+    package enum Verdict: Equatable, Sendable {
+        case admitted
+        case overRate
+        case overQuota
+        case blocked
+        /// The key is new, and there is no memory for it.
+        case noRoom
+        /// The log knows the idempotency key.
+        case repeated
+        /// The request needs the log, and moves its rule there. Its caller must ask again.
+        case movesRule
+        /// The limits were not asked. The answer says why.
+        case undecided
+
+        /// Whether the limits were asked.
+        package var isDecision: Bool { self != .repeated && self != .movesRule && self != .undecided }
+    }
+
+    /// What the judge has decided.
+    package struct Decision: Sendable {
+        package let verdict: Verdict
+        /// One for each permit.
+        package var answers: [AccountAnswer]
+        /// What each permit has found by itself, on top of the permits before it.
+        package let rulings: [Ruling]
+        /// The accounts as they would be if the call had passed. It is empty if they are so.
+        package var dropped: [Account] = []
+        /// Whether it was refused, and no wait would help.
+        var isHopeless: Bool = false
+    }
+
+    package init(at now: Moment, drift: DriftBound) { examiner = Examiner(at: now, drift: drift) }
+
+    /// All permits count, or none does. The accounts of a refused call get only its penalties: a block, or tokens that
+    /// a quota counts although it has refused them.
+    package func decide(_ permits: [Permit], on accounts: inout [Account]) -> Decision {
+        // A request outside of any call may be a group, of which a part passes. So its ruling is final.
+        let isAlone: Bool = permits[0].request.call == 0
+        // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
+        var tried: [Account] = isAlone ? accounts.takeAll() : accounts
+        var rulings: [Ruling] = []
+        rulings.reserveCapacity(permits.count)
+        permits.span.forEachInPlace { i, permit in
+            rulings.append(Ruling())
+            examiner.examine(permit, of: tried[permit.key], into: &rulings[i])
+            examiner.enter(rulings[i], about: permit, in: &tried[permit.key])
+        }
+        if isAlone { accounts = tried }
+        if rulings.indices.contains(where: { rulings[$0].verdict == .movesRule }),
+            let refusal = refusalWithoutMoving(permits, on: &accounts)
+        {
+            return refusal
+        }
+        if isAlone { return Decision(verdict: rulings[0].verdict, answers: [rulings[0].answer], rulings: rulings) }
+
+        let verdicts: [Verdict] = rulings.indices.map { rulings[$0].verdict }
+        if let stop = verdicts.firstIndex(of: .repeated) ?? verdicts.firstIndex(where: { !$0.isDecision }) {
+            let answers: [AccountAnswer] = permits.map {
+                answer(to: $0, of: accounts[$0.key], stoppedBy: rulings[stop].answer)
+            }
+            return Decision(verdict: verdicts[stop], answers: answers, rulings: rulings, dropped: tried)
+        }
+        let needs: [(JointCall.Need, Bool)] = permits.indices.map {
+            (permits[$0].request.terms?.need ?? .required, rulings[$0].answer.admitted > 0)
+        }
+        if let first = JointCall.refusing(needs).first {
+            let (answers, isHopeless) = refuse(permits, tried: rulings, on: &accounts)
+            // A request for no tokens at all has not passed either.
+            let verdict: Verdict = verdicts[first] == .admitted ? .overQuota : verdicts[first]
+            return Decision(
+                verdict: verdict, answers: answers, rulings: rulings, dropped: tried, isHopeless: isHopeless)
+        }
+        accounts = tried
+        return Decision(
+            verdict: .admitted, answers: answers(to: permits, admittedBy: rulings, accounts), rulings: rulings)
+    }
+
+    /// The refusal of a call that would move a rule, but is a mistake; nil for any other call.
+    ///
+    /// A move is for good. The log does not know the usage at the owners, but a call that full buckets could never
+    /// admit is refused at any usage.
+    private func refusalWithoutMoving(_ asked: [Permit], on accounts: inout [Account]) -> Decision? {
+        guard !examiner.now.semantics.movesForHopelessCalls else { return nil }
+        var (permits, moved): ([Permit], [Account]) = (asked, accounts)
+        for i in permits.indices { permits[i].request.call = 1 }
+        for i in moved.indices where moved[i].setting.home == nil && moved[i].policy?.staysWithOwners == false {
+            moved[i].setting.home = RuleHome(cause: .rule, since: 0, awaited: 0)
+        }
+        var decision: Decision = decide(permits, on: &moved)
+        if decision.rulings.contains(where: { $0.answer.refusal == .conflict }) {
+            return Decision(
+                verdict: .repeated, answers: asked.map { _ in AccountAnswer(.conflict) }, rulings: decision.rulings)
+        }
+        guard decision.isHopeless else { return nil }
+        // No holder may decide later requests by these buckets.
+        for i in decision.answers.indices { decision.answers[i].life = 0 }
+        accounts = moved
+        return decision
+    }
+
+    /// A permit whose key comes again shows where the key stands after the whole call.
+    private func answers(to permits: [Permit], admittedBy rulings: [Ruling], _ accounts: [Account]) -> [AccountAnswer] {
+        permits.indices.map { i in
+            var answer: AccountAnswer = rulings[i].answer
+            guard answer.admitted > 0, permits.indices.contains(where: { $0 > i && permits[$0].key == permits[i].key })
+            else { return answer }
+            // A look has no debt, so a charge keeps its own.
+            let look: AccountAnswer = look(at: permits[i], of: accounts[permits[i].key])
+            let debt: Int64 = answer.rate?.dueIn ?? 0
+            (answer.windows, answer.particulars, answer.rate) = (look.windows, look.particulars, look.rate)
+            answer.rate?.dueIn = debt
+            answer.isAfterCall = true
+            return answer
+        }
+    }
+
+    /// The answer to each permit of a call that the log knows already, or cannot decide.
+    private func answer(to permit: Permit, of account: Account, stoppedBy stop: AccountAnswer) -> AccountAnswer {
+        guard stop.isRepeat else { return AccountAnswer(stop.refusal) }
+        var answer: AccountAnswer = look(at: permit, of: account, recalls: true)
+        if !answer.isRepeat { (answer.refusal, answer.firstResult) = (stop.refusal, stop.firstResult) }
+        return answer
+    }
+
+    // MARK: A refused call
+
+    /// Enters the penalties of a refused call, and returns its answers.
+    private func refuse(_ permits: [Permit], tried: [Ruling], on accounts: inout [Account]) -> (
+        answers: [AccountAnswer], isHopeless: Bool
+    ) {
+        let rulings: [Ruling] = permits.indices.map {
+            refusal(of: $0, among: permits, tried, accounts[permits[$0].key])
+        }
+        // A call that can never pass blocks nobody, and counts only where it is hopeless.
+        let isHopeless: Bool = zip(permits, rulings).contains { $1.neverPasses && $0.request.terms?.need == .required }
+        var answers: [AccountAnswer] = rulings.map(\.answer)
+        for (i, permit) in permits.enumerated() {
+            var penalty: Ruling = rulings[i]
+            if isHopeless { penalty.block = nil }
+            // A key counts a refusal once, with all that its permits have asked for.
+            let countsLater: Bool = permits.indices.contains {
+                $0 > i && permits[$0].key == permit.key && rulings[$0].answer.admitted == 0
+                    && rulings[$0].answer.counted > 0
+            }
+            if penalty.answer.admitted > 0 || countsLater || isHopeless && !penalty.neverPasses {
+                (penalty.windows, penalty.paid, answers[i].counted) = ([], 0, 0)
+            }
+            (penalty.rate, penalty.answer.lent) = (nil, 0)
+            examiner.enter(penalty, about: permit, in: &accounts[permit.key])
+            if permit.request.cost > 0, penalty.verdict != .blocked {
+                examiner.putRateInForce(for: permit.request, under: penalty.answer.plan, in: &accounts[permit.key])
+            }
+        }
+        for (i, permit) in permits.enumerated() {
+            // Under two plans, credits may pay for less than the sums say.
+            if answers[i].admitted > 0 {
+                answers[i] = tried[i].answer.admitted > 0 ? look(at: permit, of: accounts[permit.key]) : tried[i].answer
+            }
+            answers[i].blockedUntil = accounts[permit.key].block?.until ?? 0
+            answers[i].counted = min(answers[i].counted, permit.request.cost)
+        }
+        return (answers, isHopeless)
+    }
+
+    /// A permit's ruling on its key as that was before the call. If the key has come before, it is about the sum of
+    /// the key's permits: the caller must wait until all of them fit.
+    private func refusal(of i: Int, among permits: [Permit], _ tried: [Ruling], _ account: Account) -> Ruling {
+        let ofKey: [Int] = (0..<i).filter { permits[$0].key == permits[i].key }
+        guard !ofKey.isEmpty else { return tried[i] }
+        let earlier: [Int] = ofKey.filter { permits[$0].request.terms?.need == .required }
+        var (sum, ahead, ruling): (Permit, Int64, Ruling) = (permits[i], 0, Ruling())
+        // If it has fitted on top of them, their sum says nothing: under other plans, they may pay no credits.
+        for k in earlier where (earlier + [i]).contains(where: { tried[$0].answer.admitted == 0 }) {
+            let cost: Int64 = permits[k].request.cost
+            if !tried[k].answer.windows.isEmpty { sum.request.cost = min(sum.request.cost + cost, Quota.maximumTokens) }
+            if tried[k].answer.rate != nil { ahead = min(ahead + cost, Quota.maximumTokens) }
+        }
+        sum.request.want = 0
+        examiner.examine(sum, of: account, rateCost: (permits[i].request.cost, ahead), into: &ruling)
+        ruling.answer.earlier = sum.request.cost - permits[i].request.cost
+        return ruling
+    }
+
+    /// Where a permit's key stands.
+    private func look(at permit: Permit, of account: Account, recalls: Bool = false) -> AccountAnswer {
+        var (look, ruling): (Permit, Ruling) = (permit, Ruling())
+        (look.request.cost, look.request.want) = (0, 0)
+        if !recalls { (look.request.id, look.recall) = (nil, .new) }
+        examiner.examine(look, of: account, into: &ruling)
+        return ruling.answer
+    }
+}

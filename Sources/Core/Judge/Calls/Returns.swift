@@ -1,0 +1,257 @@
+package import MillraceLimiterCore
+
+/// Takes tokens back: the rest of an allowance or of a reservation, or those of a call that was given up. They go to
+/// the window in which they were counted, if that is still open to them.
+package struct Returns {
+    /// What has become of tokens that came back to a window.
+    private enum Fate {
+        case freed(credits: Int64)
+        case final, gone
+    }
+
+    /// The credits that returned tokens free.
+    private enum Credits {
+        /// A reservation knows its own.
+        case upTo(Int64)
+        /// So does a turn, but its window closes to it sooner.
+        case paidByTurn(Int64)
+        /// Those that would not have been spent without these tokens.
+        case of(AccountReturn)
+    }
+
+    private let now: Moment
+
+    package init(at now: Moment) { self.now = now }
+
+    // MARK: Allowances and turns
+
+    /// Ends a loan, in the quotas and in the rate.
+    package func endLoan(_ returned: AccountReturn, of account: inout Account) {
+        putBack(returned, to: &account)
+        if var bucket = account.bucket, bucket.endLoan(returned.time, unspent: returned.tokens) {
+            account.bucket = bucket
+        }
+    }
+
+    /// Takes tokens back into the quotas. Returns the counters whose window has kept them, because it is final or gone.
+    /// A sliding quota has no windows.
+    @discardableResult
+    package func putBack(_ returned: AccountReturn, to account: inout Account, returnsWhatItPaid: Bool = false)
+        -> [BucketID]
+    {
+        if account.loans != nil { account.loans!.end(lentAt: returned.time) }
+        if account.waitingCalls != nil { account.waitingCalls!.end(lentAt: returned.time) }
+        if returned.time < account.erasedAt ?? 0 { return [] }
+        // The clock was set back since, so nobody knows their window.
+        if returned.time > now.time, !now.semantics.returnsFutureTokens { return returned.counterIDs }
+        let present: ShortList<CounterTerms> = account.counters(under: returned.limits, at: now.clock)
+        var (keeping, returned): ([BucketID], AccountReturn) = ([], returned)
+        for id in returned.counters.isEmpty ? present.map(\.id) : returned.counterIDs {
+            defer { returned.paid = 0 }
+            let terms: CounterTerms? = present.first { $0.id == id }
+            let credits: Credits = returnsWhatItPaid ? .paidByTurn(returned.paid) : .of(returned)
+            let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits, &account)
+            if case .freed(let credits) = fate {
+                account.addCredits(credits)
+                continue
+            }
+            if terms?.period?.isSliding == false { keeping.append(id) }
+            // Credits outlive a reset, and the period in which they were spent.
+            if case .gone = fate, returned.paid > 0,
+                terms.map({ isClosed($0.end(ofWindowAt: returned.time), $0, to: .of(returned)) }) != true
+            {
+                account.addCredits(returned.paid)
+                account.newCredits += returned.paid
+            }
+        }
+        return keeping
+    }
+
+    /// Ends a lock-out that has begun after a node has stopped. Without a majority, that node has kept the tokens of
+    /// its turns until now, so they may have caused it.
+    package func endLockOut(of account: inout Account, since stoppedAt: Int64) {
+        guard let block = account.block, block.isLockOut, let time = account.policy?.blockFor,
+            block.until - time > stoppedAt
+        else { return }
+        account.block = nil
+    }
+
+    // MARK: Reservations
+
+    /// Notes where the tokens of a reservation's part were counted.
+    package func hold(_ part: inout Reserved.Part, in account: Account) {
+        if part.time == 0 { part.time = now.time }
+        guard var limits = part.limits else { return }
+        if case .rule(let rule, let plan) = limits, let policy = account.policy {
+            limits = .rule(rule, plan: account.tier(in: policy, requested: plan, at: now.time).tier.id)
+        }
+        var all: ShortList<CounterTerms> = account.counters(under: limits, at: now.clock)
+        guard all.first?.tokens != nil else { return }
+        all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
+        (part.limits, part.counters) = (limits, all.map(\.id))
+    }
+
+    /// Puts the rest of each part back into the rate and the windows that have counted it. `keys` has the place of
+    /// each part's account.
+    package func end(_ reserved: Reserved, actual: ActualCosts, keys: [Int], on accounts: inout [Account])
+        -> [EndedReservation.Result]
+    {
+        let parts: [Reserved.Part] = reserved.parts
+        for (i, part) in parts.enumerated() where part.cost > 0 {
+            accounts[keys[i]].updateBucket { $0.takeBack(max(0, part.cost - actual[i]), of: reserved.place(ofPart: i)) }
+        }
+        // An erased key never uses too many: its caller would charge the rest, and so bring the name back.
+        let held: [Int64] = parts.indices.map { max(parts[$0].cost, parts[$0].isErased ? actual[$0] : 0) }
+        let largest: Int64 = parts.contains(where: \.isErased) ? held.reduce(reserved.cost, max) : reserved.cost
+        var results: [EndedReservation.Result] = EndedReservation.Result.all(
+            holding: held, largest: largest, actual: actual)
+        var returned: [Int64] = Array(repeating: 0, count: results.count)
+        for (i, part) in parts.enumerated() where actual[i] < part.cost {
+            let (tokens, isLate) = putBack(part.cost - actual[i], of: part, to: &accounts[keys[i]])
+            // One number for all permits has one result.
+            let at: Int = min(i, results.count - 1)
+            if isLate { results[at].isAfterFinalBill = true }
+            returned[at] = max(returned[at], tokens)
+        }
+        for i in results.indices where results[i].isAfterFinalBill && actual[i] <= results[i].tokens {
+            results[i].tokens = actual[i] + returned[i]
+        }
+        return results
+    }
+
+    /// It is late if a quota of the plan that has admitted it keeps the tokens for its bill. Then only those count as
+    /// returned that the plan's other quotas or the key's credits get back.
+    private func putBack(_ rest: Int64, of part: Reserved.Part, to account: inout Account) -> (
+        returned: Int64, isLate: Bool
+    ) {
+        var (credits, offBill, isLate, isBack): (Int64, Int64, Bool, Bool) = (min(rest, part.credits), 0, false, false)
+        let present: ShortList<CounterTerms> = part.limits.map { account.counters(under: $0, at: now.clock) } ?? []
+        for case (let i, let id?) in part.counters.enumerated() {
+            let terms: CounterTerms? = present.first { $0.id == id }
+            var isKept: Bool = terms?.period?.isSliding == false
+            let own: Credits = .upTo(i == 0 ? credits : 0)
+            if case .freed(let had) = putBack(rest, countedAt: part.time, to: id, terms, own, &account) {
+                // Other tokens that came back to the window may have freed these credits already.
+                if i == 0 { (credits, offBill) = (had, had) }
+                isKept = false
+            }
+            if terms?.tokens != nil { (isLate, isBack) = (isLate || isKept, isBack || !isKept) }
+        }
+        account.addCredits(credits)
+        account.newCredits += credits - offBill
+        return (isLate && !isBack ? credits : rest, isLate)
+    }
+
+    // MARK: One window
+
+    /// Takes tokens off the window in which they were counted, if that is still there. Without `terms`, the rule has
+    /// lost the period.
+    private func putBack(
+        _ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?, _ credits: Credits,
+        _ account: inout Account
+    ) -> Fate {
+        let tally: Tally = account[counter: id]
+        guard var counter = tally.counter else {
+            return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
+        }
+        if let terms, counter.era != now.steps.era { counter = tally.datedAgain(counter, by: terms, now.steps) }
+        if let length = tally.slide?.length {
+            if time >= counter.start {
+                account[counter: id].slide!.usage.giveBack(tokens, takenAt: time, for: length, now: now.time)
+            }
+            return .gone
+        }
+        var bill: Bill? = tally.bill(of: counter)
+        let isLatest: Bool = time >= counter.start
+        guard isLatest || isPrevious(time, to: counter, bill, terms) else {
+            return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
+        }
+        let billed: Bill.Window? = isLatest ? bill?.current : bill?.previous
+        var freed: Int64 = 0
+        switch credits {
+        case .upTo(let paid), .paidByTurn(let paid):
+            if let terms,
+                isClosed(isLatest ? counter.end : billed?.end ?? terms.end(ofWindowAt: time), terms, to: credits)
+            {
+                return .final
+            }
+            freed = min(billed?.fromCredits ?? 0, paid)
+        case .of(let returned):
+            guard var billed else { break }
+            if let terms, isClosed(isLatest ? counter.end : billed.end, terms, to: credits) { return .final }
+            let used: Int64 = isLatest ? counter.used : counter.previousUsed
+            // Later calls have paid for its room by the limit that they met.
+            let ofOthers: Int64 =
+                returned.paid == 0 && billed.limit >= 0 ? returned.credits(freedIn: billed, used: used, terms) : 0
+            // The key may have changed plans since.
+            if isLatest, terms?.takesCredits == true, let limit = terms?.limit(of: counter) { billed.limit = limit }
+            freed = max(ofOthers, returned.credits(freedIn: billed, used: used, terms))
+        }
+        if isLatest { counter.used = max(min(tally.held.tokens, counter.used), counter.used - tokens) }
+        if !isLatest { counter.previousUsed = max(0, counter.previousUsed - tokens) }
+        if freed > 0 {
+            if isLatest { bill!.current.fromCredits -= freed } else { bill!.previous.fromCredits -= freed }
+            account[counter: id].ownBill = bill
+            counter.outdateBill()
+        }
+        account[counter: id].counter = counter
+        return .freed(credits: freed)
+    }
+
+    /// The same for a window that has left its counter. Only a very short window lets that still be open.
+    private func putBack(
+        _ tokens: Int64, countedAt time: Int64, toKept terms: CounterTerms?, _ credits: Credits,
+        _ account: inout Account
+    ) -> Fate {
+        guard let terms, let kept = account.kept, case var all = kept.all,
+            let at = all.firstIndex(where: {
+                $0.counter == terms.period?.counter && $0.billed.start <= time && time < $0.billed.end
+            })
+        else { return .gone }
+        guard !isClosed(all[at].billed.end, terms, to: credits) else { return .final }
+        let paid: Int64 =
+            switch credits {
+            case .upTo(let paid), .paidByTurn(let paid): paid
+            case .of(let loan): loan.paid
+            }
+        let freed: Int64 = min(paid, all[at].billed.fromCredits)
+        all[at].used = max(0, all[at].used - tokens)
+        all[at].billed.fromCredits -= freed
+        account.kept = KeptWindows(all, keptUntil: kept.keptUntil)
+        return .freed(credits: freed)
+    }
+
+    private func isClosed(_ end: Int64, _ terms: CounterTerms, to credits: Credits) -> Bool {
+        if case .upTo = credits { return now.closing.isClosedToReservations(end, of: terms.period, at: now.clock) }
+        return now.closing.isClosed(end, of: terms.period, at: now.clock)
+    }
+
+    private func isPrevious(_ time: Int64, to counter: Counter, _ bill: Bill?, _ terms: CounterTerms?) -> Bool {
+        if let bill, bill.current.end == counter.end {
+            return counter.previousUsed > 0 && bill.previous.start <= time && time < bill.previous.end
+        }
+        guard let terms else { return false }
+        let next: Int64 = terms.end(ofWindowAt: terms.end(ofWindowAt: time))
+        return terms.isFixed ? next == counter.end : next > counter.start
+    }
+}
+
+extension AccountReturn {
+    /// The counters that it names.
+    package var counterIDs: [BucketID] { counters.map { CounterTerms.id(ofCounter: $0, in: account) } }
+
+    /// The tokens make up for what charges have overdrawn since, then for credits, and then for the quota.
+    fileprivate func credits(freedIn window: Bill.Window, used: Int64, _ terms: CounterTerms?) -> Int64 {
+        // In other periods than its longest, only calls under another plan or rule have paid.
+        let isOther: Bool = terms?.takesCredits != true
+        var credits: Int64 = isOther ? 0 : tokens
+        if window.limit >= 0 {
+            let excess: Int64 = (Amount(used) - window.fromCredits - window.limit).value
+            // If the quota has room, later calls have paid for another reason.
+            credits = (excess < 0 ? paid : tokens) - max(0, (Amount(excess) - earlier.overdraft).value)
+        }
+        // A key with credits overdraws nothing, so its excess is from another plan.
+        if isOther || terms?.credits ?? 0 > 0 { credits = max(credits, paid) }
+        return max(0, min(credits, window.fromCredits - earlier.fromCredits))
+    }
+}

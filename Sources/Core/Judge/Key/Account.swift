@@ -1,0 +1,199 @@
+import MillraceBasics
+package import MillraceLimiterCore
+
+/// One key as a value: the store loads it, the judge changes it, and the store saves it.
+///
+/// A new part needs a ``Part`` and an argument of the initialiser. The compiler then names each place that must handle
+/// it: loading, saving, erasing and setting the clock.
+package struct Account: Sendable {
+    /// The parts that are stored apart from each other, beside the tallies.
+    package enum Part: UInt8, CaseIterable, Sendable {
+        case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, awaitsNotice
+    }
+
+    package let id: BucketID
+    package internal(set) var setting: Setting
+
+    // A part that has expired is nil. Replicas differ in whether they still have it.
+    package var name: AccountName? { didSet { mark(.name) } }
+    package var plan: StoredPlan? { didSet { mark(.plan) } }
+    package var planEnd: PlannedEnd? { didSet { mark(.planEnd) } }
+    package var terms: StoredTerms? { didSet { mark(.terms) } }
+    /// The offsets of the time zone that its terms name. All keys with that zone share them.
+    package var zone: TimeZoneRules? { didSet { mark(.zone) } }
+    package var block: Block? { didSet { mark(.block) } }
+    /// Nil if it is full.
+    package var bucket: LoggedBucket? { didSet { mark(.bucket) } }
+    /// What its quotas have lent, by steady time.
+    package var loans: KeyLoans? { didSet { mark(.loans) } }
+    /// The calls that wait for a turn at an owner, by the cluster's time.
+    package var waitingCalls: KeyLoans? { didSet { mark(.waitingCalls) } }
+    package var kept: KeptWindows? { didSet { mark(.kept) } }
+    /// When it was erased, if it has had credits. A turn from before must not give its credits to the new key.
+    package var erasedAt: Int64? { didSet { mark(.erasedAt) } }
+    /// Whether it reaches a share once its loans are spent, or its waiting calls have passed.
+    package var awaitsNotice: Bool { didSet { mark(.awaitsNotice) } }
+    /// One for each period of its rule, and for any other counter that the operation names.
+    package var tallies: [Tally]
+
+    /// What must happen outside of the key when it is saved, in this order.
+    package internal(set) var effects: [Effect] = []
+    /// The most by which its credits may have grown since it was loaded, without leaving a bill.
+    var newCredits: Amount = .zero
+    private var changedParts: UInt16 = 0
+    private let inPlace = InPlace()
+
+    package init(
+        id: BucketID, setting: Setting, name: AccountName?, plan: StoredPlan?, planEnd: PlannedEnd?,
+        terms: StoredTerms?, zone: TimeZoneRules?, block: Block?, bucket: LoggedBucket?, loans: KeyLoans?,
+        waitingCalls: KeyLoans?, kept: KeptWindows?, erasedAt: Int64?, awaitsNotice: Bool, tallies: [Tally]
+    ) {
+        self.id = id
+        self.setting = setting
+        self.name = name
+        self.plan = plan
+        self.planEnd = planEnd
+        self.terms = terms
+        self.zone = zone
+        self.block = block
+        self.bucket = bucket
+        self.loans = loans
+        self.waitingCalls = waitingCalls
+        self.kept = kept
+        self.erasedAt = erasedAt
+        self.awaitsNotice = awaitsNotice
+        self.tallies = tallies
+    }
+
+    // MARK: What it has
+
+    package var policy: AccountPolicy? { setting.policy }
+    package var credits: Int64 { terms?.terms.credits ?? 0 }
+
+    /// Its terms, with the offsets of their time zone.
+    package var ownTerms: KeyTerms? {
+        guard var own = terms?.terms else { return nil }
+        own.timeZone = zone
+        return own
+    }
+
+    /// Which plan a key has follows from the clock alone, also before the log has written a planned end down.
+    package func storedPlan(at time: Int64) -> PlanID? {
+        guard let end = planEnd?.end, end.until <= time else { return plan?.plan }
+        return end.then.map(PlanID.init(name:))
+    }
+
+    /// Nil unless its plan is still to end.
+    package func endOfPlan(after time: Int64) -> PlanEnd? { planEnd?.end.until ?? 0 > time ? planEnd!.end : nil }
+
+    /// The plan that decides.
+    package func tier(in policy: AccountPolicy, requested: PlanID, at time: Int64)
+        -> (tier: AccountPolicy.Tier, isStored: Bool)
+    {
+        policy.tier(stored: storedPlan(at: time), requested: requested)
+    }
+
+    /// Its counters under the plan that decides, if its requests name `requested`.
+    package func counters(requesting requested: PlanID, at time: Int64) -> ShortList<CounterTerms> {
+        policy.map { counters(of: tier(in: $0, requested: requested, at: time).tier, in: $0) } ?? []
+    }
+
+    /// Its counters under exactly these limits.
+    package func counters(under limits: AccountLimits, at clock: ClusterClock) -> ShortList<CounterTerms> {
+        switch limits {
+        case .rateOfPlan, .ownRate: []
+        case .window(let window): [CounterTerms(window, of: id, clock: clock)]
+        case .windowInRule(let rule, let window): [CounterTerms(window, of: id, rule: rule, policy)]
+        case .rule(_, let plan): policy.map { counters(of: $0.tiers[$0.index(of: plan) ?? 0], in: $0) } ?? []
+        }
+    }
+
+    private func counters(of tier: AccountPolicy.Tier, in policy: AccountPolicy) -> ShortList<CounterTerms> {
+        var all = ShortList<CounterTerms>()
+        policy.forEachCounter(of: id, in: tier, limit: LimitNumber(rule: setting.rule), own: ownTerms) {
+            all.append($0)
+        }
+        return all
+    }
+
+    package subscript(counter id: BucketID) -> Tally {
+        _read { yield tallies[place(ofCounter: id)] }
+        _modify { yield &tallies[place(ofCounter: id)] }
+    }
+
+    private func place(ofCounter id: BucketID) -> Int {
+        for place in 0..<tallies.count where tallies[place].id == id { return place }
+        preconditionFailure("the counter \(id) was not loaded with the account \(self.id)")
+    }
+
+    package func window(_ terms: CounterTerms, at now: Moment) -> Window {
+        self[counter: terms.id].window(terms, at: now)
+    }
+
+    // MARK: Small changes
+
+    /// Spends credits, or returns them if `tokens` is positive.
+    package mutating func addCredits(_ tokens: Int64) {
+        guard tokens != 0, terms != nil else { return }
+        terms!.terms.credits = min(Quota.maximumTokens, credits + tokens)
+    }
+
+    /// Changes its bucket, unless that is full.
+    package mutating func updateBucket(_ change: (inout LoggedBucket) -> Void) {
+        guard bucket != nil else { return }
+        change(&bucket!)
+    }
+
+    /// Notes what open reservations hold of each window. Refunds and notices need that.
+    package mutating func noteHolds(at now: Moment, _ held: (_ counter: BucketID, _ since: Int64) -> Held) {
+        for terms in counters(under: .rule(setting.rule, plan: .none), at: now.clock) {
+            let start: Int64 = window(terms, at: now).counter.start
+            self[counter: terms.id].held = held(terms.id, start)
+        }
+    }
+
+    // MARK: Changes of all parts
+
+    /// The same key with nothing. Its loans and turns may still come back, and then find no counter, or one that has
+    /// begun after them.
+    func erased(at time: Int64) -> Account {
+        var new = Account(
+            id: id, setting: setting, name: nil, plan: nil, planEnd: nil, terms: nil, zone: nil, block: nil,
+            bucket: nil,
+            loans: nil, waitingCalls: nil, kept: nil, erasedAt: terms?.hasHadCredits == true ? time : erasedAt,
+            awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
+        (new.changedParts, new.effects) = (.max, effects)
+        return new
+    }
+
+    /// The key after an operator has set the clock by `step`. Rates and loans have clocks of their own.
+    package func moved(by step: Int64, from now: Moment) -> Account {
+        var new = Account(
+            id: id, setting: setting, name: name?.moved(by: step), plan: plan, planEnd: planEnd?.moved(by: step),
+            terms: terms, zone: zone, block: block?.moved(by: step), bucket: bucket, loans: loans, waitingCalls: nil,
+            kept: kept?.moved(by: step, from: now.clock), erasedAt: nil, awaitsNotice: awaitsNotice,
+            tallies: tallies.map { $0.moved(by: step, from: now) })
+        for part in [.name, .planEnd, .block, .waitingCalls, .kept, .erasedAt] as [Part] { new.mark(part) }
+        return new
+    }
+
+    // MARK: For the store
+
+    package func forEachChangedPart(_ body: (Part) -> Void) {
+        var rest: UInt16 = changedParts
+        while let part = Part(rawValue: UInt8(rest.trailingZeroBitCount)) {
+            body(part)
+            rest &= rest - 1
+        }
+    }
+
+    private mutating func mark(_ part: Part) { changedParts |= 1 << part.rawValue }
+}
+
+extension AccountPolicy {
+    /// The plan that decides for a key. A stored plan that the rule no longer has is ignored.
+    package func tier(stored: PlanID?, requested: PlanID) -> (tier: Tier, isStored: Bool) {
+        let place: Int? = stored.flatMap(index)
+        return (tiers[place ?? index(of: requested) ?? 0], place != nil)
+    }
+}

@@ -1,0 +1,122 @@
+package import MillraceLimiterCore
+
+/// Says why an operator's request cannot be carried out. A request changes all of its keys or none, so this comes
+/// first.
+package struct KeyChangeCheck {
+    private let request: KeyRequest
+    private let policy: AccountPolicy
+    private let now: Moment
+    /// The time zones that keys have, by their names.
+    private let zones: [String: TimeZoneRules]
+
+    package static let maximumZones: Int = 4_096
+
+    package init(of request: KeyRequest, under policy: AccountPolicy, zones: [String: TimeZoneRules], at now: Moment) {
+        (self.request, self.policy, self.zones, self.now) = (request, policy, zones, now)
+    }
+
+    /// Nil if all changes can be made. `account` loads the key of the item with this number.
+    package func refusal(loading account: (Int) -> Account) -> String? {
+        refusalOfPlansAndGrants(loading: account) ?? (request.isOfFormat11 ? nil : refusalOfTerms(loading: account))
+    }
+
+    private func plan(of item: KeyRequest.Item) -> PlanID { KeyChanges(at: now).plan(of: item, in: request, policy) }
+
+    private func refusalOfPlansAndGrants(loading load: (Int) -> Account) -> String? {
+        var granted: Amount = .zero
+        for (i, item) in request.items.enumerated() {
+            switch item.action {
+            case .plan(let name), .until(_, let name):
+                if let reason = policy.refusal(ofPlan: name, rule: request.rule) { return reason }
+            default: break
+            }
+            guard case .grant(let tokens) = item.action else { continue }
+            granted += tokens
+            let account: Account = load(i)
+            let all: ShortList<CounterTerms> = account.counters(requesting: plan(of: item), at: now.time)
+            let quotas: [CounterTerms] = all.filter(\.hasWindows)
+            if quotas.isEmpty, all.first?.tokens != nil {
+                return "a sliding quota has no window to add tokens to: reset the key, or give it a quota of its own"
+            }
+            if quotas.isEmpty { return "the key has no quota to add tokens to: reset it, or give it another plan" }
+            for terms in quotas
+            where (granted + account.window(terms, at: now).counter.granted).value > Quota.maximumTokens {
+                return "a window can be granted \(Quota.maximumTokens) tokens in all: grant fewer"
+            }
+        }
+        return nil
+    }
+
+    /// An item is judged by the plan and the terms that those before it would leave.
+    private func refusalOfTerms(loading load: (Int) -> Account) -> String? {
+        var drafts: [BucketID: (plan: PlanID?, terms: KeyTerms)] = [:]
+        var newZones: [String: TimeZoneRules] = [:]
+        for (i, item) in request.items.enumerated() {
+            let account: Account = load(i)
+            var (stored, terms) =
+                drafts[account.id] ?? (account.storedPlan(at: now.time), account.ownTerms ?? KeyTerms())
+            let tier: Int = stored.flatMap(policy.index) ?? policy.index(of: plan(of: item)) ?? 0
+            // A draft's zone lacks its offsets.
+            let zone: TimeZoneRules? = terms.timeZone.flatMap { newZones[$0.name] ?? zones[$0.name] }
+            if let reason = refusal(of: item, in: policy.tiers[tier], terms, zone: zone) { return reason }
+            if case .plan(let name) = item.action { stored = name.map(PlanID.init(name:)) }
+            if case .timeZone(let zone?) = item.action, zones[zone.name] == nil { newZones[zone.name] = zone }
+            terms.apply(item.action, policy)
+            drafts[account.id] = (stored, terms)
+        }
+        guard zones.count + newZones.count > KeyChangeCheck.maximumZones else { return nil }
+        return "keys can have \(KeyChangeCheck.maximumZones) different time zones: use one that another key has"
+    }
+
+    private func refusal(of item: KeyRequest.Item, in tier: AccountPolicy.Tier, _ terms: KeyTerms, zone: TimeZoneRules?)
+        -> String?
+    {
+        var shownKey: String { String(decoding: item.key.prefix(80), as: UTF8.self) }
+        var windowCount: Int { policy.quotas(of: tier, terms).count { !$0.period.isSliding } }
+        let lacksWindows: Bool = policy.periods.allSatisfy(\.isSliding)
+        switch item.action {
+        case .credit where lacksWindows, .setCredits where lacksWindows:
+            return lacking("with windows for credits to follow")
+        case .credit(let tokens) where terms.credits + tokens > Quota.maximumTokens:
+            return "a key can have \(Quota.maximumTokens) credits in all: grant fewer"
+        case .startDay(.some) where policy.period(like: .calendar(.month)) == nil: return lacking("per month")
+        case .timeZone(.some) where policy.periods.allSatisfy { $0.unit == nil }:
+            return lacking("that follows the calendar")
+        case .quotas(let quotas):
+            return quotas.first { policy.period(like: $0.period) == nil }.map { lacking("per \($0.period.name)") }
+        case .used(_, let period?) where policy.period(like: period)?.isSliding ?? true:
+            return lacking("with windows per \(period.name)")
+        case .used where lacksWindows: return lacking("with windows whose usage could be set")
+        case .used(_, nil) where windowCount != 1:
+            return "key '\(shownKey)' has \(windowCount) quotas with windows: "
+                + "name the period of its usage, as in {\"month\":1234} or --used 1234/month"
+        case .newWindow where lacksWindows: return lacking("with windows to begin")
+        case .refund where lacksWindows: return lacking("with windows to refund to")
+        case .until(.at(let time)?, _) where time <= now.time: return KeyRequest.endInThePast
+        case .until(.date(let date)?, _)
+        where (zone ?? policy.zone(of: tier, terms)).beginning(ofDate: date) <= now.time:
+            return KeyRequest.endInThePast
+        case .until(.windowEnd?, _) where windowCount == 0:
+            return "key '\(shownKey)' has no quota with windows: give 'until' a duration or a time"
+        default: return nil
+        }
+    }
+
+    private func lacking(_ what: String) -> String {
+        let periods: String = policy.periods.map(\.name).joined(separator: ", ")
+        let known: String = periods.isEmpty ? "it has no quota" : "it counts by \(periods)"
+        return "rule '\(request.rule)' has no quota \(what), \(known): add one to the rule first"
+    }
+}
+
+extension Period {
+    /// For an error.
+    package var name: String {
+        let units: [(name: String, ms: Int64)] = [
+            ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
+        ]
+        let ms: Int64 = length / 1_000_000
+        return unit?.name ?? units.first { ms % $0.ms == 0 }.map { "\(ms / $0.ms)\($0.name)" }!
+            + (isSliding ? " (sliding)" : "")
+    }
+}

@@ -1,0 +1,250 @@
+package import MillraceLimiterCore
+
+/// What operators do to a key. ``KeyChangeCheck`` has refused what cannot be done.
+package struct KeyChanges {
+    /// What was done, for the history, and the usage that was forgotten by it.
+    package typealias Record = (item: KeyRequest.Item, forgotten: [Quota])
+
+    private let now: Moment
+    private var books: Bookkeeper { Bookkeeper(at: now) }
+
+    package init(at now: Moment) { self.now = now }
+
+    /// The plan that a request names for a key, or that of its address.
+    package func plan(of item: KeyRequest.Item, in request: KeyRequest, _ policy: AccountPolicy) -> PlanID {
+        if let name = request.plan { return PlanID(name: name) }
+        guard now.semantics.matchesAddressPrefixes else { return policy.plan(ofAddress: item.key) }
+        return request.onlyKey.map(policy.formerPlan) ?? .none
+    }
+
+    /// Makes one change of a key whose requests name `plan`. A reset and an erasure need the tallies of the `other`
+    /// periods in which the key may have counters, and a refund needs ``Account/noteHolds(at:_:)``.
+    package func apply(_ item: KeyRequest.Item, to account: inout Account, requesting plan: PlanID, other: [Period])
+        -> [Record]
+    {
+        let customer = Customer(key: KeyBytes(item.key))
+        let counters: ShortList<CounterTerms> = account.counters(requesting: plan, at: now.time)
+        var (done, forgotten): (KeyRequest.Item, [Quota]) = (item, [])
+        switch item.action {
+        case .show: break
+        case .reset: forgotten = reset(&account, as: customer, counters)
+        case .plan(let name): setPlan(name, of: &account, key: item.key)
+        case .until(let time, let then):
+            account.planEnd = time.map { end(at: $0, then: then, of: account, requesting: plan) }
+            // The key's time zone may change later, so the history has the time that a date has meant.
+            if case .date? = time { done.action = .until(.at(account.planEnd!.end.until), then: then) }
+        case .block(let time):
+            account.block = time.map { Block(until: now.time + $0, limit: LimitNumber(rule: account.setting.rule)) }
+        case .grant(let tokens):
+            for terms in counters where terms.hasWindows {
+                var window: Window = account.window(terms, at: now)
+                window.counter.granted = min(Quota.maximumTokens, window.counter.granted + tokens)
+                books.store(window, of: customer, in: &account)
+            }
+        case .credit, .setCredits, .startDay, .timeZone, .quotas: changeTerms(of: &account, by: item.action)
+        case .used(let tokens, let period):
+            let named: UInt64? = period.flatMap(account.policy!.period)?.counter
+            for terms in counters where named == nil ? terms.hasWindows : terms.period?.counter == named {
+                if let replaced = setUsage(of: &account, as: customer, in: terms, to: tokens) {
+                    forgotten.append(replaced)
+                }
+            }
+        case .newWindow:
+            for terms in counters where !terms.period!.isSliding {
+                books.beginWindow(terms, of: customer, in: &account)
+            }
+        case .refund(let tokens):
+            done.action = .refund(refund(tokens, to: &account, as: customer, counters))
+            // The key may have been erased.
+            if done.action == .refund(0), account.name == nil, !now.semantics.erasesInPart { return [] }
+        case .erase: return erase(&account, other: other)
+        }
+        return [(done, now.semantics.resetsInPlace ? [] : forgotten)]
+    }
+
+    // MARK: Plans and terms
+
+    /// Stores or removes a key's plan, and cancels a planned end.
+    private func setPlan(_ name: String?, of account: inout Account, key: [UInt8]) {
+        let (plan, rule): (PlanID?, UInt64) = (name.map(PlanID.init(name:)), account.setting.rule)
+        account.planEnd = nil
+        account.plan = plan.map { StoredPlan(plan: $0, rule: now.semantics.keepsNoNames ? 0 : rule) }
+        KeyRate.follow(plan ?? account.policy?.plan(ofAddress: key) ?? .none, &account, at: now)
+    }
+
+    private func end(at time: PlanEnd.Time, then: String?, of account: Account, requesting plan: PlanID) -> PlannedEnd {
+        let (until, isDuration): (Int64, Bool)
+        switch time {
+        case .after(let length): (until, isDuration) = (now.time + length, true)
+        case .at(let time): (until, isDuration) = (time, false)
+        case .date(let date):
+            let tier: AccountPolicy.Tier = account.tier(in: account.policy!, requested: plan, at: now.time).tier
+            (until, isDuration) = (account.policy!.zone(of: tier, account.ownTerms).beginning(ofDate: date), false)
+        case .windowEnd:
+            let quotas: [CounterTerms] = account.counters(requesting: plan, at: now.time).filter(\.hasWindows)
+            let longest: CounterTerms = quotas.max { $0.period!.length < $1.period!.length }!
+            (until, isDuration) = (account.window(longest, at: now).counter.end, !longest.isFixed)
+        }
+        return PlannedEnd(end: PlanEnd(until: until, then: then), rule: account.setting.rule, isDuration: isDuration)
+    }
+
+    /// Writes down a planned end that has come, as if an operator had stored the next plan.
+    package func endPlan(of account: inout Account) {
+        let customer = Customer(key: account.name?.key)
+        setPlan(account.planEnd!.end.then, of: &account, key: customer.key?.array ?? [])
+        books.update(&account, as: customer)
+    }
+
+    /// Frees what a key has kept for a rule that no rollback can bring back.
+    package func forgetPlans(of account: inout Account) {
+        let rule: UInt64 = account.setting.rule
+        if account.plan?.rule == rule { account.plan = nil }
+        (account.terms, account.planEnd) = (nil, nil)
+        if account.name?.heldUntil == .max { account.name!.heldUntil = 0 }
+    }
+
+    private func changeTerms(of account: inout Account, by action: KeyRequest.Action) {
+        var own: StoredTerms = account.terms ?? StoredTerms(rule: account.setting.rule)
+        own.terms.apply(action, account.policy!)
+        own.hasHadCredits = own.hasHadCredits || own.terms.credits > 0
+        account.newCredits += own.terms.credits - account.credits
+        if case .timeZone(let zone) = action { account.zone = zone }
+        account.terms = own.hasHadCredits || own.terms != KeyTerms() ? own : nil
+    }
+
+    // MARK: Usage
+
+    /// Sets the usage of a window, and returns the one that it replaces. What was lent or reserved before does not come
+    /// back to it.
+    private func setUsage(of account: inout Account, as customer: Customer, in terms: CounterTerms, to used: Int64)
+        -> Quota?
+    {
+        var window: Window = account.window(terms, at: now)
+        let replaced: Quota? = window.usage
+        account.effects.append(.changeHolds(.forgetCounter(terms.id, since: window.counter.start)))
+        // Credits have paid for the last tokens, so those go first.
+        window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
+        (window.counter.used, window.counter.start) = (used, now.time)
+        books.store(window, of: customer, in: &account)
+        return replaced
+    }
+
+    /// Whether it is known how much of a key's usage may still come back by itself. A refund needs that.
+    package func knowsWhatIsSpent(by account: Account) -> Bool {
+        now.semantics.losesCountOfLoans || unsettled(of: account).allSatisfy(\.open.isKnown)
+    }
+
+    /// Whether a refund would return more once the key's loans have come back, since some of them may be spent.
+    package func loansHoldBack(refundOf tokens: Int64, to account: Account) -> Bool {
+        unsettled(of: account).contains { $0.open.lent > 0 && $0.open.spent(of: $0.used) < tokens }
+    }
+
+    private func unsettled(of account: Account) -> [(open: Unsettled, used: Int64)] {
+        account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock).map { terms in
+            let window: Window = account.window(terms, at: now)
+            return (Unsettled(in: window, of: account, at: now), window.counter.used)
+        }
+    }
+
+    /// Takes spent tokens off each open window, and returns the most that one has given.
+    private func refund(
+        _ tokens: Int64, to account: inout Account, as customer: Customer, _ counters: ShortList<CounterTerms>
+    ) -> Int64 {
+        var (returned, credits): (Int64, Int64) = (0, 0)
+        for terms in counters where !terms.period!.isSliding {
+            var window: Window = account.window(terms, at: now)
+            let open = Unsettled(in: window, of: account, at: now)
+            let taken: Int64 = min(tokens, open.spent(of: window.counter.used))
+            guard taken > 0 else { continue }
+            // Under plans with different periods, several windows may have spent credits.
+            let freed: Int64 = max(0, min(taken, tokens - credits, window.fromCredits - open.credits))
+            window.counter.used -= taken
+            window.fromCredits -= freed
+            books.store(window, of: customer, in: &account)
+            (returned, credits) = (max(returned, taken), credits + freed)
+        }
+        account.addCredits(credits)
+        return returned
+    }
+
+    /// Forgets a key's usage, its grants and its block. Returns the usage that it forgets.
+    private func reset(_ account: inout Account, as customer: Customer, _ counters: ShortList<CounterTerms>) -> [Quota]
+    {
+        // A rule without rates resets none, so that of an earlier version still needs its rest.
+        if account.policy!.hasRates {
+            account.effects.append(.changeHolds(.forgetRate))
+            KeyRate.reset(&account, at: now)
+        }
+        account.block = nil
+        let isInPlace: Bool = now.semantics.resetsInPlace
+        let own: ShortList<CounterTerms> =
+            isInPlace ? account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock) : counters
+        for id in CallerWindow.endsInRules.map({ CounterTerms.id(of: $0.period!, in: account.id) })
+        where !own.contains(where: { $0.id == id }) {
+            account.effects.append(.changeHolds(.forgetCounter(id, since: 0)))
+            account[counter: id].counter = nil
+        }
+        var forgotten: [Quota] = []
+        for terms in own where account[counter: terms.id].counter != nil {
+            var window: Window = account.window(terms, at: now)
+            if let usage = window.usage { forgotten.append(usage) }
+            account.effects.append(.changeHolds(.forgetCounter(terms.id, since: window.counter.start)))
+            (window.counter.used, window.counter.granted, window.counter.start, window.fromCredits) = (
+                0, 0, now.time, 0
+            )
+            window.counter.isReset = !isInPlace
+            if !isInPlace { window.counter.lentUntil = 0 }
+            // The window before stays, for its bill.
+            if window.counter.previousUsed > 0, terms.isFixed || !isInPlace {
+                books.store(window, of: customer, in: &account)
+            } else {
+                books.remove(window, of: customer, in: &account)
+            }
+        }
+        return forgotten
+    }
+
+    /// Forgets a key and its name. The ids of its calls stay: they are hashes, and keep repeats from counting.
+    private func erase(_ account: inout Account, other: [Period]) -> [Record] {
+        let (credits, kept): (Int64, [KeptWindow]) = (account.credits, account.kept?.all ?? [])
+        let usage: [Quota] = ((account.policy?.periods ?? []) + other).filter { !$0.isSliding }.compactMap { period in
+            let counter: Counter? = account[counter: CounterTerms.id(of: period, in: account.id)].counter
+            let start = Amount(counter?.used ?? 0) + (counter?.previousUsed ?? 0)
+            let used: Int64 = kept.filter { $0.counter == period.counter }.map(\.used).reduce(start, +).value
+            return used > 0 ? try! Quota(tokens: min(used, Quota.maximumTokens), per: period.plain) : nil
+        }
+        account = account.erased(at: now.time)
+        if account.policy?.hasRates == true { KeyRate.reset(&account, at: now) }
+        account.effects.append(.changeHolds(.erase(marks: !now.semantics.erasesInPart)))
+        let erasure = KeyRequest.Item(key: [], action: .erase)
+        guard !now.semantics.erasesInPart else { return [(erasure, [])] }
+        let balance: [Record] = credits > 0 ? [(KeyRequest.Item(key: [], action: .credit(-credits)), [])] : []
+        return balance + [(erasure, Array(usage.prefix(Quota.maximumPeriods)))]
+    }
+}
+
+extension KeyTerms {
+    mutating func apply(_ action: KeyRequest.Action, _ policy: AccountPolicy) {
+        switch action {
+        case .credit(let tokens): credits = max(0, credits + tokens)
+        case .setCredits(let tokens): credits = tokens
+        case .startDay(let day): startDay = day
+        case .timeZone(let zone): timeZone = zone?.withoutOffsets
+        case .quotas(let own):
+            var seen: Set<Period> = []
+            quotas = own.map { $0.with(policy.period(like: $0.period)!.plain, countsRefused: false) }.filter {
+                seen.insert($0.period).inserted
+            }
+        case .show, .reset, .block, .plan, .grant, .used, .until, .newWindow, .refund, .erase: break
+        }
+    }
+}
+
+extension AccountPolicy {
+    /// A key's time zone: its own, or else that of its longest quota with a calendar, or else UTC.
+    func zone(of tier: Tier, _ own: KeyTerms?) -> TimeZoneRules {
+        let calendars: [Period] = quotas(of: tier, own ?? KeyTerms()).map(\.period).filter { $0.unit != nil }
+        guard case .calendar(_, let zone, _)? = calendars.longestWithWindows else { return own?.timeZone ?? .utc }
+        return own?.timeZone ?? zone
+    }
+}

@@ -1,0 +1,54 @@
+package import MillraceLimiterCore
+
+extension Account {
+    /// What the rest of the state says about a key. The judge only reads it.
+    package struct Setting: Sendable {
+        /// The hash of its rule; 0 if it has none, or if nobody has named that.
+        package var rule: UInt64 = 0
+        /// Nil unless that rule is in force.
+        package var policy: AccountPolicy?
+        /// The rate that the rule gives this key alone.
+        package var override: Limit?
+        /// Nil while the rule's rates are at the owners.
+        package var home: RuleHome?
+        /// The ranges whose owners still have the rates that callers have brought, one bit each.
+        package var awaitedOwnLimits: UInt64 = 0
+        /// Whether there is memory for the notes of its bucket, and for those of its loans.
+        package var keepsPledges: Bool = true
+        package var keepsLoans: Bool = true
+        package var keepsWaitingCalls: Bool = true
+        /// Whether one of its reservations from before its erasure is still open.
+        package var outlivesErasure: Bool = false
+
+        package init() {}
+    }
+
+    /// What a change of a key does to the rest of the state.
+    package enum Effect: Sendable {
+        /// The bill of this counter is an ordinary one. Most keys of a plan have the same, so it may be stored once.
+        case shareBill(Bill, of: Counter, BucketID)
+        /// A bill names this plan, which its rule may lose.
+        case namePlan(PlanID)
+        case notice(Notice)
+        /// Changes each open reservation of the key.
+        case changeHolds(Reserved.Change)
+    }
+}
+
+/// Says since when the log counts a rule's rates.
+package struct RuleHome: Sendable {
+    package let cause: MoveCause
+    /// The entry that has moved it.
+    package let since: UInt64
+    /// The ranges whose keys the log has not taken over yet, one bit each.
+    package var awaited: UInt64
+    /// Until this time of the ``RefillClock``, a key may have usage from the owners for which this rule had no bound.
+    package var inheritsUntil: Int64
+
+    package init(cause: MoveCause, since: UInt64, awaited: UInt64, inheritsUntil: Int64 = 0) {
+        (self.cause, self.since, self.awaited, self.inheritsUntil) = (cause, since, awaited, inheritsUntil)
+    }
+
+    /// Whether its keys may have usage that the log could not take over with their bounds.
+    package func mayInherit(at clock: ClusterClock) -> Bool { awaited != 0 || clock.refill.time < inheritsUntil }
+}

@@ -1,0 +1,70 @@
+/// The ways in which entries of an earlier log format differ from today's. All are off for today's entries.
+///
+/// Every replica judges each entry, also those of an old log, and also beside nodes of an earlier release. So a mend
+/// that changes a stored result gets a switch here, and the old way stays behind it.
+package struct Semantics: Equatable, Sendable {
+    // MARK: Time and windows
+
+    /// The cluster's clock follows any leap of the wall clocks, and no outage keeps a window open.
+    package var followsAnyLeap: Bool = false
+    /// A request under another calendar moves the end of an open window.
+    package var movesWindowEnds: Bool = false
+    /// Only each key's last ended window is kept.
+    package var keepsOneWindow: Bool = false
+    /// Past usage expires by the cluster's clock, however that leaps, and goes early when memory is short.
+    package var dropsUsageEarly: Bool = false
+
+    // MARK: Calls
+
+    /// All rates are at the owners.
+    package var leavesRatesToOwners: Bool = false
+    /// Any quota lends, also that of an exact rule, and a loan may open a window.
+    package var lendsAnyQuota: Bool = false
+    /// A quota that counts refusals counts a whole group of them.
+    package var countsRefusedGroups: Bool = false
+    /// A call that can never pass blocks its key, and a lock-out looks like an operator's block.
+    package var blocksAnyRefusal: Bool = false
+    /// A call that can never pass moves its rules to the log all the same.
+    package var movesForHopelessCalls: Bool = false
+    /// A block gives its key the plan that the refused request has named.
+    package var blockNamesPlan: Bool = false
+    /// A refused call shows in snapshots: the bills that it would have written are shared, and its buckets are written.
+    package var leavesTracesOfRefusals: Bool = false
+
+    // MARK: Tokens that come back
+
+    /// Tokens come back although the clock was set back since they were counted.
+    package var returnsFutureTokens: Bool = false
+    /// Tokens that come back late, or by their number alone, may be those that reservations hold.
+    package var returnsHeldTokens: Bool = false
+    /// A change of rate forgets the waiting turns, so tokens can come back ahead of them.
+    package var forgetsTurnsAtNewRate: Bool = false
+    /// Notices take a waiting call's tokens for spent, and refunds its credits.
+    package var spendsWaitingCalls: Bool = false
+    /// A key lends although the log cannot note the loan, and a refund then returns nothing.
+    package var losesCountOfLoans: Bool = false
+    /// Nobody can learn how a reservation has ended, and only its first key remembers the id of its commit.
+    package var forgetsEndedReservations: Bool = false
+
+    // MARK: Keys
+
+    /// Keys have no names and no bills, and a stored plan does not know its rule.
+    package var keepsNoNames: Bool = false
+    /// A reset ignores the key's plan, leaves its window open, and does not say what it has forgotten.
+    package var resetsInPlace: Bool = false
+    /// A key has the plan of a range of addresses only if it begins as that range is written.
+    package var matchesAddressPrefixes: Bool = false
+    /// An erasure misses lost periods, deleted rules and open reservations, and removes entries from the history.
+    package var erasesInPart: Bool = false
+    /// Gifts share a list with other changes, and those of a large request are in none.
+    package var forgetsGifts: Bool = false
+
+    // MARK: Bytes
+
+    /// Operations and snapshots lack calls, reservations, ids, names and terms.
+    package var lacksCalls: Bool = false
+    /// Snapshots lack what waiting calls have counted, the rules' past periods, and the retention time.
+    package var lacksLedger: Bool = false
+
+    package init() {}
+}

@@ -1,0 +1,69 @@
+package import MillraceLimiterCore
+
+/// One counter at one moment, under the terms of one request.
+package struct Window: Sendable {
+    package let terms: CounterTerms
+    /// The counter as it was. It may be that of an earlier window.
+    package let stored: Counter?
+    package var counter: Counter
+    package var isOpen: Bool
+    /// Whether a ruling stores it.
+    var isChanged: Bool = false
+    /// Whether it counts nothing, because an earlier window has the call.
+    package var isSpared: Bool = false
+    var fromCredits: Int64 = 0
+    var slide: SlidingUsage?
+    /// What reservations hold of it. Only their own ends take that off its usage.
+    var held: Int64 = 0
+
+    var limit: Int64? { terms.limit(of: counter) }
+    /// What is left of its quota, without credits.
+    var room: Int64? { limit.map { max(0, $0 - max(0, counter.used - fromCredits)) } }
+
+    /// What a rule's window has used, for the history; nil if that is nothing.
+    var usage: Quota? {
+        counter.used > 0 ? try! Quota(tokens: min(counter.used, Quota.maximumTokens), per: terms.period!.plain) : nil
+    }
+
+    /// Whether this window or a later one can have so many tokens. A prepaid key is only ever short of credits.
+    package func mayEverHave(_ cost: Int64, afterPaying paid: Int64) -> Bool {
+        terms.tokens.map { $0 == 0 || cost <= max($0, limit ?? 0) + max(0, (terms.credits ?? 0) - paid) } ?? true
+    }
+
+    package var figures: AccountAnswer.Window? {
+        guard let limit else { return nil }
+        return AccountAnswer.Window(
+            limit: limit, used: counter.used, previousUsed: counter.previousUsed,
+            end: isOpen || terms.isFixed ? counter.end : 0,
+            length: terms.period?.length ?? max(0, counter.end - counter.start), unit: terms.period?.unit)
+    }
+
+    package var particulars: AccountAnswer.Particulars? {
+        guard let tokens = terms.tokens else { return nil }
+        var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: terms.options.contains(.countsRefused))
+        (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide)
+        return known
+    }
+
+    /// A hash of what its bill and its name say. It is even, and never 0.
+    func stamp(requested: PlanID?) -> UInt64 {
+        var state = SipState((terms.plan.rawValue, requested?.rawValue ?? .max))
+        state.absorb(UInt64(limit ?? .max))
+        state.absorb(UInt64(fromCredits))
+        state.absorb(UInt64(counter.end) &+ (terms.period?.counter ?? 0))
+        return state.finish64(rounds: 2) & ~1 | 2
+    }
+
+    /// Counts tokens. Returns how many of them credits have paid for.
+    mutating func count(_ tokens: Int64, at time: Int64) -> Int64 {
+        if isSpared { return 0 }
+        let paid: Int64 = terms.credits.map { min($0, max(0, max(0, tokens) - (room ?? 0))) } ?? 0
+        counter.used = max(min(held, counter.used), (Amount(counter.used) + tokens).value)
+        fromCredits = (Amount(fromCredits) + paid).value
+        if slide != nil, tokens > 0 {
+            slide!.take(tokens, at: time, for: terms.period!.length)
+            counter.end = min(slide!.lastEnd!, Period.latestTime + Period.lengths.upperBound)
+        }
+        return paid
+    }
+}
