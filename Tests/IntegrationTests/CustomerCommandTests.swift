@@ -57,8 +57,9 @@ extension SystemTests {
                 #expect(try shop.rows("ann") == ["trial 20", "pro 6", "free 2"])
                 let export: String = try shop.run("usage api --since 2020-01-01 --per 30d")
                 #expect(export.split(separator: "\n").count { $0.hasPrefix("ann,") } == 3, "\(export)")
-                #expect(export.contains("may be missing"), "\(export)")
-                #expect(try shop.read("usage api --since 2020-01-01", as: CommandDesk.Listed.self).missingUntil != nil)
+                // The cluster is younger, so it has lost nothing since then.
+                #expect(!export.contains("may be missing"), "\(export)")
+                #expect(try shop.read("usage api --since 2020-01-01", as: CommandDesk.Listed.self).missingUntil == nil)
                 #expect(try shop.run("usage api --per week", code: 1).contains("its periods: 30d"))
             }
         }

@@ -30,7 +30,12 @@ struct KeyHistory: Sendable {
     private static let fewChanges: Int = 16
 
     /// All that is remembered, oldest first.
-    var all: [PastKeyChange] { places.map { lists[$0.list].changes[$0.place] } }
+    var all: [PastKeyChange] {
+        let changes: [PastKeyChange] = places.map { lists[$0.list].changes[$0.place] }
+        guard !semantics.forgetsGifts else { return changes }
+        // An erasure follows the credits that it has taken away, which have its version.
+        return changes.sorted { ($0.version, $0.action == .erase ? 1 : 0) < ($1.version, $1.action == .erase ? 1 : 0) }
+    }
 
     private var places: [(version: UInt64, list: Int, place: Int)] {
         lists.indices.flatMap { list in lists[list].remembered.map { (lists[list].changes[$0].version, list, $0) } }
