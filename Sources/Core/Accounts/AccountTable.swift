@@ -24,7 +24,7 @@ package struct AccountTable: ~Copyable {
     /// The same for the requests that have erased a key.
     package var erasedKeys: [KeyRequest] = []
 
-    /// One batch writes down so many ends of plans, and those of the keys that it uses.
+    /// The maximum number of ended plans that one batch writes down, beside those of the keys that it uses.
     static let endedAtOnce: Int = 4_096
 
     package init() {}
@@ -98,7 +98,8 @@ package struct AccountTable: ~Copyable {
         let operations: Span<AccountOperation> = batch.operations.span
         while outcomes.count < operations.count {
             let first: Int = outcomes.count
-            // Each operation has a time of its own, so a time tells whether tokens were counted before a reset.
+            // Each call, and each operation outside of a call, has a time of its own. So a time tells whether tokens
+            // were counted before a reset.
             books.now.clock.time += 1
             if first % 16 == 0, books.store.keys.isLarge { prefetch(operations.extracting(droppingFirst: first)) }
             if case .request(let request) = operations[first], request.call == 0,
@@ -268,7 +269,8 @@ package struct AccountTable: ~Copyable {
         defer { books.now.clock.retentionLimit = .max }
         guard abs(step) >= ClockStep.smallest else { return }
         precedents.forget(in: &books.store.keys)
-        // Between its two halves, a key fits neither clock. So the store saves it without any check.
+        // A key's counters may move in separate rounds of this loop, and the clock moves after it. The invariants do
+        // not hold meanwhile, so this bypasses `Books.save`.
         for (id, counters) in books.store.everythingTimed {
             let account: Account = books.store.load(id, in: Account.Setting(), counters: counters, at: old)
             books.store.save(account.moved(by: step, from: books.now), at: old)

@@ -11,7 +11,8 @@ private let checksAccounts = Atomic<Bool>(_isDebugAssertConfiguration())
 /// Makes each later save of an account in this process check its invariants, also in a release build.
 package func checkAccountsAlways() { checksAccounts.store(true, ordering: .relaxed) }
 
-/// The keys with all that surrounds them: it loads an ``Account`` in its setting, and saves it with its effects.
+/// The ``AccountStore`` together with the time, the rules, the reservations and the notices. It loads an ``Account``
+/// with its setting, and carries out the account's effects when it saves it.
 struct Books: Sendable {
     var now = Moment()
     var rules = Rulebook()
@@ -45,7 +46,7 @@ struct Books: Sendable {
         store.keys.name(of: id, at: now.clock).map { load(id, rule: $0.rule) }
     }
 
-    /// The keys of a call, each once. Returns the place of each key among them, too.
+    /// The accounts of a call, each once. `places` has the index of each key's account.
     func load(_ keys: [(id: BucketID, rule: UInt64?, counters: [BucketID])]) -> (accounts: [Account], places: [Int]) {
         var accounts: [Account] = []
         accounts.reserveCapacity(keys.count)
@@ -64,7 +65,7 @@ struct Books: Sendable {
         if holds.hasAny(of: account.id) { account.noteHolds(at: now, holds.held) }
     }
 
-    /// The same before tokens come back that are no reservation's own.
+    /// Call it before a loan, a turn or a `giveBack` returns tokens, so that they free none that reservations hold.
     func protectHolds(of account: inout Account) { if !now.semantics.returnsHeldTokens { noteHolds(of: &account) } }
 
     // MARK: Saving

@@ -1,7 +1,8 @@
 package import MillraceJudge
 
 extension Semantics {
-    /// What the entries of a log format mean. No other code of the accounts knows a format's number.
+    /// What the entries of a log format mean. Code that applies entries asks these switches, and compares no format's
+    /// number.
     package init(logFormat format: UInt8) {
         self.init()
         if format <= 11 {

@@ -11,7 +11,7 @@ struct CallStep {
         let decision: Judge.Decision
         /// One for each request.
         var answers: [AccountAnswer]
-        /// What is said of its reservation.
+        /// The answer to the call's `reserve` operation, if it has one.
         var word = AccountAnswer(.withheld)
     }
 
@@ -104,7 +104,8 @@ extension Books {
         return holds.add(reserved, until: min(now.clock.steady + reserved.life, Period.latestTime))
     }
 
-    /// Forgets the accounts on which a refused call was tried.
+    /// Stores the traces that a refused call leaves under ``Semantics/leavesTracesOfRefusals``. Today's entries leave
+    /// none, so this does nothing for them.
     fileprivate mutating func drop(_ accounts: [Account]) {
         guard now.semantics.leavesTracesOfRefusals else { return }
         for tried in accounts {

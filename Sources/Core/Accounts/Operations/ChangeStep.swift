@@ -7,7 +7,7 @@ struct ChangeStep {
     private let request: KeyRequest
     private let rule: UInt64
     private let policy: AccountPolicy
-    /// That of each item.
+    /// The account of each item.
     let accounts: [BucketID]
 
     /// Nil if there is no such rule. The keys of a deleted rule can still be erased.
@@ -31,7 +31,7 @@ struct ChangeStep {
         return now.semantics.leavesRatesToOwners && !request.isOfFormat12 ? .lacksFormat13 : nil
     }
 
-    /// Returns what the history says of the changes, too.
+    /// Makes all changes, or refuses the request. The records are for the history.
     func apply(_ books: inout Books, _ calls: inout CallMemory) -> (answer: KeyAnswer, records: [KeyChanges.Record]) {
         if let refusal = refusal(books) { return (refusal, []) }
         let changed: [(item: KeyRequest.Item, id: BucketID)] = zip(request.items, accounts).filter {

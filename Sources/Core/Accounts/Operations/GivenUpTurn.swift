@@ -12,7 +12,8 @@ public struct GivenUpTurn: Hashable, Sendable {
         package init(rate: Reserved, quotas: AccountReturn?) { (self.rate, self.quotas) = (rate, quotas) }
     }
 
-    /// Only nodes of 0.3.0 give up a call that has one. Without one, the call has had no other caller.
+    /// The call's idempotency key. Only nodes of 0.3.0 give up a call that has one. A call without one has had no other
+    /// caller.
     package let key: IdempotencyKey?
     package let account: BucketID
     /// The call's ``AccountAnswer/firstResult``.

@@ -5,8 +5,9 @@ import MillraceTables
 
 /// Keeps the parts of all keys, each in the table that suits it. Most keys have only a cell.
 ///
-/// Replicas remove what has expired at different moments. So ``load(_:in:counters:at:)`` never returns such a part, and
-/// no snapshot has it.
+/// Replicas remove most parts at different moments after they have expired. So no snapshot has such a part, and
+/// ``load(_:in:counters:at:)`` leaves it out, except for a `told`, which names its window. Loans, waiting calls and
+/// pledges are swept at the same entries on all replicas instead.
 struct AccountStore: Sendable {
     var keys = KeyStore()
     var pledges = PledgeTable()
@@ -16,7 +17,7 @@ struct AccountStore: Sendable {
     var loans = OpenLoans()
     var waitingCalls = OpenLoans()
     var erasures: ShardedTable<Int64> = ShardedTable()
-    /// By the counters.
+    /// The notices that each window has had, by its counter's identity.
     var told: ShardedTable<Tally.Told> = ShardedTable()
     var awaitingNotices: Set<BucketID> = []
     private(set) var blocks: ShardedTable<Block> = ShardedTable()
@@ -147,7 +148,7 @@ struct AccountStore: Sendable {
 
     // MARK: All keys
 
-    /// Whether nothing but a cell and a plan has a say in the calls of a key for a second from `time`.
+    /// Whether only a cell and a plan decide a key's calls, for the longest life of an answer from `time` on.
     func hasOnlyCellAndPlan(_ id: BucketID, at time: Int64) -> Bool {
         !blocks.contains(id) && !books.terms.contains(id) && !pledges.contains(id) && waitingCalls[id] == nil
             && planEnds.time(of: id) - time >= AccountAnswer.maximumLife + Examiner.endingMargin

@@ -4,8 +4,8 @@ import MillraceLimiterCore
 /// The names, counters and rates of all keys in the log.
 ///
 /// A usual customer has all three in one ``CustomerCell``. What does not fit there is in a table of its own, such as a
-/// second counter, or the counter of a key without a name. Only this type knows where a value is. Replicas may differ
-/// in that, and snapshots do not show it.
+/// second counter, or the counter of a key without a name. This type decides where a value is. Replicas may differ in
+/// that, and snapshots do not show it.
 struct KeyStore: Sendable {
     var customers = CustomerCells()
     private(set) var otherCounters: ShardedTable<Counter> = ShardedTable()

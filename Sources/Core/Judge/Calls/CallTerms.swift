@@ -1,8 +1,8 @@
 package import MillraceBasics
 package import MillraceLimiterCore
 
-/// What a request says when the log decides it whole, with its rate. Requests of earlier releases have none, and
-/// count only in quotas.
+/// What a request says when the log decides it whole, with its rate. A request without terms leaves the rate alone:
+/// that of an earlier release, or one about a key whose rate is at an owner.
 package struct CallTerms: Hashable, Sendable, BitwiseCopyable {
     /// The range of its key.
     package var range: RangeID

@@ -23,6 +23,8 @@ package struct Examiner {
         max(0, min(AccountAnswer.maximumLife, end - time - endingMargin))
     }
 
+    /// Fills `ruling` with the answer to a permit, and with the changes that ``enter(_:about:in:)`` would make.
+    ///
     /// In a refused call, the request's cost includes earlier permits of its key. Their plans may differ, so `rateCost`
     /// then says what the rate must have room for.
     package func examine(
@@ -164,7 +166,7 @@ package struct Examiner {
         }
     }
 
-    /// Whether the account is from a time when keys had no names.
+    /// Whether the key has a counter, a plan or a block that was stored without its name, as earlier releases did.
     private func lacksName(_ account: Account, _ quotas: QuotaSurvey, _ answer: AccountAnswer) -> Bool {
         quotas.isUnnamed || answer.isPlanStored && account.plan?.rule == 0
             || answer.blockedUntil > 0 && account.name == nil
@@ -246,7 +248,8 @@ package struct Examiner {
         return min(ofQuotas, ofRate, Quota.maximumTokens)
     }
 
-    /// Whether a refusal blocks its key. One for tokens that may come back does not, nor one that can never pass.
+    /// Whether a refusal blocks its key. It does not if the missing tokens may come back, or if the request can never
+    /// pass.
     private func earnsBlock(_ request: AccountRequest, room: Int64, ruling: Ruling) -> Bool {
         let (answer, rate): (AccountAnswer, RateRuling?) = (ruling.answer, ruling.rate)
         guard answer.admitted < request.count, answer.refusal == .quota, rate?.neverPasses != true else { return false }
@@ -272,7 +275,7 @@ package struct Examiner {
 
     // MARK: Entering a ruling
 
-    /// Makes the changes of a ruling.
+    /// Writes a ruling into the account: its windows, its bucket, the credits and loans, and its block.
     package func enter(_ ruling: Ruling, about permit: Permit, in account: inout Account) {
         let books = Bookkeeper(at: now)
         var customer: Customer? = permit.request.limits.rule.map { _ in Customer(key: permit.request.key) }

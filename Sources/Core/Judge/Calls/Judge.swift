@@ -15,9 +15,9 @@ package struct Permit: Sendable {
 
     package var request: AccountRequest
     package var recall: Recall
-    /// The place of its key among the accounts of its call.
+    /// The index of its key's account among the accounts of its call.
     package var key: Int = 0
-    /// The id under which its tokens may come back to its rate, if its call is a reservation.
+    /// If its call is a reservation: the id under which the bucket notes its tokens, so that they can come back.
     package var place: UInt64?
     private let inPlace = InPlace()
 
@@ -55,7 +55,8 @@ package struct Judge {
         package var answers: [AccountAnswer]
         /// What each permit has found by itself, on top of the permits before it.
         package let rulings: [Ruling]
-        /// The accounts as they would be if the call had passed. It is empty if they are so.
+        /// The copies on which a call was tried, unless they have become its accounts. Only
+        /// ``Semantics/leavesTracesOfRefusals`` needs them.
         package var dropped: [Account] = []
         /// Whether it was refused, and no wait would help.
         var isHopeless: Bool = false
@@ -66,7 +67,8 @@ package struct Judge {
     /// All permits count, or none does. The accounts of a refused call get only its penalties: a block, or tokens that
     /// a quota counts although it has refused them.
     package func decide(_ permits: [Permit], on accounts: inout [Account]) -> Decision {
-        // A request outside of any call may be a group, of which a part passes. So its ruling is final.
+        // A request that stands alone (`call` is 0) may be a group, of which only a part passes. So it changes its
+        // account directly, and nothing is dropped.
         let isAlone: Bool = permits[0].request.call == 0
         // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
         var tried: [Account] = isAlone ? accounts.takeAll() : accounts
@@ -136,7 +138,7 @@ package struct Judge {
             var answer: AccountAnswer = rulings[i].answer
             guard answer.admitted > 0, permits.indices.contains(where: { $0 > i && permits[$0].key == permits[i].key })
             else { return answer }
-            // A look has no debt, so a charge keeps its own.
+            // A look never has a `dueIn`, so keep the one that the permit has got, such as a charge's debt.
             let look: AccountAnswer = look(at: permits[i], of: accounts[permits[i].key])
             let debt: Int64 = answer.rate?.dueIn ?? 0
             (answer.windows, answer.particulars, answer.rate) = (look.windows, look.particulars, look.rate)
@@ -163,7 +165,7 @@ package struct Judge {
         let rulings: [Ruling] = permits.indices.map {
             refusal(of: $0, among: permits, tried, accounts[permits[$0].key])
         }
-        // A call that can never pass blocks nobody, and counts only where it is hopeless.
+        // A call that can never pass blocks nobody. Only its permits that can never pass may count as refused.
         let isHopeless: Bool = zip(permits, rulings).contains { $1.neverPasses && $0.request.terms?.need == .required }
         var answers: [AccountAnswer] = rulings.map(\.answer)
         for (i, permit) in permits.enumerated() {
@@ -201,7 +203,8 @@ package struct Judge {
         guard !ofKey.isEmpty else { return tried[i] }
         let earlier: [Int] = ofKey.filter { permits[$0].request.terms?.need == .required }
         var (sum, ahead, ruling): (Permit, Int64, Ruling) = (permits[i], 0, Ruling())
-        // If it has fitted on top of them, their sum says nothing: under other plans, they may pay no credits.
+        // Add the earlier permits only if one of them, or this one, was refused. If all have fitted, their sum could
+        // still be refused under this permit's plan, since other plans may have paid no credits.
         for k in earlier where (earlier + [i]).contains(where: { tried[$0].answer.admitted == 0 }) {
             let cost: Int64 = permits[k].request.cost
             if !tried[k].answer.windows.isEmpty { sum.request.cost = min(sum.request.cost + cost, Quota.maximumTokens) }
@@ -213,7 +216,8 @@ package struct Judge {
         return ruling
     }
 
-    /// Where a permit's key stands.
+    /// Where a permit's key stands: the answer to a request for no tokens. Only if it `recalls` does the permit's
+    /// idempotency key count.
     private func look(at permit: Permit, of account: Account, recalls: Bool = false) -> AccountAnswer {
         var (look, ruling): (Permit, Ruling) = (permit, Ruling())
         (look.request.cost, look.request.want) = (0, 0)

@@ -22,7 +22,7 @@ package struct Ruling: Sendable {
     var hasPlanEnd: Bool = false
     /// The steady time until which earlier allowances may come back; 0 if none can.
     var returnsUntil: Int64 = 0
-    /// Whether the key needs a place that it does not have yet.
+    /// Whether the key needs a place in the memory budget that it does not have yet.
     package var isNew: Bool = false
     private let inPlace = InPlace()
 
@@ -34,7 +34,7 @@ package struct Ruling: Sendable {
             && verdict != .movesRule && !needsLog
     }
 
-    /// Whether it could be another one a moment later.
+    /// Whether the same request could get another ruling a moment later.
     package var dependsOnTime: Bool {
         !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat || hasPlanEnd
     }

@@ -3,10 +3,12 @@ package import MillraceLimiterCore
 
 /// One key as a value: the store loads it, the judge changes it, and the store saves it.
 ///
-/// A new part needs a ``Part`` and an argument of the initialiser. The compiler then names each place that must handle
-/// it: loading, saving, erasing and setting the clock.
+/// A new part needs a ``Part`` and an argument of the initialiser. The compiler then names loading, saving, erasing and
+/// setting the clock. It does not check the part's `didSet`, the parts that ``moved(by:from:)`` marks, the snapshots,
+/// or the functions of `AccountStore` that name tables: `places`, `hasOnlyCellAndPlan`, `everythingTimed`,
+/// `keys(heldBy:)` and `sweep`.
 package struct Account: Sendable {
-    /// The parts that are stored apart from each other, beside the tallies.
+    /// The parts that are stored apart from each other, beside the tallies. `changedParts` has room for 16.
     package enum Part: UInt8, CaseIterable, Sendable {
         case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, awaitsNotice
     }
@@ -14,7 +16,7 @@ package struct Account: Sendable {
     package let id: BucketID
     package internal(set) var setting: Setting
 
-    // A part that has expired is nil. Replicas differ in whether they still have it.
+    // A part that replicas sweep at different moments is nil as soon as it has expired.
     package var name: AccountName? { didSet { mark(.name) } }
     package var plan: StoredPlan? { didSet { mark(.plan) } }
     package var planEnd: PlannedEnd? { didSet { mark(.planEnd) } }
@@ -31,7 +33,7 @@ package struct Account: Sendable {
     package var kept: KeptWindows? { didSet { mark(.kept) } }
     /// When it was erased, if it has had credits. A turn from before must not give its credits to the new key.
     package var erasedAt: Int64? { didSet { mark(.erasedAt) } }
-    /// Whether it reaches a share once its loans are spent, or its waiting calls have passed.
+    /// Whether it may be due a notice once its loans are spent, or its waiting calls have passed.
     package var awaitsNotice: Bool { didSet { mark(.awaitsNotice) } }
     /// One for each period of its rule, and for any other counter that the operation names.
     package var tallies: [Tally]
@@ -132,13 +134,13 @@ package struct Account: Sendable {
 
     // MARK: Small changes
 
-    /// Spends credits, or returns them if `tokens` is positive.
+    /// Adds to its credits; a negative number spends some. A key without terms has no credits, and gets none.
     package mutating func addCredits(_ tokens: Int64) {
         guard tokens != 0, terms != nil else { return }
         terms!.terms.credits = min(Quota.maximumTokens, credits + tokens)
     }
 
-    /// Changes its bucket, unless that is full.
+    /// Changes its bucket, if it has one. A key whose bucket is full has none.
     package mutating func updateBucket(_ change: (inout LoggedBucket) -> Void) {
         guard bucket != nil else { return }
         change(&bucket!)

@@ -1,8 +1,8 @@
 import MillraceLimiterCore
 
 extension Account {
-    /// What is wrong with this key after it was saved; nil if nothing is. `old` and `saved` are what the store has had
-    /// before and after, each with what its reservations hold.
+    /// What saving this key has broken; nil if nothing. `old` and `saved` are what the store has had before and after,
+    /// each with what its reservations hold. A fault that `old` has too is not reported.
     package func brokenInvariant(saved: Account, since old: Account, at now: Moment) -> String? {
         // Entries of earlier formats have the faults that these statements are about.
         guard now.semantics == Semantics() else { return nil }

@@ -59,7 +59,7 @@ package struct StoredTerms: Sendable {
     /// Its time zone has only a name here. The offsets are in ``Account/zone``.
     package var terms: KeyTerms
     package let rule: UInt64
-    /// Then its bills may have tokens from credits, and it stays.
+    /// If so, the key's bills may have tokens from credits, and these terms stay even when they are empty.
     package var hasHadCredits: Bool
 
     package init(terms: KeyTerms = KeyTerms(), rule: UInt64, hasHadCredits: Bool = false) {
