@@ -83,7 +83,7 @@ class Servers:
         eventually(lambda: process.poll() is not None or listens(address), within=120)
         assert process.poll() is None, self.log
 
-    def application(self, server, *, app="asgi", unix=False, settings=None, **options):
+    def application(self, server, *, app="asgi", unix=False, flags=(), settings=None, **options):
         """Returns its port, or with `unix` that of nginx in front of it."""
         (port,) = free_ports(1)
         path = str(self.folder / "app.sock")
@@ -94,7 +94,7 @@ class Servers:
             arguments = ["served_apps:wsgi", "--preload", "--workers=2", f"--bind={bind}"]
         settings = {"timeout": 90, "attempt_timeout": 30} if settings is None else settings
         limit = json.dumps({"nodes": self.nodes.addresses, "settings": settings, **options})
-        command = [sys.executable, "-m", server, *arguments]
+        command = [sys.executable, "-m", server, *arguments, *flags]
         self.start(command, path if unix else ("127.0.0.1", port), LIMIT=limit, HOME=str(self.folder))
         if unix:
             (self.folder / "nginx.conf").write_text(NGINX % (port, path))
@@ -126,6 +126,12 @@ def test_each_visitor_has_a_limit_and_cannot_invent_another_address(servers, nod
     assert [visit(port, "127.0.0.2", **{"X-Forwarded-For": f"192.0.2.{i}"}) for i in range(4)] == [200, 200, 200, 429]
     assert visit(port, "127.0.0.3") == 200
     assert nodes.export(rule) == {"127.0.0.2": 3, "127.0.0.3": 1}
+
+
+@pytest.mark.parametrize(("flags", "last"), [((), 200), (("--no-proxy-headers",), 429)], ids=["default", "off"])
+def test_uvicorn_believes_a_forwarded_address_from_loopback_as_the_guide_warns(servers, rule, flags, last):
+    port = servers.application("uvicorn", flags=flags, rule=rule)
+    assert [visit(port, "127.0.0.1", **{"X-Forwarded-For": f"192.0.2.{i}"}) for i in range(4)] == [200, 200, 200, last]
 
 
 @pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])

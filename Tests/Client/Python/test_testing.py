@@ -27,6 +27,15 @@ def leftovers(monkeypatch, tmp_path_factory):
 
 
 @pytest.mark.system
+def test_a_months_row_is_final_16_days_after_its_end():
+    with cluster(RULES, date="2027-01-31") as nodes:
+        limiter = nodes.client(timeout=90, attempt_timeout=30)
+        limiter.acquire("api", "ann", 7)
+        nodes.skip_to("2027-02-17")
+        assert [(row.used, row.final) for row in limiter.usage("api", since="2027-01-01")] == [(7, True)]
+
+
+@pytest.mark.system
 def test_twenty_tests_at_once_each_see_their_own_month_end():
     def one_test(cost):
         with cluster(RULES, date="2027-01-31") as nodes:
