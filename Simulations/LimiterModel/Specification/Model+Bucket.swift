@@ -49,7 +49,12 @@ extension Model {
             turns.reduce(used - waiting) { max($0, $1.dueIn * perSecond + shifted) + Double($1.tokens) }
         }
 
-        func left(of burst: Int) -> Int { max(0, burst - Int(ahead.rounded(.up))) }
+        /// What a call under these limits could take without a wait.
+        func left(of burst: Int, under limits: Limits) -> Int {
+            var bucket: Bucket = self
+            bucket.follow(limits)
+            return max(0, burst - Int(bucket.ahead.rounded(.up)))
+        }
 
         /// How long it takes at this rate until `cost` more tokens fit into `burst`.
         func wait(for cost: Int, within burst: Int, at rate: Rate) -> Double {

@@ -103,7 +103,8 @@ extension Model {
         if rule.hasRates { self[name].bucket.reset() }
         // Envoy's requests may bring a month of their own, so a reset reaches that under any rule.
         if !limits.periods.contains(where: { $0.period.counter == .calendar(.month) }) {
-            self[name].windows[.calendar(.month)] = nil
+            self[name].windows[.calendar(.month)] = self[name].windows[.calendar(.month)]?.afterReset(at: now)
+            self[name].windows[.calendar(.month)]?.previousOpened = nil
         }
         for (period, tokens) in limits.periods {
             let window: Window = window(of: name, period, tokens: tokens)

@@ -1,4 +1,5 @@
 import Foundation
+import Synchronization
 
 // Rules, as docs/reference/rules.md describes them.
 
@@ -19,7 +20,20 @@ extension Model {
         func canOwe(_ cost: Int) -> Bool { Double(cost - burst) / perSecond <= longestDebt }
     }
 
-    package enum Unit: String, CaseIterable, Sendable { case minute, hour, day, week, month, year }
+    package enum Unit: String, CaseIterable, Sendable {
+        case minute, hour, day, week, month, year
+
+        fileprivate var length: Double {
+            switch self {
+            case .minute: 60
+            case .hour: 3_600
+            case .day: 86_400
+            case .week: 7 * 86_400
+            case .month: 30 * 86_400
+            case .year: 365 * 86_400
+            }
+        }
+    }
 
     package enum Period: Hashable, Sendable {
         case calendar(Unit, zone: String = "UTC", startDay: Int = 1)
@@ -39,8 +53,10 @@ extension Model {
 
         /// Its usual length. That of a month is April's.
         var length: Double {
-            let usual: Range<Double> = counter.window(at: 100 * 86_400)
-            return usual.upperBound - usual.lowerBound
+            switch self {
+            case .duration(let length), .aligned(let length), .sliding(let length): length
+            case .calendar(let unit, _, _): unit.length
+            }
         }
 
         func window(at time: Double) -> Range<Double> {
@@ -48,19 +64,32 @@ extension Model {
             case .duration(let length), .sliding(let length): return time..<time + length
             case .aligned(let length): return floor(time / length) * length..<floor(time / length + 1) * length
             case .calendar(let unit, let zone, let startDay):
-                var calendar = Calendar(identifier: .gregorian)
-                (calendar.timeZone, calendar.firstWeekday) = (TimeZone(identifier: zone)!, startDay % 7 + 1)
-                let part: Calendar.Component = [.minute, .hour, .day, .weekOfYear, .month, .year][
-                    Unit.allCases.firstIndex(of: unit)!]
-                let whole: DateInterval = calendar.dateInterval(of: part, for: Date(timeIntervalSince1970: time))!
-                guard unit == .month else { return whole.start.timeIntervalSince1970..<whole.end.timeIntervalSince1970 }
-                let starts: [Double] = (-1...1).map { months in
-                    let first: Date = calendar.date(byAdding: .month, value: months, to: whole.start)!
-                    let day: Int = min(startDay, calendar.range(of: .day, in: .month, for: first)!.count)
-                    return calendar.date(byAdding: .day, value: day - 1, to: first)!.timeIntervalSince1970
+                return Period.known.withLock { known in
+                    if let window = known[self]?.last(where: { $0.contains(time) }) { return window }
+                    let window: Range<Double> = Period.window(at: time, of: unit, in: zone, from: startDay)
+                    known[self] = Array(known[self, default: []].suffix(7)) + [window]
+                    return window
                 }
-                return time < starts[1] ? starts[0]..<starts[1] : starts[1]..<starts[2]
             }
+        }
+
+        /// The last windows of each calendar. Foundation would take most of a script's time.
+        private static let known = Mutex<[Period: [Range<Double>]]>([:])
+
+        private static func window(at time: Double, of unit: Unit, in zone: String, from startDay: Int) -> Range<Double>
+        {
+            var calendar = Calendar(identifier: .gregorian)
+            (calendar.timeZone, calendar.firstWeekday) = (TimeZone(identifier: zone)!, startDay % 7 + 1)
+            let part: Calendar.Component = [.minute, .hour, .day, .weekOfYear, .month, .year][
+                Unit.allCases.firstIndex(of: unit)!]
+            let whole: DateInterval = calendar.dateInterval(of: part, for: Date(timeIntervalSince1970: time))!
+            guard unit == .month else { return whole.start.timeIntervalSince1970..<whole.end.timeIntervalSince1970 }
+            let starts: [Double] = (-1...1).map { months in
+                let first: Date = calendar.date(byAdding: .month, value: months, to: whole.start)!
+                let day: Int = min(startDay, calendar.range(of: .day, in: .month, for: first)!.count)
+                return calendar.date(byAdding: .day, value: day - 1, to: first)!.timeIntervalSince1970
+            }
+            return time < starts[1] ? starts[0]..<starts[1] : starts[1]..<starts[2]
         }
     }
 

@@ -83,9 +83,8 @@ extension Model {
                 guard $0.permit.name == name, let opened = $0.windows[quota.period.counter] else { return false }
                 return quota.period.slides || opened == window.opened
             }
-            if permit.cost <= held.reduce(later.room(of: name, in: quota, limits), { $0 + $1.permit.cost }) {
-                time = min(time, held.map(\.deadline).min()! - now)
-            }
+            let free: Int = held.reduce(room(of: name, in: quota, limits)) { $0 + $1.permit.cost }
+            if waits.quotaCost <= free, let first = held.map(\.deadline).min() { time = min(time, first - now) }
             if !mayPass { time = .infinity }
             if time >= waits.quota { (waits.quota, waits.per) = (time, quota.period) }
         }
@@ -112,7 +111,9 @@ extension Model {
         let (name, rule, limits) = (permit.name, rules[permit.rule]!, limits(of: permit.name, plan: permit.plan)!)
         guard !rule.isShadow else { return nil }
         guard self[name].blockedUntil <= now else { return 0 }
-        let ofRate: Int? = limits.rate.map { self[name].bucket.left(of: rule.burst(of: $0, isCritical: isCritical)) }
+        let ofRate: Int? = limits.rate.map {
+            self[name].bucket.left(of: rule.burst(of: $0, isCritical: isCritical), under: limits)
+        }
         return (limits.quotas.map { room(of: name, in: $0, limits) } + [ofRate].compactMap(\.self)).min()
     }
 

@@ -12,7 +12,7 @@ extension Model {
         private var ended: [Double: PastUsage.Row] = [:]
         /// When it and the one before it were opened, which names them.
         private(set) var opened: Double
-        private var previousOpened: Double?
+        var previousOpened: Double?
         /// It never moves.
         private(set) var end: Double
         /// Its length, and that of a whole window.

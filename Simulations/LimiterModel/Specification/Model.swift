@@ -32,7 +32,7 @@ package struct Model {
         /// Whether an export or a list of keys would have to name it.
         func hasName(at now: Double) -> Bool {
             !windows.isEmpty || storedPlan != nil || planEnd != nil || terms != Terms() || credits > 0
-                || blockedUntil > now
+                || blockedUntil > now || askedPlan != nil
         }
     }
 
@@ -118,11 +118,13 @@ package struct Model {
                 !$1.isSpent && ($0 < 0 ? $1.dueAt : $1.deadline) <= time
             }
             for id in spent.keys { reservations[id]!.isSpent = true }
-            for name in keys.keys {
-                keys[name]!.bucket.drain(for: time - now)
-                keys[name]!.ids = keys[name]!.ids.filter { $0.value.until > time }
+            for i in Array(keys.indices) {
+                keys.values[i].bucket.drain(for: time - now)
+                guard keys.values[i].ids.values.contains(where: { $0.until <= time }) else { continue }
+                keys.values[i].ids = keys.values[i].ids.filter { $0.value.until > time }
             }
-            (reservations, now) = (reservations.filter { $0.value.deadline > time }, time)
+            for (id, held) in reservations where held.deadline <= time { reservations[id] = nil }
+            now = time
             for (name, key) in keys {
                 let ended: PlanEnd? = key.planEnd.flatMap { $0.until <= time ? $0 : nil }
                 if let ended { store(plan: ended.then, for: name) }
@@ -173,7 +175,7 @@ package struct Model {
         }
         var state = State(
             plan: limits.plan, blockedUntil: self[name].blockedUntil > now ? self[name].blockedUntil : nil,
-            rateRemaining: limits.rate.map { self[name].bucket.left(of: $0.burst) },
+            rateRemaining: limits.rate.map { self[name].bucket.left(of: $0.burst, under: limits) },
             quotas: quotas)
         (state.credits, state.planEnd) = (self[name].credits, self[name].planEnd)
         return state
