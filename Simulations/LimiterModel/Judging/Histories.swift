@@ -17,8 +17,9 @@ package struct Histories {
     private var judges: [Judge]
     private var witness: Witness
 
-    package init(precision: Double) {
-        (judges, witness) = ([Judge(precision: precision)], Witness(precision: precision))
+    /// Unless the product `lends`, a busy key must be as exact as a quiet one.
+    package init(precision: Double, lends: Bool = true) {
+        (judges, witness) = ([Judge(precision: precision, lends: lends)], Witness(precision: precision))
     }
 
     /// Whether there are few enough for another race, which multiplies them.
@@ -67,6 +68,12 @@ package struct Histories {
         guard reasons.contains(nil) else { return reasons[0] }
         judges = zip(tried, reasons).filter { $1 == nil }.map(\.0).merged
         return nil
+    }
+
+    /// A quick check that allows no doubt. Use it for all calls of a script, or for none.
+    package mutating func check(exactly call: Model.Call, _ answer: Model.Answer, at time: Double) -> String? {
+        witness.see([Concurrent(call, answer: answer, metFault: false)], at: time)
+            ?? (judges[0].isExact(answer, to: call, at: time) ? nil : "the answer is not just the model's")
     }
 
     /// Looks for orders of the calls in which the model gives their answers.

@@ -17,13 +17,17 @@ package struct Judge {
     private var returning: [(name: Model.Name, tokens: Double, time: Double)] = []
     /// How far a call's time may be from the one that the judge is told, in seconds.
     private let precision: Double
+    /// Whether nodes borrow tokens of busy keys.
+    private let lends: Bool
     /// The ends of the blocks that may have begun up to a second later than the model says.
     private var lateBlocks: Set<Double> = []
 
     /// How long the tokens of a turn may be on their way back, in seconds.
     private static let returnTime: Double = 0.1
 
-    package init(precision: Double) { (self.precision, doubts) = (precision, Doubts(precision: precision)) }
+    package init(precision: Double, lends: Bool = true) {
+        (self.precision, self.lends, doubts) = (precision, lends, Doubts(precision: precision))
+    }
 
     /// Whether a window, a plan, a block, a wait or a reservation ends too near to say what a call now must get.
     package func isNearAnEnd(_ time: Double) -> Bool {
@@ -41,7 +45,13 @@ package struct Judge {
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
             || lateBlocks.contains { (0..<1 + margin).contains(time - $0) }
             || model.reservations.contains { $0 > 0 && (-margin..<30).contains(time - $1.deadline) }
+            || model.reservations.values.contains { $0.isErased && mayHaveName($0.permit.name, at: time) }
             || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
+    }
+
+    /// The log keeps a name in steps of about two seconds, so it outlasts its block by up to one step.
+    private func mayHaveName(_ name: Model.Name, at time: Double) -> Bool {
+        (0..<2.2).contains(time - model[name].blockedUntil)
     }
 
     /// Notes that a block has begun in a slow call, or during a change of leader. The log has it within a second.
@@ -110,7 +120,7 @@ package struct Judge {
         }
         let wasBusy: Bool = names(of: call).contains(where: doubts.isBusy)
         let isLent: Bool = names(of: call).contains { doubts.mayBeLent($0, toOtherThan: node) }
-        if isAlone, answers.count == 1 { doubts.noteCall(for: names(of: call), from: node, at: time) }
+        if lends, isAlone, answers.count == 1 { doubts.noteCall(for: names(of: call), from: node, at: time) }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted {
             ($0.rank(hasID: call != call.plain), $0.dueIn ?? 0) < ($1.rank(hasID: call != call.plain), $1.dueIn ?? 0)
@@ -120,11 +130,7 @@ package struct Judge {
             for other in answers where other.blocked.count == answer.blocked.count {
                 answer.blocked = zip(answer.blocked, other.blocked).map { $0 || $1 }
             }
-            if case let permits = call.permits, permits.count == answer.blocked.count {
-                // Of several permits for one key, the one that is too many tells of the block.
-                let blocked: [Model.Name] = zip(permits, answer.blocked).filter(\.1).map(\.0.name)
-                answer.blocked = permits.map { blocked.contains($0.name) }
-            }
+            answer.spreadBlocks(over: call.permits)
             let before: Model = model
             // Tokens that other nodes have borrowed may be missing until they are back, but block nobody.
             let mayLackLoans: Bool =
@@ -162,6 +168,19 @@ package struct Judge {
             doubts.mayHaveLent(name, at: model[name].bucket.perSecond)
         }
         return nil
+    }
+
+    /// Puts a call to the model alone, without any other reading.
+    mutating func isExact(_ given: Model.Answer, to call: Model.Call, at time: Double) -> Bool {
+        let expected: Model.Answer = model.apply(call, at: time)
+        var answer: Model.Answer = given
+        answer.spreadBlocks(over: call.permits)
+        let due: Double = answer.dueIn ?? expected.dueIn ?? 0
+        return answer.agrees(with: expected, within: 2 * precision, blockLateBy: 0, lent: 0)
+            && answer.state?.rateRemaining == expected.state?.rateRemaining
+            && answer.namesLimit(of: [expected], isAlone: true) && answer.hasRemaining(within: [expected])
+            && abs(due - (expected.dueIn ?? due)) <= 2 * precision
+            && (answer.status != .refused || abs(answer.retryAfter - expected.retryAfter) <= 2 * precision)
     }
 
     /// Whether a window that has counted something `since` stays closed for longer than `wait`.
@@ -253,6 +272,13 @@ package struct Judge {
 }
 
 extension Model.Answer {
+    /// Of several permits for one key, the one that is too many tells of the block.
+    fileprivate mutating func spreadBlocks(over permits: [Model.Permit]) {
+        guard permits.count == blocked.count else { return }
+        let names: [Model.Name] = zip(permits, blocked).filter(\.1).map(\.0.name)
+        blocked = permits.map { names.contains($0.name) }
+    }
+
     /// After a success, no call with its id is refused.
     fileprivate func rank(hasID: Bool) -> Int { status != .ok ? (hasID ? -1 : 2) : isReplayed ? 1 : 0 }
 

@@ -26,7 +26,7 @@ package final class ModelRun {
     package init(seed: UInt64, start: Int64? = nil, hasRaces: Bool = false, rho: Int64 = 1) {
         // A call may wait for as long as a fault lasts.
         judge = Histories(precision: hasRaces ? 1.5 : 0.1)
-        self.start = (start ?? 1_798_761_600 + Int64(seed &* 7_368_787 % 31_536_000)) * ModelRun.second
+        self.start = (start ?? ModelRun.start(of: seed)) * ModelRun.second
         var options = SimulatedCluster.Options()
         // A month of drift would hide most of a slow rate's mistakes.
         (options.conditions.wallStart, options.conditions.wallSkew) = (self.start, 0)
@@ -40,6 +40,9 @@ package final class ModelRun {
     /// The true time, in seconds since 1970.
     package var now: Double { Double(start + skipped + cluster.time) / 1e9 }
 
+    /// A second of 2027.
+    static func start(of seed: UInt64) -> Int64 { 1_798_761_600 + Int64(seed &* 7_368_787 % 31_536_000) }
+
     private static func hasRaces(_ seed: UInt64) -> Bool { seed % 3 == 0 }
 
     /// Runs a script up to the first disagreement. Returns it, with the steps that lead to it.
@@ -52,15 +55,17 @@ package final class ModelRun {
         return nil
     }
 
-    /// Runs the script of a seed. If it fails, this returns the few lines that show it.
-    package static func report(seed: UInt64, steps: Int, shrinks: Bool = true) -> String? {
-        var generator = ScriptGenerator(seed: seed)
-        guard var found = failure(of: generator.script(steps: steps, hasRaces: hasRaces(seed)), seed: seed) else {
-            return nil
+    /// Runs the script of a seed. If it fails, this returns the few lines that show it. With `isBare`, it is a
+    /// ``BareRun``.
+    package static func report(seed: UInt64, steps: Int, shrinks: Bool = true, isBare: Bool = false) -> String? {
+        func failure(of script: [ScriptStep]) -> (steps: [ScriptStep], reason: String)? {
+            isBare ? BareRun.failure(of: script, seed: seed) : ModelRun.failure(of: script, seed: seed)
         }
+        var generator = ScriptGenerator(seed: seed)
+        guard var found = failure(of: generator.script(steps: steps, hasRaces: hasRaces(seed))) else { return nil }
         if shrinks, case let first = kind(of: found.reason) {
-            let steps = found.steps.shrunk { failure(of: $0, seed: seed).map { kind(of: $0.reason) } == first }
-            found = failure(of: steps, seed: seed)!
+            let steps = found.steps.shrunk { failure(of: $0).map { kind(of: $0.reason) } == first }
+            found = failure(of: steps)!
         }
         return (["seed \(seed):"] + found.steps.map { "    \($0)" } + [found.reason]).joined(separator: "\n")
     }

@@ -10,11 +10,14 @@ struct ModelCommand: ParsableCommand {
     @Option(help: "The number of scripts.") var scripts: UInt32 = 100
     @Option(help: "The steps of each script.") var steps: UInt16 = 50
     @Flag(help: "Print failing scripts as they are.") var noShrink: Bool = false
+    @Flag(help: "Run the log's judge alone, without a cluster.") var bare: Bool = false
 
     func run() throws {
         var failed: Int = 0
         for seed in UInt64(seed)..<UInt64(seed) + UInt64(scripts) {
-            guard let report = ModelRun.report(seed: seed, steps: Int(steps), shrinks: !noShrink) else { continue }
+            guard let report = ModelRun.report(seed: seed, steps: Int(steps), shrinks: !noShrink, isBare: bare) else {
+                continue
+            }
             say(report + "\n")
             failed += 1
         }

@@ -1,15 +1,13 @@
 import MillraceLimiterCore
 import MillraceLimiterModel
-import MillraceNodeRuntime
-import MillraceSimulator
 
 // Reads past usage and notices at a node.
 
-extension ModelRun {
+extension ScriptRun {
     func pastUsage(of key: String, rule: String, per: Model.Period, since: Double, at node: Int) -> Model.Answer {
         var query = KeyQuery()
         (query.key, query.per, query.usage) = (Array(key.utf8), Period(per), .since(Int64(max(0, since) * 1e9)))
-        let reply: KeyAnswer = cluster.answer(to: KeyRequest(rule: rule, listing: query), at: node)
+        let reply: KeyAnswer = self.answer(to: KeyRequest(rule: rule, listing: query), at: node)
         guard case .listed(let page) = reply else { return Model.Answer(reply) }
         let rows: [Model.PastUsage.Row] = page.keys.flatMap(\.usage).map {
             Model.PastUsage.Row(
@@ -23,9 +21,7 @@ extension ModelRun {
     /// It reads pages of three notices, and follows their cursors.
     func notices(of rule: String, at node: Int) -> Model.Answer {
         var (answer, cursor): (Model.Answer, Notice.Cursor?) = (Model.Answer(.ok), nil)
-        while let page = cluster.nodes[node].process!.runtime.notices(after: cursor, top: 3, ofRules: { $0 == rule }),
-            !page.missed
-        {
+        while let page = notices(after: cursor, top: 3, of: rule, at: node), !page.missed {
             guard !page.notices.isEmpty else { return answer }
             answer.notices += page.notices.map(\.notice).map {
                 Model.Notice(
