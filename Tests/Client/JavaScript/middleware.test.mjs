@@ -44,6 +44,13 @@ test("a refusal gets 429, with Retry-After only if waiting helps", async (t) => 
   }
 });
 
+test("requests do not pass unchecked without a word", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const { visit } = await setUp(t, busy, { failOpen: true, timeoutMs: 50 });
+  assert.deepEqual([(await visit()).status, (await visit()).status, warn.mock.callCount()], [200, 200, 1]);
+  assert.match(warn.mock.calls[0].arguments[0], /onUnavailable/);
+});
+
 test("the application says whether requests pass while the cluster is unavailable", async (t) => {
   for (const [failOpen, status, retryAfter] of [
     [undefined, 503, "1"],

@@ -132,6 +132,7 @@ def test_each_visitor_has_a_limit_and_cannot_invent_another_address(servers, nod
 def test_uvicorn_believes_a_forwarded_address_from_loopback_as_the_guide_warns(servers, rule, flags, last):
     port = servers.application("uvicorn", flags=flags, rule=rule)
     assert [visit(port, "127.0.0.1", **{"X-Forwarded-For": f"192.0.2.{i}"}) for i in range(4)] == [200, 200, 200, last]
+    assert ("visitors can invent theirs" in servers.log) == (last == 200)
 
 
 @pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])

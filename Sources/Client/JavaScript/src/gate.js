@@ -47,7 +47,7 @@ export function gate(client, options) {
       "'proxies' has no effect beside 'key'; in that function, use addressKey(request, { proxies })",
     );
   }
-  const warn = warnOnce();
+  const [warn, warnOfOutage] = [warnOnce(), warnOnce()];
 
   /** @type {(visit: Visit) => Promise<string | null>} */
   async function keyOf({ given: [request, context], whenGone }) {
@@ -92,7 +92,9 @@ export function gate(client, options) {
       const isWrongKey = error instanceof InvalidCall && error.code === "invalid-key";
       if (isWrongKey && typeof found === "string") return { fields: {}, rejection: problem(400) };
       if (!(error instanceof Unavailable)) throw error;
-      await onUnavailable?.(error, request);
+      if (onUnavailable) await onUnavailable(error, request);
+      else
+        warnOfOutage(`'${rule}' could not be asked: ${error.message}. To hear of each such call, pass 'onUnavailable'`);
       // A flood must not open the limit.
       if (failOpen && !(error instanceof Overloaded)) return { fields: {} };
       return { fields: { "Retry-After": "1" }, rejection: problem(503) };

@@ -41,6 +41,12 @@ def address_key(request: Mapping[str, Any], proxies: int = 0) -> str:
             "requests come from a private address and have X-Forwarded-For, so all visitors of a proxy may share one "
             "limit: set 'proxies' to the number of proxies in front of the application"
         )
+    # uvicorn names the port 0 if it has taken the address from that field.
+    if proxies == 0 and address in entries and _is_scope(request) and request["client"][1] == 0:
+        warn_once(
+            "your server takes addresses from X-Forwarded-For, so visitors can invent theirs unless your proxy adds to "
+            "that field: make sure that it does, and set 'proxies' to the number of proxies in front of the application"
+        )
     return key
 
 
