@@ -39,9 +39,11 @@ extension RulesCommand {
                 let history: Changes? = try? JSONDecoder().decode(
                     Changes.self, from: await client.get("GET", "/v1/history?top=1&rule=" + encoded))
                 let version: UInt64? = (domain ? history?.domainChanges : history?.changes)?.first?.version
+                // A rollback would also undo later changes, and delete later rules whose names begin like this one's.
+                let rollback: String = RollBack.command(undoing: version, prefix: domain ? nil : name)
                 warn(
-                    "\(stakes). To get them back, run \(RollBack.command(undoing: version, prefix: domain ? nil : name)) "
-                        + "soon: usage expires as before, and plans and credits are deleted for good within "
+                    "\(stakes). To get them back, soon apply it again, or run \(rollback) before you change other "
+                        + "rules: usage expires as before, and plans and credits are deleted for good within "
                         + "\(RuleDirectory.maximumRules) further changes of rules")
             }
         }
