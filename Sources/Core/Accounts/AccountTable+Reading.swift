@@ -86,15 +86,6 @@ extension AccountTable {
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.
     package func mayInherit(_ rule: UInt64) -> Bool { homes[rule]?.mayInherit(at: clock) ?? true }
 
-    package func identity(of key: IdempotencyKey, in scope: BucketID) -> BucketID {
-        CallMemory.identity(of: key, in: scope, at: books.now)
-    }
-
-    /// Whether a call with this identity has passed, and was not given up.
-    package func remembers(_ call: BucketID) -> Bool {
-        calls.ids.entry(call, at: clock).map { $0.result != RememberedCalls.Entry.givenUp } ?? false
-    }
-
     // MARK: Keys
 
     /// Whether any key may be blocked.
@@ -165,7 +156,6 @@ extension AccountTable {
     }
 
     package var nameCount: Int { books.store.keys.customers.count }
-    package var idCount: Int { calls.ids.count }
     /// How many notices there have been.
     package var noticeCount: UInt64 { books.notices.count }
     /// See ``RememberedCalls/shortenedLife(at:)``.

@@ -110,6 +110,7 @@ package struct AccountTable: ~Copyable {
             }
             let call: UInt32 = operations.inPlace(at: first) { $0.call }
             let end: Int = call == 0 ? first + 1 : batch.operations[first...].prefix { $0.call == call }.endIndex
+            if call != 0, admitQuickly(batch.operations[first..<end], drift: drift, into: &outcomes) { continue }
             apply(batch.operations[first..<end], at: index, drift: drift, into: &outcomes)
         }
         return outcomes
@@ -124,6 +125,8 @@ package struct AccountTable: ~Copyable {
             at: clock.steady, remembers: !semantics.forgetsEndedReservations)
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * operations + Int(min(1 << 18, (clock.time - before.time) >> 12))
+        // About once an hour. Otherwise precedents would keep the shapes of windows that have ended.
+        if before.time >> 42 != clock.time >> 42 { precedents.forget(in: &books.store.keys) }
         books.store.sweep(steps, from: before, to: books.now.clock)
         plain.sweep(steps, at: books.now.clock)
         calls.sweep(steps, at: books.now.clock)
@@ -153,6 +156,29 @@ package struct AccountTable: ~Copyable {
             increment.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong increment")
         increment.admit(request, &books.store.keys)
         return isAnswered ? .answer(increment.answer(to: request, at: books.now.clock)) : .unheard
+    }
+
+    /// Admits a call for several keys if a precedent admits each of them. Returns false if it needs the judge.
+    private mutating func admitQuickly(
+        _ call: ArraySlice<AccountOperation>, drift: DriftBound, into outcomes: inout [AccountOutcome]
+    ) -> Bool {
+        var permits: [(request: AccountRequest, followed: Precedents.Followed)] = []
+        permits.reserveCapacity(call.count)
+        for operation in call {
+            guard case .request(let request) = operation,
+                !permits.contains(where: { $0.request.account == request.account }),
+                let followed = precedents.follow(request, books, calls, at: books.now.clock)
+            else { return false }
+            permits.append((request, followed))
+        }
+        for (request, followed) in permits {
+            assert(
+                followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong precedent"
+            )
+            followed.admit(request, &books, &calls)
+            outcomes.append(.answer(followed.answer(to: request, at: books.now.clock)))
+        }
+        return true
     }
 
     /// Applies one operation, or the operations of one call.
@@ -205,7 +231,9 @@ package struct AccountTable: ~Copyable {
         for i in requests.indices where result.decision.rulings[i].verdict == .movesRule {
             move(for: requests[i], reserves: reserved != nil, at: index)
         }
-        if requests[0].call == 0 { precedents.learn(from: result.decision.rulings[0], about: requests[0], &books) }
+        if result.decision.verdict == .admitted, reserved == nil, result.keys == requests.count {
+            result.decision.rulings.span.forEachInPlace { precedents.learn(from: $1, about: requests[$0], &books) }
+        }
         var next: IndexingIterator<[AccountAnswer]> = result.answers.makeIterator()
         for operation in operations {
             outcomes.append(.answer(operation.account == nil ? result.word : next.next()!))

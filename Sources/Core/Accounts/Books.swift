@@ -26,6 +26,8 @@ struct Books: Sendable {
     /// A key of the rule with this hash, or of none. It has the counters of the rule's periods, and `counters`.
     func load(_ id: BucketID, rule: UInt64?, counters: [BucketID] = [], at clock: ClusterClock? = nil) -> Account {
         var setting = Account.Setting()
+        // As an argument, this expression would make the compiler copy the whole store.
+        let clock: ClusterClock = clock ?? now.clock
         if let rule {
             (setting.rule, setting.policy, setting.home) = (rule, rules.policies[rule], rules.homes[rule])
             (setting.override, setting.outlivesErasure) = (rules.overrides[id], holds.outlivesErasure(of: id))
@@ -33,7 +35,7 @@ struct Books: Sendable {
         if !rules.homes.moving.isEmpty { setting.awaitedOwnLimits = rules.homes[RuleHomes.ownLimits]?.awaited ?? 0 }
         setting.keepsPledges = store.pledges.hasRoom
         (setting.keepsLoans, setting.keepsWaitingCalls) = (store.loans.hasRoom, store.waitingCalls.hasRoom)
-        return store.load(id, in: setting, counters: counters, at: clock ?? now.clock)
+        return store.load(id, in: setting, counters: counters, at: clock)
     }
 
     /// A key as it is needed under these limits.
@@ -105,8 +107,8 @@ struct Books: Sendable {
 
     // MARK: Notices
 
-    /// Adds the notices that a key is due to its effects.
-    func notify(_ account: inout Account) {
+    /// Adds the notices that a key is due to its effects. It is `mutating` only so that callers do not copy the books.
+    mutating func notify(_ account: inout Account) {
         guard account.policy?.bookkeeping.notifyAt.isEmpty == false else { return }
         noteHolds(of: &account)
         Notifier.notify(&account, at: now)

@@ -128,4 +128,31 @@ struct CellTests {
         }
         #expect(followed.known > FuzzRun.share(of: 300) && followed.new > FuzzRun.share(of: 30), "\(followed)")
     }
+
+    @Test func customersWithCalendarsDaysAndTeamsFollowPrecedentsToo() throws {
+        var followed: (alone: Int, together: Int) = (0, 0)
+        for seed in FuzzRun("precedents of customers", usually: 6) {
+            var random = SplitMix64(seed: UInt64(seed))
+            let log = RateLog(rule(rate(20, burst: 200), quota(900), plans: shopPlans).keeping(by: .day, notifyAt: [5]))
+            for key in ["a", "b", "c", "d"] { log.edit(.plan("pro"), .startDay(random.pick([1, 5])), key: key) }
+            for _ in 0..<300 {
+                let keys: [String] = (0..<random.pick([1, 1, 2, 3])).map { _ in random.pick(["a", "b", "c", "d", "e"]) }
+                let permits: [AccountRequest] = keys.map { log.permit(random.pick([1, 2, 7, 101]), key: $0) }
+                switch random.below(40) {
+                case 0: log.wait(random.pick([hour, day - log.ledger.wall % day - second / 2, 20 * day]))
+                case 1..<8: log.wait(random.pick([second / 10, 12 * second]))
+                case 8:
+                    let action: KeyRequest.Action = random.pick([
+                        .startDay(9), .startDay(nil), .credit(9), .quotas([quota(30)]), .reset, .refund(9), .erase,
+                    ])
+                    log.edit(action, key: keys[0])
+                default:
+                    let follows: Bool = permits.allSatisfy { log.ledger.shortWay(for: $0) != nil }
+                    if keys.count == 1 { log.ask(permits[0]) } else { log.call(permits) }
+                    if follows, keys.count == 1 { followed.alone += 1 } else if follows { followed.together += 1 }
+                }
+            }
+        }
+        #expect(followed.alone > FuzzRun.share(of: 100) && followed.together > FuzzRun.share(of: 50), "\(followed)")
+    }
 }

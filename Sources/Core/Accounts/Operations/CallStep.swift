@@ -9,6 +9,8 @@ struct CallStep {
     /// What a call has come to.
     struct Result {
         let decision: Judge.Decision
+        /// The number of different keys in it.
+        let keys: Int
         /// One for each request.
         var answers: [AccountAnswer]
         /// The answer to the call's `reserve` operation, if it has one.
@@ -30,7 +32,7 @@ struct CallStep {
             return permit
         }
         let decision: Judge.Decision = Judge(at: books.now, drift: drift).decide(permits, on: &accounts)
-        var result = Result(decision: decision, answers: decision.answers)
+        var result = Result(decision: decision, keys: accounts.count, answers: decision.answers)
         if decision.verdict == .admitted {
             if let reserved,
                 !books.keep(

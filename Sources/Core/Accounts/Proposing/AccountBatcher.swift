@@ -81,6 +81,7 @@ package struct AccountBatcher: Sendable {
     private var recentIDs = RecentIDs()
     /// What the replica has said about the last request.
     private var ruling = Ruling()
+    private let inPlace = InPlace()
     /// Whether a batch is due even without operations: to overtake one that was given up, or to move the clock.
     package var needsBatch: Bool = false
     /// Whether operations have come back to the queue, so that ``expire(now:)`` is due before the next flush.

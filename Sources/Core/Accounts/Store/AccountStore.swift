@@ -53,8 +53,9 @@ struct AccountStore: Sendable {
             tallies.append(tally(other, of: id, in: open, at: clock))
         }
         let (terms, now): (StoredTerms?, Int64) = (books.terms[id], clock.refill.time)
+        let name: AccountName? = open.flatMap { $0.shape.name(in: $0.cell, from: keys.customers.names) }
         return Account(
-            id: id, setting: setting, name: keys.name(in: open).filter { !clock.isPast($0.keptUntil) }, plan: plans[id],
+            id: id, setting: setting, name: name.filter { !clock.isPast($0.keptUntil) }, plan: plans[id],
             planEnd: planEnds[id], terms: terms, zone: terms?.terms.timeZone.flatMap { books.zones[$0.name] },
             block: blocks[id].filter { $0.until > clock.time },
             bucket: keys.rate(of: id, in: open).flatMap {
@@ -148,9 +149,10 @@ struct AccountStore: Sendable {
 
     // MARK: All keys
 
-    /// Whether only a cell and a plan decide a key's calls, for the longest life of an answer from `time` on.
-    func hasOnlyCellAndPlan(_ id: BucketID, at time: Int64) -> Bool {
-        !blocks.contains(id) && !books.terms.contains(id) && !pledges.contains(id) && waitingCalls[id] == nil
+    /// Whether only a key's counters, cell, plan and terms have a say in its calls for a second from `time`.
+    /// ``Precedents`` rely on it, so it must know each part that the judge reads.
+    func isUsual(_ id: BucketID, at time: Int64) -> Bool {
+        !blocks.contains(id) && !pledges.contains(id) && waitingCalls[id] == nil
             && planEnds.time(of: id) - time >= AccountAnswer.maximumLife + Examiner.endingMargin
     }
 

@@ -70,8 +70,7 @@ struct CellShape: UnchosenKey, BitwiseCopyable {
 
     mutating func put(_ new: Counter, per unit: CalendarUnit, into cell: inout CustomerCell) {
         (cell.used, cell.previousUsed, cell.start) = (UInt32(new.used), UInt32(new.previousUsed), new.start)
-        (counter, self.unit) = (new, unit)
-        (counter!.used, counter!.previousUsed, counter!.start) = (0, 0, 0)
+        (counter, self.unit) = (new.withoutUsage, unit)
     }
 
     mutating func removeCounter() { (counter, unit) = (nil, nil) }

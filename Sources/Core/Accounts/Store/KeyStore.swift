@@ -52,11 +52,6 @@ struct KeyStore: Sendable {
 
     // MARK: Names
 
-    /// The name in a key's cell, even if it has expired.
-    func name(in open: CustomerCells.Open?) -> AccountName? {
-        open.flatMap { $0.shape.name(in: $0.cell, from: customers.names) }
-    }
-
     func name(of account: BucketID, at clock: ClusterClock) -> AccountName? {
         customers.cells[account].flatMap { customers.name(in: $0) }.flatMap { clock.isPast($0.keptUntil) ? nil : $0 }
     }
@@ -87,6 +82,13 @@ struct KeyStore: Sendable {
             open.shape.removeCounter()
         }
         customers.store(open, as: account)
+    }
+
+    /// Counts tokens in one of the ``otherCounters``.
+    mutating func add(_ tokens: Int64, toOtherCounter id: BucketID) {
+        var counter: Counter = otherCounters[id]!
+        counter.used = (Amount(counter.used) + tokens).value
+        otherCounters.set(id, to: counter)
     }
 
     private mutating func setOtherCounter(_ id: BucketID, to counter: Counter?) {

@@ -1,3 +1,4 @@
+import MillraceTables
 import MillraceLimiterCore
 
 /// What the judge has found about one admitted call, and would find again for the other customers of its plan.
@@ -13,8 +14,12 @@ final class Precedent: Sendable {
         let rule: UInt64
         let requested: PlanID
         let stored: PlanID?
+        /// Whether the key has a start day or a time zone. Which one no longer matters once its windows are open.
+        let hasCalendar: Bool
+        /// That of the key's cell; nil for a new key.
+        var shape: UInt32?
 
-        var bits: UInt64 { rule ^ requested.rawValue &+ 31 &* (stored?.rawValue ?? 0) }
+        var bits: UInt64 { rule ^ requested.rawValue &+ 31 &* (stored?.rawValue ?? 0) &+ UInt64(shape ?? .max) }
     }
 
     let policy: AccountPolicy
@@ -23,8 +28,8 @@ final class Precedent: Sendable {
     let unit: CalendarUnit
     /// The ``Counter/keptUntil`` of its window.
     let keptUntil: UInt32
-    /// Whether the call has shown that a new key gets this shape, and shares its bill.
-    let opensKeys: Bool
+    /// A second counter that has no quota, such as the day under `usageBy`. It is ``Counter/withoutUsage``.
+    let second: (unit: CalendarUnit, counter: Counter)?
     /// The usage from which on a call may be due a notice.
     let firstShare: Int64
     private let answer: AccountAnswer
@@ -33,26 +38,33 @@ final class Precedent: Sendable {
     private let until: Int64
     private let rate: BucketTerms?
 
-    /// Nil unless the ruling has admitted its call under one plain quota of the calendar, and left a usual cell.
-    init?(
-        _ ruling: Ruling, under policy: AccountPolicy, leaving open: CustomerCells.Open, of account: BucketID,
-        opensKeys: Bool
-    ) {
+    /// Nil unless the ruling has admitted its call under one plain quota of the calendar, and left a usual cell in
+    /// `keys`.
+    init?(_ ruling: Ruling, about usual: Case, under policy: AccountPolicy, of account: BucketID, in keys: KeyStore) {
         guard ruling.answer.admitted == 1, ruling.answer.life == AccountAnswer.maximumLife,
-            ruling.answer.borrowed == 0, ruling.answer.rate?.dueIn ?? 0 == 0, ruling.windows.count == 1,
+            ruling.answer.borrowed == 0, ruling.answer.rate?.dueIn ?? 0 == 0, ruling.answer.windows.count == 1,
+            ruling.windows.count <= 2, !ruling.windows.contains(where: \.isSpared), let open = keys.customers[account],
             ruling.windows[0].terms.options.isEmpty, ruling.windows[0].terms.id == open.shape.counterID(in: account),
             let counter = open.shape.counter, counter.lentUntil == 0, counter.granted == 0, counter.minutes == 0,
-            let name = open.shape.name, name.heldUntil == (ruling.answer.isPlanStored ? .max : 0),
+            let name = open.shape.name, name.heldUntil == (ruling.answer.isPlanStored || usual.hasCalendar ? .max : 0),
             (open.shape.rate?.wasReset == false) == (ruling.rate != nil), ruling.rate != nil || open.shape.rate == nil
         else { return nil }
-        (shape, unit, keptUntil) = (open.cell.shape, open.shape.unit!, counter.keptUntil)
-        (self.policy, self.opensKeys) = (policy, opensKeys)
+        if ruling.windows.count == 2 {
+            guard let unit = ruling.windows[1].terms.period?.unit,
+                let other = keys.otherCounters[CounterTerms.id(of: unit, in: account)], other.lentUntil == 0,
+                other.stamp != 0
+            else { return nil }
+            second = (unit, other.withoutUsage)
+        } else {
+            second = nil
+        }
+        (shape, unit, keptUntil, self.policy) = (open.cell.shape, open.shape.unit!, counter.keptUntil, policy)
         (answer, rate) = (ruling.answer, ruling.answer.rate?.terms)
         quota = min(ruling.answer.windows[0].limit, Int64(UInt32.max))
         firstShare =
             policy.bookkeeping.notifyAt.first.map { Notifier.tokens(reaching: $0, of: ruling.answer.windows[0].limit) }
             ?? .max
-        until = counter.end - Examiner.endingMargin - AccountAnswer.maximumLife
+        until = min(counter.end, second?.counter.end ?? .max) - Examiner.endingMargin - AccountAnswer.maximumLife
     }
 
     /// The cell after a call for `cost` tokens; nil unless the call passes at once.

@@ -24,6 +24,9 @@ struct Precedents {
             } else {
                 books.store.keys.customers.replace(after, as: request.account)
             }
+            if let unit = precedent.second?.unit {
+                books.store.keys.add(request.cost, toOtherCounter: CounterTerms.id(of: unit, in: request.account))
+            }
             if request.id != nil { calls.remember(request, under: precedent.policy, at: books.now) }
             if after.used >= precedent.firstShare { books.notify(request.account) }
         }
@@ -34,15 +37,19 @@ struct Precedents {
     /// The maximum number of precedents. Callers choose plans, so their number needs a limit.
     private static let maximumCount: Int = 4_096
 
-    /// Nil unless the request is one call that only takes tokens, and its key has nothing but a cell and a plan.
-    private func usualCase(of request: borrowing AccountRequest, _ books: Books, at time: Int64) -> Precedent.Case? {
+    /// Nil unless the request only takes tokens, and its key has at most a cell, a plan and a calendar of its own.
+    private func usualCase(
+        of request: borrowing AccountRequest, in cell: CustomerCell?, _ books: Books, at time: Int64
+    ) -> Precedent.Case? {
         guard case .rule(let rule, let plan) = request.limits, request.terms?.borrower == 0, request.purpose == .take,
             request.count == 1, request.cost > 0, request.want == 0, request.wait == 0,
-            books.store.hasOnlyCellAndPlan(request.account, at: time),
-            books.rules.overrides.place(of: request.account) == nil
+            books.store.isUsual(request.account, at: time), books.rules.overrides.place(of: request.account) == nil
         else { return nil }
-        let stored: StoredPlan? = books.store.plans[request.account]
-        return stored?.rule ?? rule == rule ? Precedent.Case(rule: rule, requested: plan, stored: stored?.plan) : nil
+        let (stored, own) = (books.store.plans[request.account], books.store.books.terms[request.account])
+        if let own, !own.isOnlyCalendar || books.now.semantics.movesWindowEnds { return nil }
+        guard stored?.rule ?? rule == rule else { return nil }
+        return Precedent.Case(
+            rule: rule, requested: plan, stored: stored?.plan, hasCalendar: own != nil, shape: cell?.shape)
     }
 
     /// What a precedent says about a request; nil if the request needs the judge.
@@ -51,12 +58,16 @@ struct Precedents {
     )
         -> Followed?
     {
-        guard let usual = usualCase(of: request, books, at: clock.time), let precedent = known[usual],
-            case let cell = books.store.keys.customers.cells[request.account],
+        guard case .rule = request.limits, known.count > 0 else { return nil }
+        let cell: CustomerCell? = books.store.keys.customers.cells[request.account]
+        guard let usual = usualCase(of: request, in: cell, books, at: clock.time), let precedent = known[usual],
             let before = cell ?? newCell(for: request, rule: usual.rule, by: precedent, books, at: clock),
-            before.shape == precedent.shape,
             let after = precedent.cell(before, after: request.cost, by: request.terms!.priority, at: clock)
         else { return nil }
+        if let (unit, common) = precedent.second {
+            let own: Counter? = books.store.keys.otherCounters[CounterTerms.id(of: unit, in: request.account)]
+            guard own?.withoutUsage == common else { return nil }
+        }
         if let call = request.id {
             let id: BucketID = CallMemory.identity(of: call.key, in: request.account, at: books.now)
             guard call.use == .record, call.reservation == 0, calls.ids.entry(id, at: clock) == nil else { return nil }
@@ -70,7 +81,7 @@ struct Precedents {
         at clock: ClusterClock
     ) -> CustomerCell? {
         let id: BucketID = CounterTerms.id(of: precedent.unit, in: request.account)
-        guard precedent.opensKeys, request.mayOpen, !books.store.keys.otherCounters.contains(id),
+        guard request.mayOpen, !books.store.keys.otherCounters.contains(id),
             !books.store.keys.otherRates.contains(request.account), !books.store.books.bills.contains(id),
             let key = request.key, key.withBytes({ books.now.account(of: $0.bytes, rule: rule) }) == request.account
         else { return nil }
@@ -79,23 +90,30 @@ struct Precedents {
 
     /// Keeps a ruling that was just saved as a precedent, if it can be one.
     mutating func learn(from ruling: Ruling, about request: AccountRequest, _ books: inout Books) {
-        guard let usual = usualCase(of: request, books, at: books.now.time), let window = ruling.windows.first,
-            !window.isSpared, books.rules.homes[usual.rule]?.mayInherit(at: books.now.clock) == false,
-            let open = books.store.keys.customers[request.account], let policy = books.rules.policies[usual.rule]
+        guard ruling.answer.admitted == 1, !ruling.windows.isEmpty,
+            let cell = books.store.keys.customers.cells[request.account],
+            var usual = usualCase(of: request, in: cell, books, at: books.now.time),
+            books.rules.homes[usual.rule]?.mayInherit(at: books.now.clock) == false,
+            let policy = books.rules.policies[usual.rule],
+            let new = Precedent(ruling, about: usual, under: policy, of: request.account, in: books.store.keys)
         else { return }
-        let old: Precedent? = known[usual]
-        let opensKeys: Bool =
-            old?.shape == open.cell.shape && old?.opensKeys == true
-            || window.stored == nil && usual.stored == nil && !books.store.books.bills.contains(window.terms.id)
-        guard let new = Precedent(ruling, under: policy, leaving: open, of: request.account, opensKeys: opensKeys)
+        keep(new, for: usual, in: &books.store.keys)
+        // The call may also have shown that a new key gets this shape, and shares its bill.
+        guard ruling.windows[0].stored == nil, usual.stored == nil, !usual.hasCalendar, new.second == nil,
+            !books.store.books.bills.contains(ruling.windows[0].terms.id)
         else { return }
-        if known.count >= Precedents.maximumCount { forget(in: &books.store.keys) }
-        books.store.keys.customers.hold(shape: new.shape)
-        if let old = known.removeValue(forKey: usual) { books.store.keys.customers.letGo(shape: old.shape) }
+        usual.shape = nil
+        keep(new, for: usual, in: &books.store.keys)
+    }
+
+    private mutating func keep(_ new: Precedent, for usual: Precedent.Case, in keys: inout KeyStore) {
+        if known.count >= Precedents.maximumCount { forget(in: &keys) }
+        keys.customers.hold(shape: new.shape)
+        if let old = known.removeValue(forKey: usual) { keys.customers.letGo(shape: old.shape) }
         known.insert(new, as: usual)
     }
 
-    /// Call it when the rules change, or when the clock is set.
+    /// It must be called when the rules change, and when the clock is set.
     mutating func forget(in keys: inout KeyStore) {
         for usual in known.keys() { keys.customers.letGo(shape: known[known: usual].shape) }
         known = WorkTable()

@@ -9,7 +9,7 @@ package import MillraceLimiterCore
 /// `keys(heldBy:)` and `sweep`.
 package struct Account: Sendable {
     /// The parts that are stored apart from each other, beside the tallies. `changedParts` has room for 16.
-    package enum Part: UInt8, CaseIterable, Sendable {
+    package enum Part: UInt8, Sendable {
         case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, awaitsNotice
     }
 

@@ -17,7 +17,7 @@ package struct KeyChangeCheck {
 
     /// Nil if all changes can be made. `account` loads the key of the item with this number.
     package func refusal(loading account: (Int) -> Account) -> String? {
-        refusalOfPlansAndGrants(loading: account) ?? (request.isOfFormat11 ? nil : refusalOfTerms(loading: account))
+        refusalOfPlansAndGrants(loading: account) ?? refusalOfTerms(loading: account)
     }
 
     private func plan(of item: KeyRequest.Item) -> PlanID { KeyChanges(at: now).plan(of: item, in: request, policy) }

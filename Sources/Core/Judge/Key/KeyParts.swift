@@ -65,6 +65,9 @@ package struct StoredTerms: Sendable {
     package init(terms: KeyTerms = KeyTerms(), rule: UInt64, hasHadCredits: Bool = false) {
         (self.terms, self.rule, self.hasHadCredits) = (terms, rule, hasHadCredits)
     }
+
+    /// Whether they have at most a start day and a time zone.
+    package var isOnlyCalendar: Bool { !hasHadCredits && terms.credits == 0 && terms.quotas.isEmpty }
 }
 
 /// The time until which a key is blocked.

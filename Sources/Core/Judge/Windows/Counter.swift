@@ -40,6 +40,13 @@ package struct Counter: Hashable, Sendable, BitwiseCopyable {
         stamp > 1 ? BucketID(high: (stamp | 1) ^ limit.bits &* 0x9e37_79b9_7f4a_7c15, low: limit.bits) : nil
     }
 
+    /// What it has in common with the other keys of its plan in the same window.
+    package var withoutUsage: Counter {
+        var common: Counter = self
+        (common.used, common.previousUsed, common.start) = (0, 0, 0)
+        return common
+    }
+
     /// Makes its next change write its bill again.
     mutating func outdateBill() { if stamp != 0 { stamp |= 1 } }
 

@@ -33,7 +33,6 @@ package struct Tally: Sendable {
             }
         }
 
-        func contains(_ part: Part) -> Bool { bits >> part.rawValue & 1 == 1 }
         fileprivate mutating func insert(_ part: Part) { bits |= 1 << part.rawValue }
     }
 
