@@ -52,7 +52,7 @@ import Testing
 
     @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {
         let ours = Self.client.filter { Self.groups[$0] != nil && Self.groups[$0] != "Client" }
-        let accounts: Set = ["Accounts", "Judge", "PlainKeys", "Tables"]
+        let accounts: Set<Substring> = ["Accounts", "Judge", "PlainKeys", "Tables"]
         #expect(
             ours == accounts.union(["Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"]))
     }

@@ -62,6 +62,7 @@ package struct AccountImage: Sendable {
         writer.write(varying: clock.retentionLimit)
         writer.write(clock.birth)
         books.rules.pastPeriods.encode(into: &writer)
+        writer.write(each: books.rules.lastConverted.map { [$0] } ?? []) { $0.write($1) }
     }
 }
 
@@ -107,6 +108,7 @@ extension AccountTable {
         guard !semantics.lacksLedger else { return }
         (books.now.clock.retentionLimit, books.now.clock.birth) = try (reader.readVarying(), reader.readTime())
         try books.rules.pastPeriods.read(from: &reader)
+        if try reader.readCount(limit: 1, bytesEach: 16) == 1 { books.rules.lastConverted = try reader.readBucketID() }
     }
 }
 

@@ -26,6 +26,8 @@ package struct AccountTable: ~Copyable {
 
     /// The maximum number of ended plans that one batch writes down, beside those of the keys that it uses.
     static let endedAtOnce: Int = 4_096
+    /// The most keys that get a new rate in one batch.
+    static let convertedAtOnce: Int = 4_096
 
     package init() {}
 
@@ -59,7 +61,9 @@ package struct AccountTable: ~Copyable {
 
     /// Notes that these rules may have other rates.
     package mutating func noteChange(ofRules names: [String]) {
-        books.rules.changed.formUnion(names.map { hash(ofRule: $0) }.filter { homes[$0] != nil })
+        let rules: [UInt64] = names.map { hash(ofRule: $0) }.filter { homes[$0] != nil }
+        books.rules.changed.formUnion(rules)
+        if !rules.isEmpty { books.rules.lastConverted = nil }
     }
 
     /// Frees the stored plans and terms of rules that no rollback can bring back.
@@ -344,15 +348,14 @@ package struct AccountTable: ~Copyable {
 
     // MARK: Rates that change or move
 
+    /// Gives the next keys of the changed rules their new rates. Two million in one batch would cost an election.
     private mutating func followChangedRules() {
-        let (rules, now): (Set<UInt64>, Int64) = (books.rules.changed, clock.refill.time)
-        books.rules.changed = []
-        guard books.store.keys.mayHaveRates(of: rules) else { return }
-        var draining: [(id: BucketID, rule: UInt64)] = []
-        books.store.keys.forEachRate {
-            if $1.keptUntil > now, rules.contains($1.rule) { draining.append(($0, $1.rule)) }
-        }
+        let most: Int = semantics.lacksLedger ? .max : AccountTable.convertedAtOnce
+        let draining: [(id: BucketID, rule: UInt64)] = books.store.keys.draining(
+            under: books.rules.changed, after: books.rules.lastConverted, most: most, at: clock.refill.time)
         for (id, rule) in draining { books.update(id, rule: rule) { KeyRate.followRule(&$0, at: $1) } }
+        books.rules.lastConverted = draining.count == most ? draining.last!.id : nil
+        if draining.count < most { books.rules.changed = [] }
     }
 
     /// Moves a rule because a request needs the log.

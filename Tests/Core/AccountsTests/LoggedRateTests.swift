@@ -1,4 +1,5 @@
 import MillraceLimiterCore
+import TestSupport
 import Testing
 
 @testable import MillraceAccounts
@@ -200,6 +201,27 @@ struct LoggedRateTests {
         log.follow([rule(rate(1))])
         log.wait(10 * second)
         #expect(log.used() == 70)
+    }
+
+    /// Keys with a quota have cells, and the others do not.
+    @Test(.slow, arguments: [false, true]) func manyKeysGetTheirNewRateInSteps(withQuota: Bool) {
+        func api(_ tokens: Int64) -> Rule { withQuota ? rule(rate(tokens), quota(1_000)) : rule(rate(tokens)) }
+        let (log, count) = (RateLog(api(10)), AccountTable.convertedAtOnce + 50)
+        func admitted(_ cost: Int64) -> Int {
+            log.snapshotInterval = 1_000
+            defer { log.snapshotInterval = 1 }
+            let requests: [AccountOperation] = (0..<count).map { .request(log.permit(cost, key: "k\($0)")) }
+            return stride(from: 0, to: count, by: 500).flatMap { log.apply(Array(requests[$0...].prefix(500))) }
+                .count { $0.answer.admitted > 0 }
+        }
+        #expect(admitted(100) == count)
+        log.follow([api(1)])
+        let afterOneBatch: Bool = log.ledger.table.hasChangedRules
+        log.apply([])
+        #expect([afterOneBatch, log.ledger.table.hasChangedRules] == [true, false])
+        // Under the old rate, a key would be full again.
+        log.wait(20 * second)
+        #expect(admitted(30) == 0)
     }
 
     @Test func theLastTurnComesBackUnderAnotherRate() {

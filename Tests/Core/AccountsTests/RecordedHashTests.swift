@@ -19,8 +19,8 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0x8d1b_965b_a427_9f9b, 0x91e8_0e29_ffca_09e0, 0xb8f3_972e_142a_70ca, 0x411b_2052_fb14_37b0,
-            0xd925_c554_f7b4_8831, 0xfe6c_4856_a67a_00ba,
+            0xd01f_c7c2_1e67_673d, 0x1543_c29e_247b_40b1, 0x576b_793e_bef4_550b, 0x2330_5092_ea75_1e10,
+            0x2fd3_f14d_d73d_0f79, 0x66b3_76a8_858e_6840,
         ],
     ]
 

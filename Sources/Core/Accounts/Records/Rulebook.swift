@@ -10,9 +10,10 @@ struct Rulebook: Sendable {
     private(set) var hasNotices: Bool = false
     var homes = RuleHomes()
     var pastPeriods = PastPeriods()
-    /// The rules that have changed since the last batch. Their keys get their new rates with the next one, because
-    /// only a batch has a time.
+    /// The rules whose keys may still have old rates. They get the new ones with the next batches, because only a batch
+    /// has a time. That goes in the order of their accounts, and has come as far as `lastConverted`.
     var changed: Set<UInt64> = []
+    var lastConverted: BucketID?
 
     mutating func follow(_ rules: [Rule], at now: Moment) {
         (policies, overrides) = (WorkTable(), WorkTable())

@@ -7,6 +7,8 @@ import MillraceLimiterCore
 /// second counter, or the counter of a key without a name. This type decides where a value is. Replicas may differ in
 /// that, and snapshots do not show it.
 struct KeyStore: Sendable {
+    typealias Draining = (id: BucketID, rule: UInt64)
+
     var customers = CustomerCells()
     private(set) var otherCounters: ShardedTable<Counter> = ShardedTable()
     private(set) var otherRates: ShardedTable<RateCell> = ShardedTable()
@@ -108,21 +110,27 @@ struct KeyStore: Sendable {
         open.flatMap { $0.shape.rate(in: $0.cell) } ?? otherRates[account]
     }
 
-    /// Calls `body` with each rate that is stored. Replicas may differ in the order.
-    func forEachRate(_ body: (BucketID, RateCell) -> Void) {
-        customers.cells.forEach { account, cell in
-            if let rate = customers.shapes[cell.shape].rate(in: cell) { body(account, rate) }
-        }
-        otherRates.forEach(body)
-    }
-
     /// False if all buckets are full.
     func mayHaveBuckets(at now: Int64) -> Bool { otherRates.count > 0 || now < customers.fullAt }
 
-    /// False if no key of these rules has a rate.
-    func mayHaveRates(of rules: Set<UInt64>) -> Bool {
-        rules.contains { ratesByRule[$0] != nil }
-            || customers.shapes.all.contains { $0.rate.map { rules.contains($0.rule) } == true }
+    /// The first `most` keys of these rules above `last` whose buckets are not full, in the order of their accounts.
+    func draining(under rules: Set<UInt64>, after last: BucketID?, most: Int, at now: Int64) -> [Draining] {
+        var (inCells, others): ([Draining], [Draining]) = ([], [])
+        func add(_ id: BucketID, _ rate: RateCell?, to list: inout [Draining]) -> Bool {
+            if let rate, rate.keptUntil > now, rules.contains(rate.rule) { list.append((id, rate.rule)) }
+            return list.count < most
+        }
+        if now < customers.fullAt,
+            customers.shapes.all.contains(where: { $0.rate.map { rules.contains($0.rule) } == true })
+        {
+            _ = customers.cells.scan(after: last) { id, cell in
+                cell.tat <= now || add(id, customers.shapes[cell.shape].rate(in: cell), to: &inCells)
+            }
+        }
+        if rules.contains(where: { ratesByRule[$0] != nil }) {
+            _ = otherRates.scan(after: last) { add($0, $1, to: &others) }
+        }
+        return Array((inCells + others).sorted { $0.id < $1.id }.prefix(most))
     }
 
     /// Stores or removes a rate.
