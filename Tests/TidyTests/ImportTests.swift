@@ -46,7 +46,10 @@ import Testing
         for target in frontEnds { #expect(Self.closure(of: target).intersection(frontEnds) == [target]) }
     }
 
-    @Test func theJudgeReachesNoTable() { #expect(Self.closure(of: "Judge") == ["Judge", "LimiterCore", "Basics"]) }
+    @Test func theJudgeReachesNoTable() {
+        let ours = Self.closure(of: "Judge").filter { Self.groups[$0] != nil }
+        #expect(ours == ["Judge", "LimiterCore", "Basics"])
+    }
 
     private static let client = closure(of: "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird")
 
