@@ -96,7 +96,7 @@ extension SystemTests {
 
         private func export(_ cluster: ClusterHarness, _ options: String...) throws -> [UsageRow] {
             let text: String = try run(["usage", "api", "--json"] + options, at: cluster)
-            return try JSONDecoder().decode([String: [UsageRow]].self, from: Data(text.utf8))["usage"] ?? []
+            return try JSONDecoder().decode(CommandDesk.Listed.self, from: Data(text.utf8)).usage ?? []
         }
 
         private func run(_ words: String..., at cluster: ClusterHarness) throws { _ = try run(words, at: cluster) }

@@ -50,7 +50,10 @@ extension SystemTests {
                     _ = try browser.run("$('export-since').value = '2026-01-01'")
                     try browser.click("#download")
                     #expect(browser.download("usage-api-since-2026-01-01.csv") == table)
-                    try browser.wait(for: "may be missing", in: "#export-result")
+                    try browser.wait(for: "usage-api-since-2026-01-01.csv", in: "#export-result")
+                    // The cluster is younger than that date, so it has lost nothing.
+                    let result = try #require(try browser.run("return $('export-result').innerText") as? String)
+                    #expect(!result.contains("may be missing"))
 
                     try browser.click("#found a")
                     try browser.wait(for: "Blocked until", in: "#followed-alarm")
