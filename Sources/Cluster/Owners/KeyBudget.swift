@@ -58,8 +58,12 @@ package struct KeyBudget: Sendable {
     package var quietKeys: Int { min(places, bytes / KeyBudget.quietBytes) * RangeID.count }
 
     /// How many buckets the log may have in all, if the owners' keys take so much of an average range.
+    ///
+    /// Live keys at the owners can outgrow the budget. The log keeps a 64th even then, or their flood would refuse the
+    /// only key of another rule.
     func roomInLog(besideKeys keys: Int, bytes used: Int) -> Int {
-        max(0, min(places - keys, (bytes - used) / KeyBudget.quietBytes)) * RangeID.count
+        let free: Int = min(places - keys, (bytes - used) / KeyBudget.quietBytes) * RangeID.count
+        return max(free, quietKeys / KeyBudget.partOfRules)
     }
 
     private func usedBytes(_ all: Use) -> Int { all.bytes + keysInLog * KeyBudget.quietBytes }

@@ -4,7 +4,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from millrace_client import InvalidCall, Refund, UsageMissing
+from millrace_client import InvalidCall, Refund
 from mock_nodes import eventually
 
 pytestmark = pytest.mark.system
@@ -67,9 +67,8 @@ def test_new_windows_keep_their_rows_for_the_export(limiter, key):
     assert rows(limiter.usage("kept", since=YESTERDAY, prefix=key)) == [(None, 70), ("pro", 400)]
     assert rows(limiter.key_usage("kept", key)) == [(None, 70), ("pro", 400)]
     assert sum(row.used for row in limiter.key_usage("kept", key, per="day")) == 470
-    with pytest.raises(UsageMissing) as caught:
-        list(limiter.key_usage("kept", key, since=YESTERDAY - timedelta(days=61)))
-    assert caught.value.until < YESTERDAY
+    # The cluster is younger than this date, so it has lost nothing.
+    assert rows(limiter.key_usage("kept", key, since=YESTERDAY - timedelta(days=61))) == [(None, 70), ("pro", 400)]
 
 
 def test_notices_and_lists_find_the_keys_at_a_share(limiter, key):

@@ -24,6 +24,13 @@ struct MemoryBudgetTests {
         #expect(bench.take(1, keys: 5_000..<5_020) == 20)
     }
 
+    @Test func theLogKeepsSomeRoomIfTheOwnersHaveOutgrownTheBudget() {
+        let bench = OwnerBench(seconds: 1_000, burst: 1)
+        bench.commit(.budget(keys: Self.bytes / KeyBudget.unit * RangeID.count))
+        let room: Int = KeyBudget(bench.state).roomInLog(besideKeys: 1_000, bytes: 2 * Self.bytes)
+        #expect(room == 1_024)
+    }
+
     @Test func limitsThatKeysBringCountToo() {
         let bench = OwnerBench(seconds: 1_000, burst: 1)
         bench.commit(.budget(keys: Self.bytes / KeyBudget.unit * RangeID.count))

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Cluster } from "../support/cluster.mjs";
 import { all, eventually } from "../support/helpers.mjs";
-import { Client, UsageMissing } from "../support/package.mjs";
+import { Client } from "../support/package.mjs";
 
 const rules = `
 rules:
@@ -65,7 +65,8 @@ test("new windows keep their rows for the export", async () => {
     days.reduce((sum, day) => sum + day.used, 0),
     470,
   );
-  await assert.rejects(all(client.usage("kept", { since: "2026-01-01" })), UsageMissing);
+  // The cluster is younger than this date, so it has lost nothing.
+  assert.equal((await windows(client.usage("kept", { since: "2026-01-01" }))).join(" "), ",70 pro,400");
 });
 
 test("notices and lists find the keys at a share", async () => {
