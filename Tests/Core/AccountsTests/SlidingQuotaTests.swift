@@ -10,6 +10,7 @@ struct SlidingQuotaTests {
     func noIntervalHasMoreAndNoTokenComesBackLate(tokens: Int64, lateness: Int64) throws {
         var ledger = Ledger(rule(quota(tokens, .sliding(hour))))
         var (random, times): (SplitMix64, [Int64]) = (SplitMix64(seed: 1), [])
+        let empty = ledger.bytes.count
         for i in 0..<1_500 {
             ledger.wait(Int64(random.next(below: UInt64(3 * hour / 2 / tokens))))
             if i % 500 == 499 { try ledger.restart() }
@@ -18,8 +19,8 @@ struct SlidingQuotaTests {
             try #require(answer.lent == 0 && (answer.admitted == 1 ? age >= hour : age < hour + lateness))
             if answer.admitted == 1 { times.append(answer.time) }
         }
-        let bytes = ledger.bytes.count
-        #expect((900..<1_400).contains(times.count) && bytes < 1_700)
+        let bytes = ledger.bytes.count - empty
+        #expect((900..<1_400).contains(times.count) && bytes < 1_430)
     }
 
     @Test func aBurstIsBackAPeriodAfterItsLastRequest() {
