@@ -139,7 +139,8 @@ extension SystemTests {
                 try cluster.startAll()
                 try cluster.waitUntilWhole()
                 try shop.spend(9, of: "bob", at: 2)
-                #expect(try printed(atLeast: 3).map { "\($0.key) \($0.percent)" } == ["ann 80", "ann 100", "bob 80"])
+                #expect(
+                    try printed(atLeast: 3).map { "\($0.key) \($0.percent ?? 0)" } == ["ann 80", "ann 100", "bob 80"])
 
                 let later: String = try shop.run("notices --after " + first.cursor)
                 #expect(later.count { $0 == "\n" } == 2 && later.contains("'ann' in api: 100 % of its quota per 30d"))

@@ -11,17 +11,20 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
     /// `keys:PREFIX`: show, change, refund and erase the keys of the rules whose names begin with the prefix, and read
     /// their usage and notices. An empty prefix means all rules.
     case keys(prefix: String)
+    /// `journal`: read the journal of all rules, and acknowledge its lines.
+    case journal
     /// `admin`: everything.
     case admin
 
     /// All scopes, for help and error messages.
-    public static let choices = "decide, read, rules:PREFIX, keys:PREFIX or admin"
+    public static let choices = "decide, read, rules:PREFIX, keys:PREFIX, journal or admin"
 
     /// Reads the text form. Nil if it is not a scope.
     public init?(_ text: some StringProtocol) {
         switch text {
         case "decide": self = .decide
         case "read": self = .read
+        case "journal": self = .journal
         case "admin": self = .admin
         default:
             guard let colon = text.firstIndex(of: ":") else { return nil }
@@ -41,6 +44,7 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
         case .read: "read"
         case .rules(let prefix): "rules:" + prefix
         case .keys(let prefix): "keys:" + prefix
+        case .journal: "journal"
         case .admin: "admin"
         }
     }

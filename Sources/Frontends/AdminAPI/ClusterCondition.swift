@@ -21,6 +21,8 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
 
     /// Above this part of the budget for keys, there is a warning. The alert for Prometheus has the same threshold.
     static let nearlyUsed: Double = 0.75
+    /// From this part of the journal's outbox on, there is a warning, and an alert.
+    static let halfFull: Double = 0.5
 
     /// What a node without a log says, in all releases.
     private static let emptyFolder: String = "the data folder is empty"
@@ -168,6 +170,11 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             problems.append(
                 "Past usage is dropped early, so exports may lack windows that ended up to \(time). "
                     + "Give the nodes more memory for keys, or lower 'keepWindows'.")
+        }
+        if let journal = status.journal, journal.outboxUsed >= halfFull {
+            problems.append(
+                "The journal's outbox is \(Int((100 * min(1, journal.outboxUsed)).rounded())) % full, and a full one drops its "
+                    + "oldest lines. Start the reader that acknowledges them, such as 'millrace-archive copy'.")
         }
         return problems + (memoryProblem(of: status.members).map { [$0] } ?? [])
     }

@@ -41,6 +41,23 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
         }
     }
 
+    /// How far the journal's reader is behind.
+    public struct Journal: Codable, Equatable, Sendable {
+        /// The lines that nobody has acknowledged.
+        public var waitingLines: Int
+        /// The age of the oldest of them; 0 if there is none.
+        public var oldestAgeSeconds: Int64
+        /// The part of the outbox that they fill, rounded down to hundredths.
+        public var outboxUsed: Double
+        /// How many lines have ever gone unacknowledged, because the outbox was full.
+        public var droppedLines: UInt64
+
+        public init(waitingLines: Int, oldestAgeSeconds: Int64, outboxUsed: Double, droppedLines: UInt64) {
+            (self.waitingLines, self.oldestAgeSeconds) = (waitingLines, oldestAgeSeconds)
+            (self.outboxUsed, self.droppedLines) = (outboxUsed, droppedLines)
+        }
+    }
+
     /// The number of the node that answers.
     public var node: Int
     /// The leader, if one is known.
@@ -63,6 +80,8 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var idsNearlyFull: Bool?
     /// While a lack of memory makes kept windows go early: the latest end of one that went; otherwise nil.
     public var windowsMissingUntil: String?
+    /// Nil unless a rule has a journal, or lines still wait.
+    public var journal: Journal?
     /// The health of the whole cluster. Nodes of version 0.1 do not say.
     public var condition: ClusterCondition?
 

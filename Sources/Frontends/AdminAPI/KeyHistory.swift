@@ -23,6 +23,8 @@ package struct KeyHistory: Codable, Equatable, Sendable {
         package var plan: String?
         /// The planned end as the request named it: a duration, a time, or `windowEnd`.
         package var until: String?
+        /// True if a new window begins at ``until``; otherwise nil.
+        package var thenNewWindow: Bool?
         package var tokens: Int64?
         /// The new terms. They are nil if the action has removed them.
         package var startDay: Int?

@@ -9,6 +9,8 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     /// When its plan ends, and the plan that follows. Both are nil unless an end is planned.
     package var until: String?
     package var then: String?
+    /// True if a new window begins when the plan ends; otherwise nil.
+    package var thenNewWindow: Bool?
     @Nullable package var blockedUntil: String?
     /// The tokens that a request could take now; nil if there is no limit.
     @Nullable package var remaining: Int64?
@@ -47,6 +49,8 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         /// The burst, or the quota's tokens with what was granted, and with `fromCredits` and `credits`.
         package var limit: Int64
         package var used: Int64
+        /// The part of a quota's `used` that open reservations hold. Nil for none.
+        package var reserved: Int64?
         /// `used` as a share of a quota and its grants, without credits, rounded down. Nil for a rate or a quota of 0.
         package var usedPercent: Int64?
         package var remaining: Int64

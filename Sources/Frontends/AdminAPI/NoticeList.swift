@@ -11,7 +11,7 @@ package struct NoticeList: Codable, Equatable, Sendable {
         (self.notices, self.next, missed) = (notices, next, hasMissed ? true : nil)
     }
 
-    /// A key has reached a share of a quota.
+    /// A key has reached a share of a quota, or its credits have fallen to a level.
     package struct Entry: Codable, Equatable, Sendable {
         package var rule: String
         /// `\xff` stands for one byte.
@@ -19,14 +19,19 @@ package struct NoticeList: Codable, Equatable, Sendable {
         /// The quota's period, and the end of the window.
         package var per: String
         package var end: String
-        package var percent: Int
+        /// A notice has one of the two.
+        package var percent: Int?
+        package var credits: Int64?
         package var at: String
         /// The value of `after` that continues right behind this notice.
         package var cursor: String
 
-        package init(rule: String, key: String, per: String, end: String, percent: Int, at: String, cursor: String) {
+        package init(
+            rule: String, key: String, per: String, end: String, percent: Int?, credits: Int64? = nil, at: String,
+            cursor: String
+        ) {
             (self.rule, self.key, self.per, self.end) = (rule, key, per, end)
-            (self.percent, self.at, self.cursor) = (percent, at, cursor)
+            (self.percent, self.credits, self.at, self.cursor) = (percent, credits, at, cursor)
         }
     }
 }

@@ -23,7 +23,8 @@ struct TokenCommand: AsyncParsableCommand {
 
                 Scopes: decide (ask for permits), read (rules, cluster, metrics), rules:PREFIX (change the rules whose names \
                 begin like that; 'rules:' means all), keys:PREFIX (reset and block the keys of such rules, store their \
-                plans, grant them tokens), admin (everything). Running nodes read a changed file by themselves.
+                plans, grant them tokens), journal (read and acknowledge the journal), admin (everything). Running \
+                nodes read a changed file by themselves.
                 """)
 
         @Argument(help: "Whose token it is. The history of the rules shows this name.")

@@ -47,7 +47,10 @@ import Testing
         #expect(try !allows("rules: read decide", .keys(prefix: "api")))
         #expect(try !allows("keys:", .rules(prefix: "api")))
         #expect(try allows("admin", .keys(prefix: "")))
-        for scope in [Scope.decide, .read, .rules(prefix: ""), .admin] { #expect(try allows("admin", scope)) }
+        #expect(try allows("journal", .journal) && Scope.journal.description == "journal")
+        #expect(try !allows("decide read rules: keys:", .journal))
+        for scope in [Scope.decide, .read, .keys(prefix: "api")] { #expect(try !allows("journal", scope)) }
+        for scope in [Scope.decide, .read, .journal, .rules(prefix: ""), .admin] { #expect(try allows("admin", scope)) }
     }
 
     @Test(
@@ -60,7 +63,7 @@ import Testing
             ("a \(hash)", "line 1: a token has 1 to 64 scopes"),
             (
                 "a \(hash) read SECRET",
-                "line 1: scope 2 of the token is not decide, read, rules:PREFIX, keys:PREFIX or admin"
+                "line 1: scope 2 of the token is not decide, read, rules:PREFIX, keys:PREFIX, journal or admin"
             ),
             ("a \(hash) rules:SECRET", "line 1: scope 1"),
         ])

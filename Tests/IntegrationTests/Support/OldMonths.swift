@@ -45,7 +45,9 @@ struct OldMonths {
     /// `file` has the release's own answer.
     private func expectNotices(in file: URL) throws {
         func notices(_ query: String) throws -> NoticeList { try decode("/v1/notices?\(query)") }
-        func texts(_ list: NoticeList) -> [String] { list.notices.map { "\($0.key) \(day($0.at)): \($0.percent)" } }
+        func texts(_ list: NoticeList) -> [String] {
+            list.notices.map { "\($0.key) \(day($0.at)): \($0.percent ?? 0)" }
+        }
         let old: NoticeList = try JSONDecoder().decode(NoticeList.self, from: Data(contentsOf: file))
         #expect(
             texts(old) == [

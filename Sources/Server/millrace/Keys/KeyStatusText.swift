@@ -66,7 +66,7 @@ enum KeyStatusText {
     /// One notice, such as `2027-01-14 09:30:00 UTC  'ann' in api: 80 % of its quota per month, which lasts until …`.
     static func line(_ notice: NoticeList.Entry) -> String {
         "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule)
-            + ": \(notice.percent) % of its quota per \(notice.per), which lasts until \(time(notice.end))".visible
+            + ": \(notice.percent ?? 0) % of its quota per \(notice.per), which lasts until \(time(notice.end))".visible
     }
 
     private static func then(_ plan: String?) -> String { "then " + (plan ?? "no plan") }
