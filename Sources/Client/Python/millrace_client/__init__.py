@@ -6,6 +6,7 @@ from ._blocking import Client, Reservation, Slot
 from ._calls import Permit
 from ._changes import KeyChange
 from ._errors import InvalidCall, MillraceError, NoticesMissed, Overloaded, Refused, SlotLost, Unavailable, UsageMissing
+from ._journal import JournalLine, JournalPage
 from ._middleware import ASGIMiddleware, WSGIMiddleware
 from ._visitors import address_key
 
@@ -17,6 +18,8 @@ __all__ = [
     "Client",
     "Decision",
     "InvalidCall",
+    "JournalLine",
+    "JournalPage",
     "KeyChange",
     "KeyState",
     "Limit",

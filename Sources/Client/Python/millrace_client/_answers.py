@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
-from ._encoding import key_from_list
+from ._encoding import key_from_list, time_from
 from ._exchange import Answer
 
 _REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "charge-too-large", "no-free-slot")
@@ -220,9 +220,9 @@ def key_state_of(body: dict[str, Any], key: str | None = None) -> KeyState:
         key=key or key_from_list(body["key"]),
         plan=body["plan"],
         plan_stored=body["planStored"],
-        until=_time_of(body.get("until")),
+        until=time_from(body.get("until")),
         then=body.get("then"),
-        blocked_until=_time_of(body["blockedUntil"]),
+        blocked_until=time_from(body["blockedUntil"]),
         remaining=body["remaining"],
         limits=tuple(map(_limit_of, body["limits"])),
         credits=body.get("credits", 0),
@@ -270,7 +270,7 @@ def _limit_of(body: dict[str, Any]) -> Limit:
         limit=body["limit"],
         used=body["used"],
         remaining=body["remaining"],
-        resets_at=_time_of(body["resetsAt"]),
+        resets_at=time_from(body["resetsAt"]),
         reset_after=body["resetAfterMs"] / 1000,
         previous_used=body.get("previousUsed", 0),
         credits=body.get("credits", 0),
@@ -278,7 +278,3 @@ def _limit_of(body: dict[str, Any]) -> Limit:
         sliding=body.get("sliding", False),
         used_percent=body.get("usedPercent"),
     )
-
-
-def _time_of(text: str | None) -> datetime | None:
-    return None if text is None else datetime.fromisoformat(text)

@@ -129,6 +129,8 @@ class Client(BaseClient):
     usage = _list(Calls.usage)
     key_usage = _list(Calls.key_usage)
     notices = _list(Calls.notices)
+    journal = _call(Calls.journal)
+    acknowledge_journal = _call(Calls.acknowledge_journal)
 
     def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
         self._driver = Driver(tls, max_in_flight)

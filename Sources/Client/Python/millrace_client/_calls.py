@@ -8,8 +8,19 @@ from typing import Any, Literal, Unpack
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
 from ._changes import KeyChange, fields_of
 from ._cluster import Cluster
-from ._encoding import call_id, checked_count, checked_key, checked_seconds, milliseconds, present, target, time_text
+from ._encoding import (
+    call_id,
+    checked_count,
+    checked_key,
+    checked_labels,
+    checked_seconds,
+    milliseconds,
+    present,
+    target,
+    time_text,
+)
 from ._exchange import Call
+from ._journal import JournalPage, journal_page_of
 from ._lists import notice_pages, pages
 from ._reservation import Hold
 from ._slot import Lease
@@ -47,6 +58,7 @@ class Calls:
         wait: float | None = None,
         priority: Priority | None = None,
         details: bool = False,
+        labels: Mapping[str, str] | None = None,
         exactly_once: bool | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
@@ -56,12 +68,13 @@ class Calls:
 
         The call may `wait` that many seconds for its turn. Always set `wait` for a rule with `onLimit: {delay: …}`.
         Without `exactly_once` or an `idempotency_key`, a call whose answer is lost may count more than once.
+        `labels` go into the rule's journal, and imply `exactly_once`.
 
         With `fail_fast`, the call raises `Unavailable` at once if an earlier such call has found that no node decides,
         and none has come back since. Use it while a visitor is waiting.
         """
-        body = _permit(rule, key, cost, plan) | present(priority=priority, details=details or None)
-        own_id = self._id(exactly_once, idempotency_key)
+        body = _permit(rule, key, cost, plan) | _options(priority, details, labels)
+        own_id = self._id(exactly_once, idempotency_key, body)
         call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, fails_fast=fail_fast)
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
@@ -71,14 +84,17 @@ class Calls:
         *,
         priority: Priority | None = None,
         details: bool = False,
+        labels: Mapping[str, str] | None = None,
         exactly_once: bool | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
         fail_fast: bool = False,
     ) -> Steps[Decision]:
         """Takes the tokens of up to 16 permits, or none."""
-        body = present(permits=_permits(permits), priority=priority, details=details or None)
-        call = Call("POST", ACQUIRE, ("allowed",), body, self._id(exactly_once, idempotency_key), fails_fast=fail_fast)
+        body = {"permits": _permits(permits)} | _options(priority, details, labels)
+        call = Call(
+            "POST", ACQUIRE, ("allowed",), body, self._id(exactly_once, idempotency_key, body), fails_fast=fail_fast
+        )
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
     def reserve(
@@ -91,12 +107,13 @@ class Calls:
         plan: str | None = None,
         priority: Priority | None = None,
         details: bool = False,
+        labels: Mapping[str, str] | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
         fail_fast: bool = False,
     ) -> Steps[Hold]:
         """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count."""
-        options = present(priority=priority, details=details or None)
+        options = _options(priority, details, labels)
         return self._reserve(_permit(rule, key, cost, plan), options, ttl, idempotency_key, timeout, fail_fast)
 
     def reserve_all(
@@ -106,12 +123,13 @@ class Calls:
         ttl: float = 60,
         priority: Priority | None = None,
         details: bool = False,
+        labels: Mapping[str, str] | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
         fail_fast: bool = False,
     ) -> Steps[Hold]:
         """Holds the tokens of up to 16 permits, or none. Commit a list with a number for each, in their order."""
-        options = present(priority=priority, details=details or None)
+        options = _options(priority, details, labels)
         return self._reserve({"permits": _permits(permits)}, options, ttl, idempotency_key, timeout, fail_fast)
 
     def charge(
@@ -122,6 +140,7 @@ class Calls:
         *,
         plan: str | None = None,
         details: bool = False,
+        labels: Mapping[str, str] | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
@@ -129,11 +148,12 @@ class Calls:
 
         A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
         """
-        body = _permit(rule, key, cost, plan) | present(details=details or None)
+        body = _permit(rule, key, cost, plan) | _options(None, details, labels)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
         answer = yield from self._cluster.ask(call, timeout)
         if answer.problem == "counted-by-owners" and idempotency_key is None:
-            answer = yield from self._cluster.ask(replace(call, idempotency_key=None), timeout)
+            bare = _permit(rule, key, cost, plan) | _options(None, details, None)
+            answer = yield from self._cluster.ask(replace(call, body=bare, idempotency_key=None), timeout)
         return decision_of(answer)
 
     def charge_all(
@@ -141,11 +161,12 @@ class Calls:
         permits: Sequence[Permit],
         *,
         details: bool = False,
+        labels: Mapping[str, str] | None = None,
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
         """Charges up to 16 permits, or none if one of the keys cannot owe its cost."""
-        body = present(permits=_permits(permits), details=details or None)
+        body = {"permits": _permits(permits)} | _options(None, details, labels)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
@@ -320,9 +341,25 @@ class Calls:
         """
         return notice_pages(self._cluster, rule, after, follow, timeout)
 
-    def _id(self, exactly_once: bool | None, given: str | None) -> str | None:
+    def journal(
+        self, *, after: str | None = None, wait: float = 0, page_size: int | None = None, timeout: float | None = None
+    ) -> Steps[JournalPage]:
+        """Reads one page of the journal. If there is no line yet, it may `wait` that many seconds for one.
+
+        `after` is the `next` of the last page, or a line's `cursor`. By default the page begins with the oldest line
+        that is not acknowledged. The access token needs the scope `journal`.
+        """
+        call = Call("GET", target("journal", after=after, top=page_size), ("lines",), wait=wait, is_large=True)
+        return journal_page_of((yield from self._cluster.ask(call, timeout)).checked())
+
+    def acknowledge_journal(self, cursor: str, *, timeout: float | None = None) -> Steps[int]:
+        """Frees the lines up to this cursor, so store them first. Returns the number of lines that still wait."""
+        call = Call("POST", target("journal", "acknowledge"), ("waiting",), {"through": cursor})
+        return int((yield from self._cluster.ask(call, timeout)).checked()["waiting"])
+
+    def _id(self, exactly_once: bool | None, given: str | None, body: dict[str, Any]) -> str | None:
         is_wanted = self._exactly_once if exactly_once is None else exactly_once
-        return call_id(given) if is_wanted or given is not None else None
+        return call_id(given) if is_wanted or given is not None or "labels" in body else None
 
     def _change(
         self, key: str, method: str, path: str, body: dict[str, Any] | None, given_id: str | None, timeout: float | None
@@ -343,11 +380,15 @@ class Calls:
         """The subject is one permit, or has a list of `permits`."""
         body = subject | options | {"ttlMs": milliseconds(checked_seconds("ttl", ttl))}
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
-        return Hold(self._cluster, subject.get("permits", [subject]), (yield from self._cluster.ask(call, timeout)))
+        return Hold(self._cluster, body, (yield from self._cluster.ask(call, timeout)))
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
     return {"rule": rule, "key": checked_key(key), "cost": checked_count("cost", cost)} | present(plan=plan)
+
+
+def _options(priority: Priority | None, details: bool, labels: Mapping[str, str] | None) -> dict[str, Any]:
+    return present(priority=priority, details=details or None, labels=checked_labels(labels))
 
 
 def _permits(permits: Sequence[Permit]) -> list[dict[str, Any]]:

@@ -13,6 +13,7 @@ from ._exchange import Answer, Call, Health, Lane, Node, json_object
 from ._http import reason_of
 from ._steps import GiveBack, Send, Sleep, Spawn, Steps, TakePlace, now
 
+VERSION = "0.5.0"
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 1.0
 PROBE_INTERVAL = 1.0
@@ -57,6 +58,7 @@ class Cluster:
         self._max_in_flight = max_in_flight
         # With this type, a refusal names the limit that has refused.
         self._fields = "Accept: application/json, application/problem+json\r\n"
+        self._fields += f"User-Agent: millrace-python/{VERSION}\r\n"
         if token is not None:
             self._fields += f"Authorization: Bearer {token}\r\n"
         self._decided_at = -math.inf

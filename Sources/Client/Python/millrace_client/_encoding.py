@@ -4,6 +4,7 @@ import math
 import operator
 import re
 import uuid
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import date, datetime, timedelta
 from typing import Any
@@ -32,6 +33,15 @@ def checked_key(key: str) -> str:
     return key
 
 
+def checked_labels(labels: Mapping[str, str] | None) -> dict[str, str] | None:
+    """A copy, or None if there are none. The node checks their number and size."""
+    if labels is None:
+        return None
+    if not isinstance(labels, Mapping) or not all(isinstance(text, str) for pair in labels.items() for text in pair):
+        raise InvalidCall("""'labels' must be a dict whose names and values are str, such as {"model": "large"}""")
+    return dict(labels) or None
+
+
 def checked_count(name: str, count: Any, *, may_be_negative: bool = False) -> int:
     """A number of tokens. It may also be a whole float, or an integer of a library such as NumPy."""
     if type(count) is int and count >= 0:
@@ -50,6 +60,10 @@ def time_text(name: str, time: str | date | None) -> str | None:
     if not isinstance(time, date) or (isinstance(time, datetime) and time.utcoffset() is None):
         raise InvalidCall(f"'{name}' is {time!r}: use a str, a date, or a datetime with a time zone")
     return time.isoformat()
+
+
+def time_from(text: str | None) -> datetime | None:
+    return None if text is None else datetime.fromisoformat(text)
 
 
 def duration_text(name: str, duration: str | float | timedelta | None) -> str | None:

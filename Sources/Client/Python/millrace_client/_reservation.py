@@ -5,7 +5,7 @@ from typing import Any, Literal
 
 from ._answers import Decision, Settlement, decision_of, reason_for
 from ._cluster import Cluster
-from ._encoding import call_id, checked_count, target
+from ._encoding import call_id, checked_count, present, target
 from ._errors import InvalidCall, MillraceError, Refused, log, warn_once
 from ._exchange import Answer, Call, Lane
 from ._steps import Steps
@@ -18,11 +18,13 @@ class Hold:
     process repeats the reservation with its idempotency key and commits again.
     """
 
-    def __init__(self, cluster: Cluster, permits: list[dict[str, Any]], answer: Answer) -> None:
+    def __init__(self, cluster: Cluster, request: dict[str, Any], answer: Answer) -> None:
         self.decision: Decision = decision_of(answer)
         self.id: str | None = answer.body.get("id")
         self._cluster = cluster
-        self._permits = permits
+        only = {name: request[name] for name in ("rule", "key", "cost", "plan") if name in request}
+        self._permits: list[dict[str, Any]] = request.get("permits", [only])
+        self._labels = request.get("labels")
         # A node that was cut off has kept the reservation to itself.
         self._node = answer.node if self.decision.isolated else None
         # This is set before the first attempt, which may take effect without an answer.
@@ -105,7 +107,7 @@ class Hold:
 
     def _charge(self, costs: list[int]) -> Steps[Decision]:
         permits = [{**permit, "cost": cost} for permit, cost in zip(self._permits, costs, strict=True)]
-        body = {"permits": permits} if len(permits) > 1 else permits[0]
+        body = ({"permits": permits} if len(permits) > 1 else permits[0]) | present(labels=self._labels)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, self._id_of("rest"), lane=Lane.FIRST)
         return decision_of((yield from self._cluster.ask(call)))
 
