@@ -11,7 +11,7 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "replay-traffic", abstract: "What other rules, or a fault, would have done to recorded traffic.",
         discussion: """
-            A recording has the requests of a real cluster (docs/guides/trying-limits.md has the format). This command sends them \
+            A recording has the requests of a real cluster. This command sends them \
             through a simulated one twice, which runs the production code:
 
               simulate replay-traffic minute.jsonl --rules new.yaml             # whom would these rules have refused?
@@ -19,7 +19,31 @@ struct ReplayTrafficCommand: AsyncParsableCommand {
               simulate replay-traffic minute.jsonl --rules new.yaml --page what-if.html
 
             Rules that the file does not name stay as they were. A trial takes the place of the rule that it is \
-            tried beside. With --rules and --profile, the fault happens in both runs.
+            tried beside. With --rules and --profile, the fault happens in both runs. A profile does this:
+
+              split  the leader is cut off from the other nodes
+              disk   the leader crashes, and comes back at the end
+              clock  the leader's process is paused
+              lossy  a fifth of the messages between nodes are lost, a fifth
+                     arrive twice, and a fifth arrive late
+              all    the leader is cut off, the next one crashes, and then one is
+                     paused, each for a third of the time
+
+            'millrace record' writes a recording, and you can write one from an access log. It has one JSON object \
+            on each line. The first has the rules, and each key with its number and its tokens. The others are \
+            requests, with the time in seconds:
+
+              {"recording":1,"started":"2026-12-20T01:02:03Z","seconds":60.0,"nodes":3,"part":1.0,"lost":0,\
+            "rules":[{"name":"api","rate":{"tokens":20,"per":"1s"},"burst":40}],\
+            "keys":[{"key":0,"rule":"api","tokens":12.5}]}
+              {"at":0.001234,"node":1,"key":0,"cost":1,"outcome":"allowed"}
+
+            A recording holds up to 100,000 keys, and ends after 2 million requests or an hour. 'outcome' is \
+            allowed, limited, shadowed or unavailable. A charge has "charge":true. A key of CL.THROTTLE has a 'limit' \
+            in place of a rule. Keys and requests may have a 'plan'. A key may also have 'blockedFor', in seconds, \
+            and an item for each quota in "quotas":[{"left":97,"endsIn":3600}]. For a sliding quota, \
+            "returnsIn":[12,3600] says when up to 16 equal parts of its usage come back. The file of names has lines \
+            such as {"key":0,"name":"user:42"}.
             """)
 
     @Argument(help: "A recording.")

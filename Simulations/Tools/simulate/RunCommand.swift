@@ -22,7 +22,7 @@ struct Choice: ParsableArguments {
     @Option(
         help: """
             The load: \(MillraceSimulator.Workload.all.map(\.name).joined(separator: ", ")), or a file of your own \
-            (docs/guides/trying-limits.md has its format). \
+            ('simulate help run' has its format). \
             By default, the seed chooses.
             """)
     var workload: String?
@@ -68,7 +68,35 @@ struct Choice: ParsableArguments {
 }
 
 struct RunCommand: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(commandName: "run", abstract: "One seed.")
+    static let configuration = CommandConfiguration(
+        commandName: "run", abstract: "One seed.",
+        discussion: """
+            A file for --workload has your own rules and traffic:
+
+              nodes: 3        # or 5
+              seconds: 4      # of faults; by default 20
+              profile: split  # or calm, lossy, disk, clock; by default all
+              rules:          # any that a node takes
+                - {name: api, quota: 50/day, plans: {pro: {rate: 20/s}}}
+              load:
+                - {rule: api, keys: 2, perSecond: 10}
+                - {rule: api, plan: pro, perSecond: 15}
+
+            A load can have these fields:
+
+              perSecond  requests over all nodes and keys, at random times: 300 or 0.5
+              keys       the number of keys, by default 1
+              key        the only key, for an override or an address
+              plan       the plan that the requests name
+              cost       by default 1; or {from: 1, to: 5}
+              pattern    steady (the default), hot (a key stays at one node), or
+                         {bursts: {every: 1s, of: 50}}: 50 at once over all nodes,
+                         about once a second, beside any perSecond
+              at         all nodes, or one
+              critical   such as 10%, if the rule has reserveForCritical
+              work       how long a request keeps its slot, such as 200ms, if the
+                         rule has concurrency
+            """)
 
     @Option(help: "The seed. It decides everything in the run.")
     var seed: UInt64

@@ -20,6 +20,13 @@ struct Millrace: AsyncParsableCommand {
             Export the usage:   millrace usage RULE
             Replace a machine:  millrace member replace 2 4 HOST:7104
 
+            Commands talk to the HTTP port of any one node: \(Target.defaultNode), or the nodes in --http or \
+            MILLRACE_URL. Of several, a command takes the first that says within two seconds that it is ready, or else \
+            the first that answers. If no port is open, it waits up to ten seconds for a node to start. If a request \
+            then fails, only lists and changes with an idempotency key are repeated, for up to 15 seconds.
+
+            'millrace --generate-completion-script bash' (or zsh, fish) prints a script for shell completion.
+
             Exit codes: 0 done; 1 the command failed; 64 wrong usage; 70 a bug in Millrace; 74 the disk failed; \
             75 a port or a name is not available yet; 78 wrong configuration; 79 the log is damaged and the node does not start.
             """,

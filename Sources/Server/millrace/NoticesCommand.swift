@@ -5,15 +5,17 @@ import MillraceCommandLineSupport
 import MillraceServer
 import MillraceTerminalOutput
 
-/// `millrace notices`: the keys that have reached a share of a quota.
+/// `millrace notices`: the keys that have reached a share of a quota, or whose credits run low.
 struct NoticesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "notices", abstract: "Print which keys have reached a share of a quota, oldest first.",
+        commandName: "notices",
+        abstract: "Print which keys have reached a share of a quota, or are low on credits, oldest first.",
         discussion: """
               millrace notices api --follow
 
-            A rule names the shares with 'notifyAt: [80%, 100%]', and a key gets each notice once in a window. It \
-            needs a token with the scope read or keys:RULE.
+            A rule names the shares with 'notifyAt: [80%, 100%]', and the balances with 'notifyAtCredits: [1000, 0]'. \
+            The command warns if notices were dropped before it could read them. It needs a token with the scope read \
+            or keys:RULE.
             """)
 
     @Argument(help: "Only the notices of this rule.")
@@ -44,7 +46,7 @@ struct NoticesCommand: AsyncParsableCommand {
                 list = try await read(after: list.next, waitMs: follow ? Self.waitMs : 0, with: client)
             }
             if count == 0, after == nil, !json {
-                warn("there are no such notices: a rule makes them if it has 'notifyAt'")
+                warn("there are no such notices: a rule makes them if it has 'notifyAt' or 'notifyAtCredits'")
             }
         }
     }

@@ -13,17 +13,43 @@ extension KeyCommand {
         static let configuration = CommandConfiguration(
             abstract: "Store the plans, terms and usage of many keys from a CSV file.",
             discussion: """
-                The file has a key and a plan in each row, with commas, semicolons or tabs between them. It may have \
-                more columns if its first row names them. An empty plan removes the key's stored one, and keys that \
-                the file does not list stay as they are. The whole file is checked first. Without \
-                --new-window, loading it twice does no harm. Storing a plan cancels the key's planned end, such as \
-                that of a free trial, and the command names each end that it cancels.
+                  key,plan,startDay,used,until,then
+                  user:42,pro,17,1234,,
+                  user:43,trial,,,2027-02-01 09:30:00+00,free
 
-                The columns startDay, timeZone, quota, used and credits take what 'millrace key set' takes. An empty \
-                cell removes the term, but leaves the usage and the credits.
+                The file is UTF-8, of up to 512 MiB, with commas, semicolons or tabs between the cells. Spaces around \
+                a cell count only inside quotes. Keys that it does not list stay as they are. Without headings, a row \
+                has a key and a plan. With headings, these columns are read in any order, and others are skipped:
 
-                  key,plan,startDay,used
-                  user:42,pro,17,1234
+                  key            the key; of two columns, the one that is not 'plan'
+                  plan           'Pro' means 'pro'; empty removes the stored plan
+                  startDay, timeZone, quota
+                                 as for 'millrace key set'; empty removes the term
+                  used, credits  replace what the key has; empty changes nothing
+                  until          when the plan ends; empty or 'infinity' for never
+                  then           the plan that follows; empty for none
+                  thenNewWindow  true, t, yes or 1 begins a new window at that end
+
+                'until' takes what --until takes, and times as databases and spreadsheets write them. A date begins \
+                in the key's time zone, and a time of day without a zone counts as UTC. A date such as 2/1/2027 needs \
+                --date-order. Storing a plan without 'until' cancels the key's planned end, which makes a free trial \
+                last for ever, so the command names each end that it cancels.
+
+                The whole file is checked first, and a mistake is reported with its line. Repeated rows are not added \
+                up. Load 'used' and 'credits' before the keys' requests begin. An open window keeps its end despite \
+                a new startDay or timeZone, and the command warns of that. It sends up to 10,000 changes at a time. \
+                If it fails on the way, load the file again, with the --id that it prints, if any. Loading a file \
+                twice does no harm, except with --new-window, or with a duration or windowEnd in 'until'.
+
+                An export of 'millrace usage' can be loaded until its windows end, also after a spreadsheet has saved \
+                it. A file counts as an export if it has the column 'per' or 'fromCredits', or three of 'start', \
+                'end', 'limit' and 'final'. The apostrophe before a key such as 007 is removed. Before you bill from \
+                the loaded rule, check these:
+
+                - 'fromCredits' is not loaded: keep the file, and subtract it on this window's invoice.
+                - An export has no credits, start days or time zones: add those columns. Give grants again.
+                - Each row's plan is stored. If your requests name the plan, remove the column 'plan' first.
+                - A window may end at another time than in the export. --dry-run warns of that.
                 """)
 
         @Argument(help: "The rule's name.")

@@ -13,7 +13,8 @@ extension KeyCommand {
             discussion:
                 """
                 A key's own terms hold under any plan, and --until does not end them. The value 'none' removes a term, \
-                or the end of the plan.
+                or the end of the plan. An open window keeps its end despite a new start day or time zone, unless you \
+                add --new-window.
                 """)
 
         @OptionGroup var subject: Subject

@@ -10,7 +10,8 @@ extension KeyCommand {
     /// `millrace key grant`.
     struct Grant: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Add tokens to the current window of each of a key's quotas, or add or take back credits.")
+            abstract: "Add tokens to the current window of each of a key's quotas, or add or take back credits.",
+            discussion: "The command warns if the key is unknown, or if its plan has no quota with windows.")
 
         @OptionGroup var subject: Subject
 

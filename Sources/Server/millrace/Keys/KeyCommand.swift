@@ -22,11 +22,18 @@ struct KeyCommand: AsyncParsableCommand {
 
             A change is answered once a majority has it, and acts everywhere within a second. It needs a token with \
             the scope keys:RULE. Write -- before a key that begins with a hyphen.
+
+            With the same --id, a change takes effect once, however often you run the command. Grants, refunds, \
+            --until and --new-window would have a further effect each time, so they make an id of their own. If such \
+            a command fails without knowing its result, it prints the --id to repeat it with.
             """,
         subcommands: [
             List.self, Show.self, Reset.self, Block.self, Unblock.self, StorePlan.self, SetTerms.self, Grant.self,
             Refund.self, Delete.self, Load.self, History.self,
         ])
+
+    private static let aboutAddresses: String =
+        "If the key is an address, this also changes the key of a proxy's visitors from there, such as its IPv6 /64."
 
     /// The key that a command is about, and where to ask.
     struct Subject: ParsableArguments {
@@ -38,7 +45,9 @@ struct KeyCommand: AsyncParsableCommand {
 
         @Option(
             name: .customLong("plan"),
-            help: ArgumentHelp("The plan that the key's requests name. A stored plan wins.", valueName: "plan"))
+            help: ArgumentHelp(
+                "The plan that the key's requests name. This stores nothing, and a stored plan wins.", valueName: "plan"
+            ))
         var requestedPlan: String?
 
         @Flag(help: "Print the node's answer as JSON.")
@@ -131,7 +140,8 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show a key's plan, block and usage, now and in the window before.")
+            abstract: "Show a key's plan, block and usage, now and in the window before.",
+            discussion: "The usage includes the tokens that open reservations hold, and says how many those are.")
 
         @OptionGroup var subject: Subject
 
@@ -156,7 +166,7 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Block: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Refuse all requests of a key for a time.")
+            abstract: "Refuse all requests of a key for a time.", discussion: KeyCommand.aboutAddresses)
 
         @OptionGroup var subject: Subject
 
@@ -176,7 +186,8 @@ struct KeyCommand: AsyncParsableCommand {
     struct Unblock: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' forgets both.")
+                "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' forgets both.",
+            discussion: KeyCommand.aboutAddresses)
 
         @OptionGroup var subject: Subject
         @OptionGroup var id: ChangeID
@@ -187,7 +198,13 @@ struct KeyCommand: AsyncParsableCommand {
     struct StorePlan: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "plan",
-            abstract: "Store a key's plan, or remove it. Its usage stays, and a planned end is cancelled.")
+            abstract: "Store a key's plan, or remove it. Its usage stays, and a planned end is cancelled.",
+            discussion: """
+                  millrace key plan api ann trial --until 14d --then pro --then-new-window
+                  millrace key plan api ann pro --start-day 20 --new-window
+
+                --until ends only the plan: a key's own quota, time zone and credits stay.
+                """)
 
         @OptionGroup var subject: Subject
 

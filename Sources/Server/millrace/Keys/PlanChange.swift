@@ -8,6 +8,10 @@ struct PlanChange: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "When the key's plan ends: after a duration such as 14d, at a date or time, or at windowEnd.",
+            discussion: """
+                A date such as 2027-02-01 begins in the key's time zone. A time needs a zone, as in \
+                2027-02-01T09:30:00Z. windowEnd is the end of the window of the key's longest quota.
+                """,
             valueName: "end"))
     var until: String?
 

@@ -112,6 +112,7 @@ struct HTTPClient {
 
     private var headers: HTTPHeaders {
         var headers = HTTPHeaders()
+        headers.add(name: "User-Agent", value: "millrace-command/\(Node.version)")
         // Without a token, the rule history shows this name.
         headers.add(name: "Millrace-User", value: NSUserName())
         // No web page can send this field, so the node gives its events under any of its names.

@@ -6,7 +6,7 @@ struct Target: ParsableArguments {
     @Option(
         name: [.customLong("http")],
         help: ArgumentHelp(
-            "Any node, as HOST:PORT or as a URL, or several with commas between them.",
+            "Any node, as HOST:PORT, as HOST for port 8081, or as a URL, or several with commas between them.",
             discussion: """
                 The default is MILLRACE_URL, then MILLRACE_HTTP, then \(Target.defaultNode). Write https://HOST:PORT for a \
                 node with a certificate. MILLRACE_TLS_CA names a file with its authority, and MILLRACE_TOKEN has your token.

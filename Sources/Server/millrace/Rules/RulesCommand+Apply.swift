@@ -15,7 +15,11 @@ extension RulesCommand {
             abstract: "Put all rules of some files in force, or none.",
             discussion: """
                 A file is YAML or JSON, with rules, with domains of Envoy's rate limit service, or with Kubernetes ConfigMaps \
-                that have either. Rules that no file names stay in force.
+                that have either. Rules that no file names stay in force, and --dry-run lists them.
+
+                The command warns if the change removes a plan that keys have stored or get at a planned end, removes \
+                a quota's period, or keeps less past usage. Run it with --dry-run first, because a rollback may not \
+                bring past usage back. For these warnings, your token must be allowed to read the rules.
                 """)
 
         @Option(

@@ -11,7 +11,8 @@ extension RulesCommand {
             abstract: "Remove one rule, or a domain with all its rules.",
             discussion: """
                 Export the rule's usage first if you have not billed it yet. A rollback brings the rule back with its \
-                keys' usage, plans and credits, but not for ever. The command says how.
+                keys' usage, plans and credits, but not for ever. The command says how many keys leave the \
+                export, and prints that rollback.
                 """)
 
         @Argument(help: "The rule's name.")

@@ -32,7 +32,11 @@ struct RulesCommand: AsyncParsableCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List all rules with who counts them, and the bans and exemptions of domains.")
+            abstract: "List all rules with who counts them, and the bans and exemptions of domains.",
+            discussion: """
+                A rule's line ends with its home, such as 'counted by the log because of a reservation'. The JSON has \
+                only the rules.
+                """)
 
         @OptionGroup var target: Target
 

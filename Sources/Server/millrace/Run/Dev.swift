@@ -16,6 +16,12 @@ struct Dev: AsyncParsableCommand {
         discussion: """
             Node i answers Redis clients on port 6380+i, HTTP on 8080+i, Envoy (gRPC) on 9080+i and embedded clients on \
             7200+i, all on 127.0.0.1; the nodes talk to each other on 7100+i. Ctrl-C stops it cleanly and removes the data.
+
+            With --free-ports, any number of clusters can start at once. The command then prints one line of JSON, \
+            and nothing else on the standard output. With --tls, its field tlsCa names the authority's file.
+
+              {"nodes":[{"clients":"127.0.0.1:40517","grpc":"127.0.0.1:35293",
+                "http":"127.0.0.1:44031","id":1,"resp":"127.0.0.1:38609"}]}
             """)
 
     @Option(help: "How many nodes: 1, 3 or 5.")
@@ -31,7 +37,7 @@ struct Dev: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Pretend that it is this date or time, and let 'millrace clock skip' move it forward.",
+            "Pretend that it is this date or time, from 2026 to 2099, and let 'millrace clock skip' move it forward.",
             valueName: "2027-01-10"),
         transform: { try PretendedTime($0) })
     var date: PretendedTime?
@@ -44,7 +50,8 @@ struct Dev: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Add this to all ports, if one of them is taken. With 10, HTTP is on 8091 to 8093.", valueName: "number"))
+            "Add this to all ports, if one of them is taken. With 10, other commands need --http 127.0.0.1:8091.",
+            valueName: "number"))
     var portOffset: Int = 0
 
     @Flag(help: "Choose free ports, and print them as one line of JSON once the rules are in force.")
