@@ -17,7 +17,7 @@ package enum PrintableJSON {
         var text: String = ""
         for scalar in String(decoding: data, as: UTF8.self).unicodeScalars {
             switch scalar.value {
-            case 0x7F...0xA0, 0x2028, 0x2029, 0xFEFF, 0xFFFE, 0xFFFF:
+            case 0x7F...0xA0, 0x2028...0x202E, 0x2066...0x2069, 0xFEFF, 0xFFFE, 0xFFFF:
                 text += "\\u" + String(0x10000 + scalar.value, radix: 16).dropFirst()
             default: text.unicodeScalars.append(scalar)
             }

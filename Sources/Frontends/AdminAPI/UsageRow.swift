@@ -36,7 +36,7 @@ package struct UsageRow: Codable, Equatable, Sendable {
     }
 
     /// Text that neither a spreadsheet nor a terminal acts on. Different keys keep different cells.
-    private static func cell(_ text: String) -> String {
+    package static func cell(_ text: String) -> String {
         var cell: String = needsApostrophe(text) ? "'" : ""
         for scalar in text.unicodeScalars {
             switch scalar.value {

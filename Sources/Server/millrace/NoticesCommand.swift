@@ -56,7 +56,7 @@ struct NoticesCommand: AsyncParsableCommand {
         var path: String = "/v1/notices?waitMs=\(waitMs)"
         if let rule { path += "&rule=" + rule }
         if let cursor { path += "&after=" + KeyCommand.encoded(cursor.utf8) }
-        let answer: HTTPClient.Answer = try await client.getPatiently(path, forEver: waitMs > 0)
+        let answer: HTTPClient.Answer = try await client.sendPatiently("GET", path, forEver: waitMs > 0)
         if answer.says("unknown-path") {
             throw StartFailure(.failed, "the node at \(answer.node) is too old for notices: upgrade it")
         }

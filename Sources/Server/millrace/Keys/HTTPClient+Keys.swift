@@ -75,7 +75,7 @@ extension HTTPClient {
 
     /// One page of a list.
     func page(_ path: String) async throws -> Answer {
-        let answer: Answer = try await getPatiently(path)
+        let answer: Answer = try await sendPatiently("GET", path)
         if answer.status == 405 || answer.says("unknown-path") {
             throw StartFailure(.failed, "the node at \(answer.node) is too old to list keys or their usage: upgrade it")
         }
@@ -87,10 +87,12 @@ extension HTTPClient {
     }
 
     /// Repeats a request while the cluster cannot answer it: for some seconds, or for ever with warnings.
-    func getPatiently(_ path: String, forEver: Bool = false) async throws -> Answer {
+    func sendPatiently(_ method: String, _ path: String, body: Data? = nil, forEver: Bool = false) async throws
+        -> Answer
+    {
         while true {
             do {
-                let answer: Answer = try await repeating { try await send("GET", path, body: nil) }.answer
+                let answer: Answer = try await repeating { try await send(method, path, body: body) }.answer
                 guard forEver, answer.status >= 500, !answer.needsUpgrade else { return answer }
                 throw failure(answer)
             } catch let failure as StartFailure where forEver {

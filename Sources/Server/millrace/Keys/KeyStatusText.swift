@@ -13,7 +13,9 @@ enum KeyStatusText {
         // Under `millrace dev --date`, the cluster's time is far from this machine's.
         let now: Date = clusterTime(in: status).flatMap { abs($0.timeIntervalSince(here)) > 60 ? $0 : nil } ?? here
         var rows: [[String]] = [["plan", status.plan.map { $0 + (status.planStored ? ", stored" : "") } ?? "none"]]
-        if let until = status.until { rows.append(["", "until \(time(until, from: now)), \(then(status.then))"]) }
+        if let until = status.until {
+            rows.append(["", "until \(time(until, from: now)), \(then(status.then, status.thenNewWindow))"])
+        }
         if let until = status.blockedUntil { rows.append(["blocked", "until \(time(until, from: now))"]) }
         if !terms(of: status).isEmpty { rows.append(["own terms", terms(of: status).joined(separator: ", ")]) }
         if let credits = status.credits, credits > 0 { rows.append(["credits", number(credits)]) }
@@ -23,22 +25,29 @@ enum KeyStatusText {
             let wait: String = span(seconds: Double(limit.resetAfterMs) / 1000)
             guard limit.kind == .quota, limit.sliding != true else {
                 let name: String = limit.per.map { "sliding \($0)" } ?? "rate"
-                rows.append([name, left + (limit.resetAfterMs > 0 ? ", full in \(wait)" : "")])
+                rows.append([name, left + parts(of: limit) + (limit.resetAfterMs > 0 ? ", full in \(wait)" : "")])
                 continue
             }
             let end: String =
                 limit.resetsAt.map { " until \(time($0)) (in \(wait))" } ?? ", no window is open"
             rows.append(["per \(limit.per ?? "window")", left + end])
-            let paid: String = limit.fromCredits.map { " (\(number($0)) from credits)" } ?? ""
             rows.append([
-                "", "\(number(limit.used)) used\(paid), \(number(limit.previousUsed ?? 0)) in the window before",
+                "",
+                "\(number(limit.used)) used\(parts(of: limit)), \(number(limit.previousUsed ?? 0)) in the window before",
             ])
         }
         return TextTable(rows: rows).lines
     }
 
+    /// What a limit's usage includes, such as ` (20 from credits, 400 reserved)`.
+    private static func parts(of limit: KeyStatus.Limit) -> String {
+        let parts: [String] = [(limit.fromCredits, "from credits"), (limit.reserved, "reserved")]
+            .compactMap { tokens, name in tokens.map { "\(number($0)) \(name)" } }
+        return parts.isEmpty ? "" : " (\(parts.joined(separator: ", ")))"
+    }
+
     /// The time of an answer, to within a second; nil if the key has no open window.
-    private static func clusterTime(in status: KeyStatus) -> Date? {
+    static func clusterTime(in status: KeyStatus) -> Date? {
         guard let quota = status.limits.first(where: { $0.kind == .quota }), let end = quota.resetsAt else {
             return nil
         }
@@ -56,7 +65,9 @@ enum KeyStatusText {
                 return "\(number($0.used)) of \(number(quota)) used per \($0.per ?? "window")"
             }
             if let credits = status.credits, credits > 0 { notes.append(count(credits, "credit")) }
-            if let until = status.until { notes.append("plan until \(time(until)), \(then(status.then))") }
+            if let until = status.until {
+                notes.append("plan until \(time(until)), \(then(status.then, status.thenNewWindow))")
+            }
             if let until = status.blockedUntil { notes.append("blocked until \(time(until))") }
             return padded(status.key ?? "", to: 26) + padded(status.plan ?? "-", to: 12)
                 + (notes + terms(of: status)).joined(separator: "; ").visible
@@ -65,11 +76,16 @@ enum KeyStatusText {
 
     /// One notice, such as `2027-01-14 09:30:00 UTC  'ann' in api: 80 % of its quota per month, which lasts until …`.
     static func line(_ notice: NoticeList.Entry) -> String {
-        "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule)
-            + ": \(notice.percent ?? 0) % of its quota per \(notice.per), which lasts until \(time(notice.end))".visible
+        let share: String =
+            "\(notice.percent ?? 0) % of its quota per \(notice.per), which lasts until \(time(notice.end))"
+        let balance: String? = notice.credits.map { $0 == 0 ? "out of credits" : "at most \(count($0, "credit")) left" }
+        return "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule) + ": "
+            + (balance ?? share).visible
     }
 
-    private static func then(_ plan: String?) -> String { "then " + (plan ?? "no plan") }
+    private static func then(_ plan: String?, _ isInNewWindow: Bool?) -> String {
+        "then " + (plan ?? "no plan") + (isInNewWindow == true ? " in a new window" : "")
+    }
 
     private static func terms(of status: KeyStatus) -> [String] {
         (status.quota ?? []).map { "quota \($0)" }
@@ -99,7 +115,7 @@ enum KeyStatusText {
         case "plan": "plan \(change.plan ?? "") stored"
         case "removePlan": "plan removed"
         case "grant": "granted \(count(change.tokens ?? 0, "token"))"
-        case "until": "plan ends \(end(change.until ?? "")), \(then(change.plan))"
+        case "until": "plan ends \(end(change.until ?? "")), \(then(change.plan, change.thenNewWindow))"
         case "removeUntil": "end of the plan cancelled"
         case "newWindow": "new windows begun"
         case "refund": "refund of \(count(change.tokens ?? 0, "token"))"

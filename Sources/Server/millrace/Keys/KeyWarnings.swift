@@ -37,7 +37,8 @@ struct KeyWarnings {
 
     /// The options that give a key the planned end that it has; nil if it has none.
     static func plannedEnd(of status: KeyStatus) -> String? {
-        status.until.map { "--until \($0)\(status.then.map { " --then " + $0 } ?? "")".visible }
+        let window: String = status.thenNewWindow == true ? " --then-new-window" : ""
+        return status.until.map { "--until \($0)\(status.then.map { " --then " + $0 } ?? "")\(window)".visible }
     }
 
     private var ofCancelledEnd: [String] {
