@@ -93,7 +93,7 @@ extension SystemTests {
 
         @Test("Envoy takes the most that an answer can cost, and gives back the rest")
         func returns() throws {
-            let blocks = try Self.page("guides/ai-gateway.md").components(separatedBy: "```yaml\n").dropFirst()
+            let blocks = try Self.page("guides/envoy.md").components(separatedBy: "```yaml\n").dropFirst()
                 .map { $0.components(separatedBy: "\n```")[0] }
             let filter = try #require(blocks.first { $0.contains("is_negative_hits") })
                 .replacingOccurrences(of: "x-customer", with: "x-user")
@@ -120,7 +120,7 @@ extension SystemTests {
 
         @Test("Behind Envoy AI Gateway, each answer is charged to the customer's budget")
         func budgets() throws {
-            let blocks = try Self.page("guides/ai-gateway.md").components(separatedBy: "```yaml\n").dropFirst()
+            let blocks = try Self.page("guides/envoy.md").components(separatedBy: "```yaml\n").dropFirst()
                 .map { $0.components(separatedBy: "\n```")[0] }
             let filters = try #require(blocks.first { $0.contains("llm_total_token") })
                 .replacingOccurrences(of: "x-customer", with: "x-user")

@@ -9,7 +9,7 @@ extension SystemTests {
     struct GuideTests {
         @Test(
             "The guide does what it says",
-            arguments: ["redis-py", "gubernator", "envoy", "ratelimit", "proxies", "plans"])
+            arguments: ["redis-py", "gubernator", "envoy", "ratelimit", "proxies"])
         func guide(name: String) throws {
             let page = Repository.file("docs/guides/\(name).md")
             let guide = Guide(try String(contentsOf: page, encoding: .utf8))

@@ -1,0 +1,75 @@
+"""The tutorial, docs/guides/billing.md, does what it says."""
+
+import pytest
+
+from guide import Step, follow, step_with, steps_of
+from mock_nodes import ALLOWED, DROP, UNDECIDED
+from real_nodes import free_dev_offset
+
+INVOICES = "from accounts import limiter; from invoice import invoices; billed = set()"
+
+# Where the page prints `…`, because the number depends on timing, the number is still between these.
+BILLED = {"acme/bob": (100, 499), "acme/carol": (1, 499)}
+
+
+@pytest.mark.system
+def test_the_tutorial_prints_what_it_shows(database, tmp_path):
+    offset = free_dev_offset()
+    steps = steps_of("billing")
+    for step in steps:
+        step.command = step.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
+    for key, (least, most) in BILLED.items():
+        place = [step.command for step in steps].index(f"billed {key}")
+        check = f"n=$(billed {key} | cut -d, -f2); if (({least} <= n && n <= {most})); then echo ok; else echo $n; fi"
+        steps.insert(place + 1, Step(check, ["ok"]))
+    follow(steps, [f"127.0.0.1:{8081 + offset + i}" for i in range(3)], tmp_path, database=database)
+
+
+@pytest.mark.system
+def test_a_call_is_invoiced_once_although_it_counts_in_two_periods(tmp_path):
+    rules = "rules: [{name: teams, quota: 10/day, keepWindows: 100, plans: {pro: {quota: 1000000/month}}}]"
+    steps = [
+        step_with("cat > invoice.py", "billing"),
+        Step(
+            f"""python3 - <<'END'
+from millrace_client.testing import cluster
+from invoice import invoices
+open("rules.yaml", "w").write("{rules}")
+with cluster(rules="rules.yaml", date="2027-01-10") as nodes:
+    limiter = nodes.client()
+    limiter.set_key("teams", "acme", plan="pro")
+    limiter.acquire("teams", "acme", 1500)
+    nodes.skip_to("2027-02-17")
+    print(len(list(limiter.usage("teams", since="2027-01-01"))), *invoices(limiter, "2027-01-01", set()))
+END""",
+            ["2 ('acme', 1500)"],
+        ),
+    ]
+    follow(steps, ["unused"], tmp_path)
+
+
+def test_only_final_rows_are_invoiced_and_without_what_credits_have_paid(mock, tmp_path):
+    acme = {"key": "acme", "plan": "pro", "per": "month", "used": 1800, "fromCredits": 200, "limit": 1000000}
+    january = {**acme, "start": "2027-01-01T00:00:00Z", "end": "2027-02-01T00:00:00Z", "final": True}
+    february = {**acme, "start": "2027-02-01T00:00:00Z", "end": "2027-03-01T00:00:00Z", "final": False}
+    mock.answers = [(200, {"usage": [january, february], "next": None})]
+    twice = 2 * '; print(list(invoices(limiter, "2027-01-01", billed)))'
+    steps = [
+        step_with("cat > accounts.py", "billing"),
+        step_with("cat > invoice.py", "billing"),
+        Step(f"python3 -c '{INVOICES}{twice}'", ["[('acme', 1600)]", "[]"]),
+    ]
+    follow(steps, mock.addresses, tmp_path)
+    assert all("since=2027-01-01" in path for path in mock.paths)
+
+
+def test_the_service_repeats_a_call_with_its_id(mock, tmp_path):
+    mock.answers = [DROP, UNDECIDED, ALLOWED]
+    draw = 'import asyncio, service; print(asyncio.run(service.picture("acme", "ann", "cats")).status_code)'
+    steps = [
+        step_with("export MILLRACE_URL", "billing"),
+        *(step_with(file, "billing") for file in ("cat > accounts.py", "cat > service.py", "cat >> service.py")),
+        Step(f"python3 -c '{draw}'", ["200"]),
+    ]
+    follow(steps, mock.addresses, tmp_path)
+    assert [request.id for request in mock.requests] == 3 * [mock.requests[0].id or "some id"]
