@@ -1,22 +1,28 @@
 /**
- * A client of a Millrace cluster. Create one for each process. It needs no closing.
+ * A client of a Millrace cluster. Create one for each process.
  *
  * A call is repeated at the next node until it has a verdict. It throws `Unavailable` if there is none in time, and
  * `InvalidCall` if the call is wrong. A refusal is not an error.
+ *
+ * An acquire or reservation with an id is billed only if you were told that it is allowed. If it ends otherwise and
+ * may have counted, the client undoes it in the background.
  */
 export class Client {
   /** @param nodes The nodes' HTTP addresses, as `HOST:PORT` or as URLs. */
   constructor(nodes: string | readonly string[], options?: ClientOptions);
 
   /** Takes tokens of a key. */
-  acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
+  acquire(rule: string, key: string, options?: AcquireOptions): Promise<UndoableDecision>;
   /** Takes the tokens of up to 16 permits, or none. */
-  acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
-  /** Holds tokens until the work's real cost is known. All of them count if the reservation expires. */
+  acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<UndoableDecision>;
+  /** Holds tokens until the work's real cost is known. By default, all of them count if the reservation expires. */
   reserve(rule: string, key: string, cost: number, options?: ReserveOptions): Promise<Reservation | Refusal>;
   /** Holds the tokens of up to 16 permits, or none. Commit a list with a number for each. */
   reserveAll(permits: readonly Permit[], options?: ReserveAllOptions): Promise<Reservation | Refusal>;
-  /** Runs `work` with a reservation, and cancels it if `work` ends without a commit. A refusal throws `Refused`. */
+  /**
+   * Runs `work` with a reservation. If `work` returns or throws without a commit, its last `progress` is committed, or
+   * else the reservation is cancelled. A refusal throws `Refused`.
+   */
   withReservation<T>(
     rule: string,
     key: string,
@@ -75,6 +81,17 @@ export class Client {
    * it could read them, and `Unavailable` if no node has answered for `timeoutMs` beyond a wait of 20 seconds.
    */
   notices(options?: NoticeOptions): AsyncGenerator<Notice, void>;
+  /** Reads one page of the journal. The access token needs the scope `journal`. */
+  journal(options?: JournalOptions): Promise<JournalPage>;
+  /** Frees the journal's lines up to this cursor, so store them first. Returns the number of lines that still wait. */
+  acknowledgeJournal(cursor: string, options?: CallOptions): Promise<number>;
+
+  /**
+   * Waits for the undos, commits and cancels that go on in the background, for up to 3,000 ms by default. Call it
+   * before `process.exit`. It returns the number of those that no node has confirmed, and warns of them. They go on for
+   * as long as the process lives, and the client stays usable.
+   */
+  close(options?: Pick<CallOptions, "timeoutMs">): Promise<number>;
 }
 
 export interface ClientOptions {
@@ -82,7 +99,7 @@ export interface ClientOptions {
   token?: string | undefined;
   /** The cluster's own certificate authority: the content of its PEM file. With it, all nodes are called over TLS. */
   ca?: string | Uint8Array | undefined;
-  /** Gives each `acquire` an id, so that a repeat counts nothing. Such a call needs the cluster's log. */
+  /** Gives each `acquire` an id, so that it counts once or is undone. Such a call needs the cluster's log. */
   exactlyOnce?: boolean | undefined;
   /** How long a call is repeated, beyond its `waitMs`. The default is 10,000. */
   timeoutMs?: number | undefined;
@@ -100,7 +117,10 @@ export interface ClientOptions {
 }
 
 export interface CallOptions {
-  /** Ends the call, which then throws the signal's reason. A call that was under way may still count. */
+  /**
+   * Ends the call, which then throws the signal's reason. An acquire or reservation with an id is undone. Any other
+   * call that was under way may still count.
+   */
   signal?: AbortSignal | undefined;
   /** Replaces the client's `timeoutMs`. */
   timeoutMs?: number | undefined;
@@ -132,9 +152,17 @@ export interface FailFastOption {
   failFast?: boolean | undefined;
 }
 
-export interface ChargeOptions extends ChangeOptions, DetailsOption {}
+/** Up to 8 pairs, with 512 bytes in all. */
+export type Labels = Readonly<Record<string, string>>;
 
-export interface AcquireAllOptions extends ChangeOptions, DetailsOption, FailFastOption {
+export interface LabelsOption {
+  /** They go into the call's line of the rule's journal. A call with labels always gets an id. */
+  labels?: Labels | undefined;
+}
+
+export interface ChargeOptions extends ChangeOptions, DetailsOption, LabelsOption {}
+
+export interface AcquireAllOptions extends ChangeOptions, DetailsOption, FailFastOption, LabelsOption {
   priority?: Priority | undefined;
   /** Replaces the client's `exactlyOnce`. */
   exactlyOnce?: boolean | undefined;
@@ -153,9 +181,11 @@ export interface Permit extends PlanOption {
   cost?: number | undefined;
 }
 
-export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFastOption {
+export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFastOption, LabelsOption {
   /** How long the reservation lasts. The default is a minute, and the maximum an hour. */
   ttlMs?: number | undefined;
+  /** What counts if the reservation expires: all its tokens, which is the default, or the last reported `progress`. */
+  onExpiry?: "all" | "progress" | undefined;
   priority?: Priority | undefined;
 }
 
@@ -217,6 +247,18 @@ export interface NoticeOptions extends CallOptions {
   follow?: boolean | undefined;
 }
 
+export interface JournalOptions extends CallOptions {
+  /**
+   * The `next` of the last page, a line's `cursor`, or "now". By default the page begins with the oldest line that is
+   * not acknowledged.
+   */
+  after?: string | undefined;
+  /** How long the call may wait if there is no line yet. The default is 0. */
+  waitMs?: number | undefined;
+  /** The most lines in the page. The default is 1,000, and the maximum 10,000. */
+  pageSize?: number | undefined;
+}
+
 /** The cluster's verdict. Its numbers describe the key's nearest limit. */
 export interface Decision {
   allowed: boolean;
@@ -265,6 +307,24 @@ export interface Decision {
   headers: Record<string, string>;
 }
 
+export interface UndoableDecision extends Decision {
+  /**
+   * Takes the call off the bill, within an hour: its tokens return to their window, and its credits come back. A rate
+   * gets nothing back. It throws `InvalidCall` if the call had no id, or if the nodes' release has no undo.
+   */
+  undo(options?: CallOptions): Promise<Undo>;
+}
+
+export interface Undo {
+  /**
+   * "unknown" means that the call has not counted. "pending" means that no node has confirmed the undo in time, and
+   * that it goes on in the background.
+   */
+  outcome: "undone" | "unknown" | "kept" | "pending";
+  /** Why the call is kept on the bill. "replayed" means that another call with its id was told that it is allowed. */
+  reason?: "replayed" | "committed" | "reset" | "final" | "too-late";
+}
+
 export type PermitDecision = Omit<Decision, "permit" | "permits" | "violatedPolicies" | "replayed" | "headers">;
 
 export interface Refusal extends Decision {
@@ -278,20 +338,36 @@ export interface Reservation {
   /** The reserved tokens. Of several permits, it is the greatest cost. */
   readonly cost: number;
   readonly decision: Decision;
+  /** The idempotency key belongs to a reservation that has ended in this way, so no tokens are held. */
+  readonly ended?: "cancelled" | "committed" | "expired" | undefined;
+  /**
+   * Notes how many tokens the work has used so far, as a list for several permits. It needs `onExpiry: "progress"`.
+   * The highest number is reported in the background, every five seconds or third of `ttlMs`. That does not extend the
+   * reservation.
+   */
+  progress(used: number | readonly number[]): void;
+  /** Commits the last `progress`, or repeats an earlier commit, so it suits a `finally` block. */
+  commit(): Promise<Settlement>;
   /**
    * Counts `actual` tokens: unused ones go back, and those above the reservation are charged.
    * For several permits, `actual` is a list in their order, which gets a list of results. One number counts for each
    * permit, and prints a warning if their costs differ.
    *
-   * After an error, it is safe to call this again with the same `actual`. It throws `InvalidCall` if the reservation
-   * has expired: all its tokens count then. It throws `Refused` if a key cannot owe the tokens above the reservation:
-   * the commit has happened then, but without those tokens.
+   * After `Unavailable` or an abort, the commit goes on in the background. It is safe to call this again with the same
+   * `actual`. It throws `Refused` if a key cannot owe the tokens that must be charged: the commit has happened then,
+   * but without those tokens.
+   *
+   * If the reservation has expired, all its tokens count, and this throws `InvalidCall`. With `onExpiry: "progress"`,
+   * it charges the tokens beyond the last reported progress instead.
    */
   commit<Actual extends number | readonly number[]>(
     actual: Actual,
     options?: CallOptions,
   ): Promise<Actual extends number ? Settlement : Settlement[]>;
-  /** Gives all tokens back. It does nothing once `commit` was called, so it suits a `finally` block. */
+  /**
+   * Gives all tokens back, whatever the progress. It does nothing once `commit` was called, so it suits a `finally`
+   * block. After `Unavailable` or an abort, it goes on in the background.
+   */
   cancel(options?: CallOptions): Promise<void>;
 }
 
@@ -301,7 +377,7 @@ export interface Settlement {
   committed: number;
   /** The reserved tokens that went back. */
   returned: number;
-  /** The tokens that were charged on top of the reservation. */
+  /** The tokens that were charged on top of the committed ones. */
   charged: number;
   /** A window's bill was final already, and keeps all reserved tokens. */
   afterFinalBill?: boolean;
@@ -351,6 +427,8 @@ export interface KeyChange {
   until?: string | Date | null;
   /** The plan that follows at `until`. By default the key has no stored plan then. */
   then?: string | null;
+  /** Begins new windows at `until`, so that a trial's usage stays apart from the first paid month. */
+  thenNewWindow?: boolean;
   /** Ends the key's open windows now, keeps their rows for the bill, and begins whole ones. */
   newWindow?: boolean;
   /** A duration, such as "1h". */
@@ -373,6 +451,8 @@ export interface KeyState {
   until?: string;
   /** The plan that follows at `until`. */
   then?: string;
+  /** New windows begin at `until`. */
+  thenNewWindow?: boolean;
   blockedUntil: string | null;
   /** The tokens that a call could take now; null if there is no limit. */
   remaining: number | null;
@@ -394,6 +474,8 @@ export interface Limit {
   resetsAt: string | null;
   resetAfterMs: number;
   per?: string;
+  /** The part of a quota's `used` that open reservations hold, if there is any. */
+  reserved?: number;
   previousUsed?: number;
   credits?: number;
   fromCredits?: number;
@@ -417,7 +499,7 @@ export interface Usage {
   final: boolean;
 }
 
-/** A key has reached one of the shares in its rule's `notifyAt`. It gets each notice once in a window. */
+/** A key has reached one of the shares in its rule's `notifyAt`, or one of the balances in `notifyAtCredits`. */
 export interface Notice {
   rule: string;
   key: string;
@@ -425,16 +507,57 @@ export interface Notice {
   per: string;
   /** When the window ends. */
   end: string;
+  /** The share that is reached; 0 in a notice of credits. */
   percent: number;
+  /** In a notice of credits, the level to which the balance has fallen. */
+  credits?: number;
   at: string;
   /** Pass this as `after` to go on with the next notice. */
   cursor: string;
 }
 
+export interface JournalPage {
+  /** Oldest first. Only an empty page means that no more lines wait. */
+  lines: JournalLine[];
+  /** Pass this as `after` to go on, and to `acknowledgeJournal` once the lines are stored. */
+  next: string;
+  /** Lines before these were dropped unread. */
+  missed: boolean;
+}
+
+/** One change of a key's usage or credits. It has only the fields that apply to its kind. */
+export interface JournalLine {
+  cursor: string;
+  /** Lines are numbered from 1, over all rules. */
+  number: number;
+  at: string;
+  /** Such as "call", "commit", "undo" or "break". */
+  kind: string;
+  rule?: string;
+  key?: string;
+  /** The call's idempotency key. */
+  id?: string;
+  labels?: Labels;
+  /** Who has made an operator's change. */
+  by?: string;
+  /** The `start` of the window's row in `usage`. */
+  window?: string;
+  /** The change of the window's usage. */
+  tokens?: number;
+  usedAfter?: number;
+  /** The change of the balance. */
+  credits?: number;
+  creditsAfter?: number;
+  /** What has caused a break. */
+  reason?: string;
+  /** The key was erased, so the line has lost its key, id and labels. */
+  erased?: boolean;
+}
+
 /** The base of all errors of this package. */
 export class MillraceError extends Error {}
 
-/** No node gave a verdict in time. The call may have counted. */
+/** No node gave a verdict in time. An acquire or reservation with an id is undone. Any other call may have counted. */
 export class Unavailable extends MillraceError {
   constructor(message: string, idempotencyKey?: string);
   /** The call's id, if it had one. Repeat the call with it later, and it counts once. */
@@ -479,9 +602,14 @@ export class NoticesMissed extends MillraceError {}
  */
 // biome-ignore lint/suspicious/noExplicitAny: the package cannot name Express's type without depending on it
 export function rateLimit<Request = any>(
-  client: Pick<Client, "acquire">,
+  client: Acquirer,
   options: RateLimitOptions<Request>,
 ): (request: Request, response: ServerResponse, next: (error?: unknown) => void) => Promise<void>;
+
+/** The part of `Client` that middleware uses. With `countIf`, its decisions need `undo`. */
+export interface Acquirer {
+  acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
+}
 
 export interface RateLimitOptions<Request>
   extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs">,
@@ -495,6 +623,12 @@ export interface RateLimitOptions<Request>
   cost?: number | FromRequest<Request, number> | undefined;
   /** Never let visitors choose their plan. */
   plan?: string | FromRequest<Request, string | null | undefined> | undefined;
+  labels?: Labels | FromRequest<Request, Labels | undefined> | undefined;
+  /**
+   * Says by the response's status whether the request stays on the bill, such as `(status) => status < 500`. Otherwise
+   * it is undone in the background. This implies `exactlyOnce`. A request that never gets a status stays counted.
+   */
+  countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
   /** Lets requests pass uncounted while the cluster is unavailable. By default, and if `Overloaded`, they get 503. */
   failOpen?: boolean | undefined;
   /** Is told of each request that got no verdict, for example to log it. */
@@ -510,18 +644,20 @@ export type FromRequest<Request, Value> = (request: Request) => Value | Promise<
  * A `Request` has no address, so it needs `proxies` or `key`. The functions in the options also get `context`.
  */
 export function rateLimitFetch<Incoming extends Request = Request, Context = unknown>(
-  client: Pick<Client, "acquire">,
+  client: Acquirer,
   options: FetchLimitOptions<Incoming, Context>,
 ): (
   request: Incoming,
-  next: (decision: Decision | undefined) => Response | Promise<Response>,
+  next: (decision: UndoableDecision | undefined) => Response | Promise<Response>,
   context?: Context,
 ) => Promise<Response>;
 
-export interface FetchLimitOptions<Request, Context> extends Omit<RateLimitOptions<Request>, "key" | "cost" | "plan"> {
+export interface FetchLimitOptions<Request, Context>
+  extends Omit<RateLimitOptions<Request>, "key" | "cost" | "plan" | "labels"> {
   key?: FromFetch<Request, Context, string | null | undefined>;
   cost?: number | FromFetch<Request, Context, number> | undefined;
   plan?: string | FromFetch<Request, Context, string | null | undefined> | undefined;
+  labels?: Labels | FromFetch<Request, Context, Labels | undefined> | undefined;
 }
 
 export type FromFetch<Request, Context, Value> = (request: Request, context: Context) => Value | Promise<Value>;

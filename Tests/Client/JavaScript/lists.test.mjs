@@ -48,6 +48,28 @@ test("a reader that does not follow never waits", async (t) => {
   assert.deepEqual(queries(), [{ waitMs: "0" }, { after: "1", waitMs: "0" }, { after: "2", waitMs: "0" }]);
 });
 
+test("a notice of credits still has a number in 'percent'", async (t) => {
+  const { client } = await setUp(t, { body: { notices: [{ key: "ann", credits: 1_000 }], next: "1" } });
+  assert.deepEqual((await client.notices().next()).value, { key: "ann", percent: 0, credits: 1_000 });
+});
+
+test("a page of the journal has the texts that the caller sent, and tells of a gap", async (t) => {
+  const lines = [{ key: "a\\x00", id: "b\\x5cx41", labels: { "c\\x00": "\\xff", empty: "" } }, { kind: "break" }];
+  const { client, node, queries } = await setUp(
+    t,
+    { body: { lines, next: "2", missed: true } },
+    { body: { waiting: 3 } },
+  );
+  assert.deepEqual(await client.journal({ after: "1", pageSize: 2, waitMs: 500 }), {
+    lines: [{ key: "a\0", id: "b\\x41", labels: { "c\0": "\\xff", empty: "" } }, { kind: "break" }],
+    next: "2",
+    missed: true,
+  });
+  assert.deepEqual(queries(), [{ after: "1", top: "2", waitMs: "500" }]);
+  await assert.rejects(client.acknowledgeJournal(undefined), /'cursor' must be a string/);
+  assert.deepEqual([await client.acknowledgeJournal("2"), node.calls[1].body], [3, { through: "2" }]);
+});
+
 test("missed notices are reported before any later one", async (t) => {
   for (const later of [["70000"], []]) {
     const { client } = await setUp(t, notices(["1"], "1"), notices(later, "70000", true));

@@ -2,9 +2,21 @@
 /** @import * as API from "millrace-client" */
 import { bodyOf, changedKeyOf, chargeOf, decisionOf, reasonFor, refundOf, refusalOf } from "./answers.js";
 import { Cluster } from "./cluster.js";
-import { checkCount, checkKey, checkOptions, checkPermits, keyPath, query, rulePath } from "./encoding.js";
+import {
+  checkCount,
+  checkKey,
+  checkNoOthers,
+  checkOptions,
+  checkPermits,
+  checkText,
+  checkTimeout,
+  keyPath,
+  query,
+  rulePath,
+} from "./encoding.js";
 import { Refused } from "./errors.js";
-import { notices, rows } from "./lists.js";
+import { journal, notices, rows } from "./lists.js";
+import { Receipt, undoable } from "./receipt.js";
 import { Reservation, within } from "./reservation.js";
 import { unlessAborted } from "./signals.js";
 import { Slot } from "./slot.js";
@@ -18,6 +30,9 @@ function splitChange(options) {
   const { signal, timeoutMs, idempotencyKey, ...fields } = checkOptions(options);
   return { call: { signal, timeoutMs, idempotencyKey: idempotencyKey ?? crypto.randomUUID() }, fields };
 }
+
+/** How long `close` waits. */
+const CLOSE_MS = 3_000;
 
 export class Client {
   #cluster;
@@ -75,7 +90,9 @@ export class Client {
     const request = { method: "POST", path: "/v1/charge", expects: ["charged"], body, ...call };
     const answer = await this.#cluster.ask(request);
     if (answer.problem !== "counted-by-owners" || options.idempotencyKey != null) return chargeOf(answer);
-    return chargeOf(await this.#cluster.ask({ ...request, idempotencyKey: undefined }));
+    // Labels need an id, and such a rule has no journal for them.
+    const bare = { body: { ...body, labels: undefined }, idempotencyKey: undefined };
+    return chargeOf(await this.#cluster.ask({ ...request, ...bare }));
   }
 
   /** @type {API.Client["chargeAll"]} */
@@ -181,18 +198,49 @@ export class Client {
     return notices(this.#cluster, options);
   }
 
+  /** @type {API.Client["journal"]} */
+  journal(options = {}) {
+    return journal(this.#cluster, options);
+  }
+
+  /** @type {API.Client["acknowledgeJournal"]} */
+  async acknowledgeJournal(cursor, options = {}) {
+    const { signal, timeoutMs, ...fields } = checkOptions(options);
+    const body = { ...fields, through: checkText("cursor", cursor) };
+    const call = { method: "POST", path: "/v1/journal/acknowledge", expects: ["waiting"], body };
+    return bodyOf(await this.#cluster.ask({ ...call, signal, timeoutMs })).waiting;
+  }
+
+  /** @type {API.Client["close"]} */
+  async close(options = {}) {
+    const { timeoutMs = CLOSE_MS, ...others } = checkOptions(options);
+    checkNoOthers(others);
+    const left = await this.#cluster.backlog.drain(checkTimeout("timeoutMs", timeoutMs));
+    if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} undos; those calls may stay billed`);
+    return left;
+  }
+
   /**
    * @param {object} subject One permit, or a list of `permits`.
    * @param {API.Permit | undefined} permit The first one.
    * @param {API.AcquireOptions} options
-   * @returns {Promise<API.Decision>}
+   * @returns {Promise<API.UndoableDecision>}
    */
   async #acquire(subject, permit, options) {
     const { signal, timeoutMs, waitMs, idempotencyKey, exactlyOnce, failFast, ...fields } = checkOptions(options);
-    const id = idempotencyKey ?? ((exactlyOnce ?? this.#exactlyOnce) ? crypto.randomUUID() : undefined);
-    const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { ...fields, ...subject } };
+    const needsId = (exactlyOnce ?? this.#exactlyOnce) || fields.labels;
+    const id = idempotencyKey ?? (needsId ? crypto.randomUUID() : undefined);
+    const body = { ...fields, ...subject };
+    const receipt = id === undefined ? undefined : new Receipt(this.#cluster, id, body);
+    const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body, receipt };
     const sending = { idempotencyKey: id, waitMs, signal, timeoutMs, failFast: failFast && permit };
-    return decisionOf(await this.#cluster.ask({ ...call, ...sending }));
+    let answer;
+    try {
+      answer = await this.#cluster.ask({ ...call, ...sending });
+      return undoable(decisionOf(answer), receipt);
+    } finally {
+      if (answer?.status !== 200) receipt?.disown();
+    }
   }
 
   /**
@@ -206,18 +254,29 @@ export class Client {
     const { call, fields } = splitChange(others);
     const { signal } = call;
     signal?.throwIfAborted();
-    const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], body: { ...fields, ...subject } };
-    // Once sent, the call goes on. Otherwise nobody would learn the reservation's id, and all of it would count.
-    const reserving = this.#cluster
-      .ask({ ...request, ...call, outlivesAbort: true, failFast: failFast && permits[0] })
-      .then((answer) => (answer.status === 200 ? new Reservation(this.#cluster, permits, answer) : refusalOf(answer)));
+    const receipt = new Receipt(this.#cluster, call.idempotencyKey, { ...fields, ...subject });
+    const terms = { ...fields, labels: fields.labels && { ...fields.labels }, permits, receipt };
+    const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt };
+    // Once sent, the call goes on: at nodes without undo, only its answer tells what to cancel.
+    const asking = this.#cluster.ask({ ...request, ...call, outlivesAbort: true, failFast: failFast && permits[0] });
+    let answer;
     try {
-      return await unlessAborted(reserving, signal);
+      answer = await unlessAborted(asking, signal);
     } catch (error) {
-      // A caller with its own id can repeat the call, and expects to find the reservation open.
-      if (!options.idempotencyKey) reserving.then((late) => (late.allowed ? late.cancel() : undefined)).catch(() => {});
+      asking
+        .then(async (late) => {
+          receipt.disown(late);
+          // A caller with its own id can repeat the call, and a cancel would end that repeat's reservation.
+          if (late.status === 200 && !options.idempotencyKey)
+            await new Reservation(this.#cluster, terms, late).cancel();
+        })
+        .catch(() => receipt.disown());
+      receipt.disown();
       throw error;
     }
+    // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
+    if (answer.status !== 200 || answer.body.isolated) receipt.disown();
+    return answer.status === 200 ? new Reservation(this.#cluster, terms, answer) : refusalOf(answer);
   }
 
   /**

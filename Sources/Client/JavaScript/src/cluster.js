@@ -1,6 +1,8 @@
 /** @import { CallOptions, ClientOptions, Permit } from "millrace-client" */
 /** @import { Node } from "./nodes.js" */
+/** @import { Receipt } from "./receipt.js" */
 /** @import { Request } from "./transport.js" */
+import { Backlog } from "./backlog.js";
 import { checkCount, checkNoOthers, checkTimeout, idempotencyField, json, utf8 } from "./encoding.js";
 import { InvalidCall, Overloaded, Unavailable } from "./errors.js";
 import { Health, Nodes } from "./nodes.js";
@@ -25,6 +27,8 @@ const HOUR_MS = 3_600_000;
  * @property {object} [body]
  * @property {number} [waitMs] Goes into the body, or else the query. A repeat waits only for the rest of this time.
  * @property {string} [idempotencyKey]
+ * @property {Receipt | undefined} [receipt] It has the body, and learns of the attempts that get no verdict.
+ * @property {boolean} [once] It gets one attempt, and needs no place. `Backlog` repeats it.
  * @property {Node} [node] The only node that can answer.
  * @property {boolean} [large] A healthy node may need longer for it than `attemptTimeoutMs`.
  * @property {boolean} [background] The pauses between attempts do not keep the process alive.
@@ -32,6 +36,7 @@ const HOUR_MS = 3_600_000;
  * @property {boolean} [outlivesAbort] Its signal ends only the wait for a place.
  * @property {Permit | false} [failFast] It fails at once in a known outage. The probes may ask about this permit.
  *
+ * @typedef {CallOptions & { once?: boolean }} Sending
  * @typedef {Call & CallOptions & { headers: Record<string, string>, text?: string }} Invocation
  *
  * @typedef {object} Answer A node's verdict: a success, a refusal or a problem with the call.
@@ -47,6 +52,7 @@ const HOUR_MS = 3_600_000;
 
 /** Repeats a call, at one node after the other, until it has a verdict. */
 export class Cluster {
+  backlog = new Backlog();
   #nodes;
   #transport;
   #places;
@@ -76,6 +82,7 @@ export class Cluster {
    */
   async ask(asked) {
     const call = prepare(asked);
+    if (call.once) return this.#askOnce(call);
     const { signal, timeoutMs = this.#timeoutMs ?? TIMEOUT_MS } = call;
     checkTimeout("timeoutMs", timeoutMs);
     signal?.throwIfAborted();
@@ -91,6 +98,14 @@ export class Cluster {
     } finally {
       this.#places.giveBack();
     }
+  }
+
+  /** @type {(call: Invocation) => Promise<Answer>} */
+  async #askOnce(call) {
+    const node = call.node ?? this.#nodes.chooseWithoutChecks(this.#turn++);
+    const outcome = await this.#attempt(call, node, 0, Math.min(this.#attemptTimeoutMs, TIMEOUT_MS / 3));
+    if (typeof outcome === "string") throw new Unavailable(outcome);
+    return outcome;
   }
 
   /** @type {(call: Invocation, timeoutMs: number) => Promise<void>} */
@@ -148,18 +163,26 @@ export class Cluster {
    * @type {(call: Invocation, node: Node, waitMs: number, timeoutMs: number) => Promise<Answer | string>}
    */
   async #attempt(call, node, waitMs, timeoutMs) {
-    const { signal } = call;
+    const { signal, receipt = { unanswered: 0 } } = call;
     const request = encode(call, waitMs, node);
     const sentAt = { steady: performance.now(), wall: Date.now() };
+    receipt.unanswered++;
     try {
       const response = await this.#transport.send(node.url, request, timeoutMs, signal);
       const body = parseObject(response.text);
-      const isVerdict = hasVerdict(call, response.status, body);
-      this.#nodes.note(node, isVerdict ? Health.ready : Health.notReady);
-      if (!isVerdict) return `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`;
-      this.#outage.noteVerdict();
+      if (!hasVerdict(call, response.status, body)) {
+        this.#nodes.note(node, Health.notReady);
+        return `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`;
+      }
+      receipt.unanswered--;
+      // A node of an earlier release rejects an undo even while it can decide nothing.
+      if (!call.once || response.status === 200) {
+        this.#nodes.note(node, Health.ready);
+        this.#outage.noteVerdict();
+      }
       return { ...response, body, problem: problemIn(body), node, sentAt };
     } catch (error) {
+      if (wasNeverSent(error)) receipt.unanswered--;
       if (signal?.aborted) {
         // Callers that always give up before the attempt does would never find a silent node.
         this.#nodes.check(node);
@@ -209,8 +232,10 @@ function prepare(call) {
   /** @type {Record<string, string>} */
   const headers = {};
   if (call.idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyField(call.idempotencyKey);
-  if (call.body) headers["Content-Type"] = "application/json";
-  return { ...call, headers, text: call.body && json(call.body) };
+  if (call.receipt) headers["Millrace-Attempt"] = call.receipt.attempt;
+  const text = call.receipt?.text ?? (call.body && json(call.body));
+  if (text) headers["Content-Type"] = "application/json";
+  return { ...call, headers, text };
 }
 
 /** @type {(call: Invocation, waitMs: number, node: Node) => Request} */
@@ -244,9 +269,14 @@ const problemIn = (body) => /^urn:millrace:problem:(.+)/.exec(body.type)?.[1];
  * @type {(call: Call, status: number, body: any) => boolean}
  */
 function hasVerdict(call, status, body) {
+  // Until all nodes are upgraded, the cluster does not note invocations. So no later undo could succeed.
+  if (call.once && status === 503 && /older version/.test(body.detail)) return true;
   if (problemIn(body) !== undefined) return status < 500;
   return status === 200 ? call.expects.some((name) => name in body) : status === 429 && body.allowed === false;
 }
+
+/** @type {(error: any) => boolean} */
+const wasNeverSent = (error) => /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$/.test((error?.cause ?? error)?.code);
 
 /**
  * `fetch` keeps the real reason in `cause`, and the error for a name with several addresses has only a code.

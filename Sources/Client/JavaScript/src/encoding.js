@@ -19,7 +19,7 @@ const byteString = (text) => Array.from(utf8(text), (byte) => String.fromCharCod
  * UTF-8 has no lone surrogates. They would all become U+FFFD, so that different keys would share one limit.
  * @type {(name: string, value: unknown) => string}
  */
-function checkText(name, value) {
+export function checkText(name, value) {
   if (typeof value !== "string" || value === "") throw new InvalidCall(`'${name}' must be a string, and not empty`);
   if (!value.isWellFormed()) throw new InvalidCall(`'${name}' has a lone surrogate: mend it with toWellFormed()`);
   return value;

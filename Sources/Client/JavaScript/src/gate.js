@@ -3,6 +3,7 @@
 import { addressKey, isKeyOfProxy, PROXIES_ADVICE } from "./address.js";
 import { checkCount, checkNoOthers, checkOptions } from "./encoding.js";
 import { InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
+import { receipts } from "./receipt.js";
 
 const REGISTERED = "https://iana.org/assignments/http-problem-types#";
 
@@ -22,6 +23,7 @@ const PROBLEMS = {
  *
  * @typedef {object} Outcome
  * @property {API.Decision} [decision]
+ * @property {(status: number) => void} [judge] Must be told the status of the response, if the request counts by that.
  * @property {Record<string, string>} fields For the response.
  * @property {{ status: number, body: string }} [rejection] Without it, the request passes.
  */
@@ -29,15 +31,15 @@ const PROBLEMS = {
 /**
  * Returns a function that takes a request's tokens. It throws the reason of `whenGone` if nobody awaits a response.
  *
- * Only the key, the cost and the plan reach the cluster. With a visitor's `Idempotency-Key`, one id would buy endless
- * requests.
- * @param {Pick<API.Client, "acquire">} client
+ * Only the key, the cost, the plan and the labels reach the cluster. With a visitor's `Idempotency-Key`, one id would
+ * buy endless requests.
+ * @param {API.Acquirer} client
  * @param {API.FetchLimitOptions<any, any>} options
  * @returns {(visit: Visit) => Promise<Outcome>}
  */
 export function gate(client, options) {
-  const { rule, key, proxies, cost, plan, priority, waitMs, timeoutMs, failOpen, onUnavailable, ...others } =
-    checkOptions(options);
+  const { rule, key, proxies, cost, plan, labels, countIf, ...sending } = checkOptions(options);
+  const { priority, waitMs, timeoutMs, failOpen, onUnavailable, ...others } = sending;
   checkNoOthers(others);
   if (typeof rule !== "string" || ("key" in options && typeof key !== "function")) {
     throw new InvalidCall(`the middleware needs a rule, such as { rule: "api" }, and its 'key' must be a function`);
@@ -47,7 +49,24 @@ export function gate(client, options) {
       "'proxies' has no effect beside 'key'; in that function, use addressKey(request, { proxies })",
     );
   }
-  const [warn, warnOfOutage] = [warnOnce(), warnOnce()];
+  if (countIf !== undefined && typeof countIf !== "function") {
+    throw new InvalidCall("'countIf' must be a function, such as (status) => status < 500");
+  }
+  const [warn, warnOfOutage, warnOfCount] = [warnOnce(), warnOnce(), warnOnce()];
+
+  /** @type {(decision: API.Decision, status: number) => Promise<void>} */
+  async function undoUnlessCounted(decision, status) {
+    try {
+      const counts = countIf?.(status);
+      // Without a promise, the undo is queued before the response leaves, so that a following `close` waits for it.
+      if (counts instanceof Promise ? await counts : counts) return;
+      const receipt = receipts.get(decision);
+      if (receipt) receipt.undoLater();
+      else await /** @type {API.UndoableDecision} */ (decision).undo();
+    } catch (error) {
+      warnOfCount(`a request stays counted under '${rule}', since 'countIf' or its undo has failed: ${error}`);
+    }
+  }
 
   /** @type {(visit: Visit) => Promise<string | null>} */
   async function keyOf({ given: [request, context], whenGone }) {
@@ -80,12 +99,17 @@ export function gate(client, options) {
     const asked = {
       cost: typeof cost === "function" ? await cost(request, context) : cost,
       plan: (typeof plan === "function" ? await plan(request, context) : plan) || undefined,
+      ...(labels && { labels: (typeof labels === "function" ? await labels(request, context) : labels) ?? undefined }),
+      ...(countIf && { exactlyOnce: true }),
     };
     // A visitor who leaves the queue gives the turn back. Other calls finish, so that what is counted is also served.
     const signal = waitMs ? visit.whenGone() : undefined;
     try {
       const settings = { priority, waitMs, timeoutMs, signal, failFast: true };
-      return outcomeOf(await client.acquire(rule, found, { ...asked, ...settings }), rule);
+      const decision = await client.acquire(rule, found, { ...asked, ...settings });
+      const outcome = outcomeOf(decision, rule);
+      if (countIf && decision.allowed) outcome.judge = (status) => undoUnlessCounted(decision, status);
+      return outcome;
     } catch (error) {
       signal?.throwIfAborted();
       // A visitor can cause a wrong text. A key of another type is the application's mistake.

@@ -58,9 +58,21 @@ export async function* notices(cluster, options) {
     }
     for (const notice of page.notices) {
       signal?.throwIfAborted();
-      yield { ...notice, key: keyFromList(notice.key) };
+      yield { ...("credits" in notice && { percent: 0 }), ...notice, key: keyFromList(notice.key) };
     }
     if (!follow && page.notices.length === 0) return;
     filters.after = page.next;
   }
+}
+
+/** @type {(cluster: Cluster, options: API.JournalOptions) => Promise<API.JournalPage>} */
+export async function journal(cluster, options) {
+  const { signal, timeoutMs, waitMs, pageSize, ...others } = checkOptions(options);
+  const call = { method: "GET", path: `/v1/journal${query({ ...others, top: pageSize })}`, expects: ["lines"] };
+  const page = bodyOf(await cluster.ask({ ...call, large: true, waitMs, signal, timeoutMs }));
+  for (const line of page.lines) {
+    for (const name of ["key", "id"]) line[name] &&= keyFromList(line[name]);
+    line.labels &&= Object.fromEntries(Object.entries(line.labels).map((pair) => pair.map(keyFromList)));
+  }
+  return { lines: page.lines, next: page.next, missed: page.missed ?? false };
 }

@@ -24,6 +24,7 @@ export function rateLimit(client, options) {
     });
     const { decision, rejection } = outcome;
     if (decision && response.locals) Object.assign(response.locals, { rateLimit: decision });
+    if (outcome.judge) watchStatus(response, outcome.judge);
     // Other middleware, such as a timeout, may have answered meanwhile.
     if (response.headersSent) return !rejection;
     setFields(response, response.statusCode, outcome);
@@ -85,6 +86,25 @@ function keepFields(response, outcome) {
 }
 
 /**
+ * Tells the response's status once. Its events would not do: after a hang-up, "close" comes before the handler has
+ * chosen a status, "finish" never comes, and `end` writes no head.
+ * @type {(response: any, listener: (status: number) => void) => void}
+ */
+function watchStatus(response, listener) {
+  if (response.headersSent) return listener(response.statusCode);
+  let isTold = false;
+  for (const name of ["writeHead", "end"]) {
+    const original = response[name];
+    response[name] = (/** @type {unknown[]} */ ...parameters) => {
+      const result = original.apply(response, parameters);
+      if (!isTold) listener(response.statusCode);
+      isTold = true;
+      return result;
+    };
+  }
+}
+
+/**
  * `writeHead` takes an object, a list of pairs, or a list in which names and values alternate.
  * @type {(fields: any) => [string, unknown][]}
  */
@@ -119,9 +139,18 @@ export function rateLimitFetch(client, options) {
       if (request.signal.aborted && error === request.signal.reason) return new Response(null, { status: 499 });
       throw error;
     }
-    const { decision, rejection } = outcome;
-    const response = rejection ? new Response(rejection.body, { status: rejection.status }) : await next(decision);
-    return withFields(response, outcome);
+    const { decision, rejection, judge } = outcome;
+    // That is what a server answers if the handler throws.
+    let status = 500;
+    try {
+      const response = rejection
+        ? new Response(rejection.body, { status: rejection.status })
+        : await next(/** @type {any} */ (decision));
+      status = response.status;
+      return withFields(response, outcome);
+    } finally {
+      judge?.(status);
+    }
   };
 }
 

@@ -66,6 +66,15 @@ export class Nodes {
   }
 
   /**
+   * A ready node, or else each node in turn. It starts no check, which would keep the process alive.
+   * @type {(turn: number) => Node}
+   */
+  chooseWithoutChecks(turn) {
+    const candidates = this.hasReady ? this.#all.filter((node) => node.health === Health.ready) : this.#all;
+    return /** @type {Node} */ (candidates[turn % candidates.length]);
+  }
+
+  /**
    * Finds a node's health in the background, unless there is recent news of it.
    * @type {(node: Node) => void}
    */

@@ -1,16 +1,21 @@
 /** @import * as API from "millrace-client" */
-/** @import { Answer, Cluster } from "./cluster.js" */
+/** @import { Answer, Cluster, Sending } from "./cluster.js" */
+/** @import { Receipt } from "./receipt.js" */
 import { bodyOf, chargeOf, decisionOf, reasonFor } from "./answers.js";
 import { checkCount } from "./encoding.js";
-import { InvalidCall, Refused, warnOnce } from "./errors.js";
+import { InvalidCall, Refused, Unavailable, warnOnce } from "./errors.js";
+import { Progress } from "./progress.js";
 
-const warn = warnOnce();
+const [warn, warnOfCommit] = [warnOnce(), warnOnce()];
+
+/** @typedef {API.ReserveAllOptions & { permits: (API.Permit & { cost: number })[], receipt: Receipt }} Terms */
 
 /**
- * The ids of the commit, of the charge above it and of the cancel follow from the reservation's own. So each counts
- * once, even if another process repeats the reservation with its idempotency key and commits again.
+ * The ids of the commit, of its charges and of the cancel follow from the reservation's own. So each counts once, even
+ * if another process repeats the reservation with its idempotency key and commits again.
  *
- * These calls go before others that wait for a place, since a reservation that expires is billed in full.
+ * These calls go before others that wait for a place, since a reservation that expires is billed in full. If one gets
+ * no verdict, the backlog repeats it.
  * @implements {API.Reservation}
  */
 export class Reservation {
@@ -18,6 +23,9 @@ export class Reservation {
   allowed = true;
   #cluster;
   #permits;
+  #labels;
+  #receipt;
+  #progress;
   #node;
   /**
    * How the caller has ended it. That holds from the first attempt, which may take effect without an answer.
@@ -27,98 +35,211 @@ export class Reservation {
 
   /**
    * @param {Cluster} cluster
-   * @param {(API.Permit & { cost: number })[]} permits
+   * @param {Terms} terms
    * @param {Answer} answer
    */
-  constructor(cluster, permits, answer) {
+  constructor(cluster, { permits, labels, receipt, onExpiry, ttlMs }, answer) {
     /** @type {string} */
     this.id = answer.body.id;
     this.cost = Math.max(...permits.map((permit) => permit.cost));
     this.decision = decisionOf(answer);
+    /** @type {API.Reservation["ended"]} */
+    this.ended = answer.body.ended;
     this.#cluster = cluster;
     this.#permits = permits;
+    this.#labels = labels;
+    this.#receipt = receipt;
+    if (onExpiry === "progress") this.#progress = new Progress(permits.length, ttlMs, (used) => this.#report(used));
     // A node that was cut off has kept the reservation to itself.
     this.#node = this.decision.isolated ? answer.node : undefined;
   }
 
-  /** @type {API.Reservation["commit"]} */
+  /** @type {API.Reservation["progress"]} */
+  progress(used) {
+    if (!this.#progress)
+      throw new InvalidCall(`progress needs a reservation with { onExpiry: "progress" }`, "no-progress");
+    this.#progress.note(this.#forEachPermit("progress", "used", used));
+  }
+
+  /**
+   * @param {number | readonly number[]} [actual]
+   * @param {API.CallOptions} [options]
+   * @returns {Promise<any>}
+   */
   async commit(actual, { signal, timeoutMs } = {}) {
-    const isList = Array.isArray(actual);
-    if (!isList && this.#permits.some((permit) => permit.cost !== this.cost)) {
-      const costs = this.#permits.map((permit) => permit.cost).join(" and ");
-      warn(
-        `commit(${actual}) counts ${actual} for each of the permits of ${costs}; pass a list with a number for each`,
-      );
+    const noted =
+      actual === undefined && this.#progress && (Array.isArray(this.#end) ? this.#end : this.#progress.used);
+    const costs = noted || this.#forEachPermit("commit", "actual", actual);
+    const isFirst = this.#endAs(costs);
+    if (String(this.#end) !== String(costs)) {
+      const how = Array.isArray(this.#end) ? `committed with ${this.#end.join(" and ")} tokens` : "cancelled";
+      throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
     }
-    const each = await this.#commit(isList ? actual : this.#permits.map(() => actual), { signal, timeoutMs });
-    return /** @type {any} */ (isList ? each : greatestOf(each));
+    try {
+      const each = await this.#commit(costs, { signal, timeoutMs });
+      return Array.isArray(actual) ? each : greatestOf(each);
+    } catch (error) {
+      if (isFirst && (error instanceof Unavailable || signal?.aborted)) {
+        this.#cluster.backlog.add((options) =>
+          this.#commit(costs, options).catch((late) => {
+            if (late instanceof Unavailable) throw late;
+            warnOfCommit(`a commit has failed in the background: ${late.message}`);
+          }),
+        );
+      }
+      throw error;
+    }
   }
 
   /** @type {API.Reservation["cancel"]} */
   async cancel({ signal, timeoutMs } = {}) {
-    this.#end ??= "cancelled";
-    if (this.#end === "cancelled") bodyOf(await this.#settle("cancel", undefined, { signal, timeoutMs }));
+    const isFirst = this.#endAs("cancelled");
+    if (this.#end !== "cancelled") return;
+    try {
+      await this.#cancel({ signal, timeoutMs });
+    } catch (error) {
+      if (isFirst && (error instanceof Unavailable || signal?.aborted)) {
+        this.#cluster.backlog.add((options) =>
+          this.#cancel(options).catch((late) => {
+            if (late.reason !== "expired") throw late;
+            // The application has cancelled in time.
+            this.#receipt.undoLater();
+          }),
+        );
+      }
+      throw error;
+    }
   }
 
-  /** @type {(actual: unknown[], options: API.CallOptions) => Promise<API.Settlement[]>} */
-  async #commit(actual, options) {
-    if (actual.length !== this.#permits.length) {
-      const lengths = `${this.#permits.length}, and not ${actual.length}`;
-      throw new InvalidCall(`'actual' must have one number for each permit: ${lengths}`, "actual-of-wrong-length");
+  /**
+   * Ends a reservation whose block is left, unless the block has done that.
+   * @type {(reservation: Reservation, options: API.CallOptions) => Promise<void>}
+   */
+  static async leave(reservation, options) {
+    const progress = reservation.#progress;
+    const hasDelivered = reservation.#end === undefined && hasTokens(progress?.used ?? []);
+    try {
+      await (hasDelivered ? reservation.commit(undefined, options) : reservation.cancel(options));
+    } catch (error) {
+      // The stream is delivered, and the backlog has its commit.
+      if (!progress || !(error instanceof Unavailable)) throw error;
     }
-    const parts = this.#permits.map((permit, i) => {
-      const cost = checkCount("actual", actual[i]);
-      return {
-        cost,
-        committed: Math.min(cost, permit.cost),
-        rest: { ...permit, cost: Math.max(0, cost - permit.cost) },
-      };
-    });
-    const costs = parts.map((part) => part.cost);
-    this.#end ??= costs;
-    if (String(this.#end) !== String(costs)) {
-      const how = this.#end === "cancelled" ? "cancelled" : `committed with ${this.#end.join(" and ")} tokens`;
-      throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
+  }
+
+  /**
+   * Whether the reservation had no end before.
+   * @type {(end: number[] | "cancelled") => boolean}
+   */
+  #endAs(end) {
+    if (this.#end !== undefined) return false;
+    this.#end = end;
+    this.#progress?.stop();
+    return true;
+  }
+
+  /** @type {(method: string, name: string, numbers: unknown) => number[]} */
+  #forEachPermit(method, name, numbers) {
+    const permits = this.#permits;
+    if (Array.isArray(numbers)) {
+      if (numbers.length === permits.length) return permits.map((_, i) => checkCount(name, numbers[i]));
+      const lengths = `${permits.length}, and not ${numbers.length}`;
+      throw new InvalidCall(`'${name}' must have one number for each permit: ${lengths}`, "actual-of-wrong-length");
     }
-    const rests = parts.map((part) => part.rest);
-    const committed = parts.map((part) => part.committed);
+    const number = checkCount(name, numbers);
+    if (permits.some((permit) => permit.cost !== this.cost)) {
+      const costs = permits.map((permit) => permit.cost).join(" and ");
+      warn(
+        `${method}(${number}) counts ${number} for each of the permits of ${costs}; pass a list with a number for each`,
+      );
+    }
+    return permits.map(() => number);
+  }
+
+  /** @type {(numbers: number[]) => number[]} */
+  #capped(numbers) {
+    return this.#permits.map((permit, i) => Math.min(Number(numbers[i]), permit.cost));
+  }
+
+  /** @type {(used: number[]) => Promise<unknown>} */
+  async #report(used) {
+    const call = { method: "POST", path: this.#pathOf("progress"), body: { used: oneOrList(this.#capped(used)) } };
+    return bodyOf(
+      await this.#cluster.ask({ ...call, expects: ["used"], node: this.#node, lane: "first", background: true }),
+    );
+  }
+
+  /** @type {(options: Sending) => Promise<void>} */
+  async #cancel(options) {
+    const answer = await this.#settle("cancel", undefined, options);
+    // An expiry that has billed nothing is as good as a cancel.
+    if (!answer.body.billed || hasTokens(answer.body.billed)) bodyOf(answer);
+  }
+
+  /** @type {(costs: number[], options: Sending) => Promise<API.Settlement[]>} */
+  async #commit(costs, options) {
+    const held = this.#capped(costs);
     // The charge comes first. If the commit then fails, the reservation expires, and no used token is missing.
-    const charge = rests.some((rest) => rest.cost > 0) ? await this.#charge(rests, options) : undefined;
-    const body = { actual: committed.length > 1 ? committed : committed[0] };
-    const settlement = bodyOf(await this.#settle("commit", body, options));
-    if (charge && !charge.allowed) {
-      const tokens = rests.map((rest) => rest.cost).join(" and ");
-      throw new Refused(`the ${tokens} tokens above the reservation were not counted: ${reasonFor(charge)}`, charge);
-    }
-    const returned = [settlement.returned].flat();
-    return parts.map((part, i) => ({
+    const rest = excess(costs, held);
+    const above = hasTokens(rest) && (await this.#charge("rest", rest, options));
+    const answer = await this.#settle("commit", { actual: oneOrList(held) }, options);
+    /** @type {number[] | undefined} */
+    const billed = answer.body.billed;
+    // It has expired, and only the progress that the cluster had heard is billed.
+    const committed = billed ?? held;
+    const unheard = excess(held, committed);
+    const late = hasTokens(unheard) && (await this.#charge("late", unheard, options));
+    const reserved = this.#permits.map((permit) => permit.cost);
+    const settlement = billed ? { returned: excess(reserved, billed) } : bodyOf(answer);
+    if (above || late) throw above || late;
+    const [returned, charged] = [[settlement.returned].flat(), excess(costs, committed)];
+    return committed.map((tokens, i) => ({
       ...settlement,
-      committed: part.committed,
+      committed: tokens,
       returned: returned[i],
-      charged: part.rest.cost,
+      charged: charged[i],
     }));
   }
 
-  /** @type {(step: "commit" | "cancel", body: object | undefined, options: API.CallOptions) => Promise<Answer>} */
+  /** @type {(step: "commit" | "cancel", body: object | undefined, options: Sending) => Promise<Answer>} */
   #settle(step, body, options) {
-    const path = `/v1/reserve/${encodeURIComponent(this.id)}/${step}`;
-    const call = { method: "POST", path, expects: ["returned"], body };
-    return this.#cluster.ask({
-      ...call,
-      idempotencyKey: `${step}-${this.id}`,
-      node: this.#node,
-      lane: "first",
-      ...options,
-    });
+    const call = { method: "POST", path: this.#pathOf(step), expects: ["returned"], body, node: this.#node };
+    return this.#cluster.ask({ ...call, idempotencyKey: `${step}-${this.id}`, lane: "first", ...options });
   }
 
-  /** @type {(permits: API.Permit[], options: API.CallOptions) => Promise<API.Charge<unknown> | API.Refusal>} */
-  async #charge(permits, options) {
-    const body = permits.length > 1 ? { permits } : permits[0];
-    const call = { method: "POST", path: "/v1/charge", expects: ["charged"], body };
-    return chargeOf(await this.#cluster.ask({ ...call, idempotencyKey: `rest-${this.id}`, lane: "first", ...options }));
+  /**
+   * Returns the error for a refusal.
+   * @type {(step: "rest" | "late", costs: number[], options: Sending) => Promise<Refused | undefined>}
+   */
+  async #charge(step, costs, options) {
+    const permits = this.#permits.map((permit, i) => ({ ...permit, cost: costs[i] }));
+    const body = { ...(permits.length > 1 ? { permits } : permits[0]), labels: this.#labels };
+    const call = {
+      method: "POST",
+      path: "/v1/charge",
+      expects: ["charged"],
+      body,
+      idempotencyKey: `${step}-${this.id}`,
+    };
+    const charge = chargeOf(await this.#cluster.ask({ ...call, lane: "first", ...options }));
+    if (charge.allowed) return undefined;
+    const which = step === "rest" ? "above the reservation" : "since the last progress";
+    return new Refused(`the ${costs.join(" and ")} tokens ${which} were not counted: ${reasonFor(charge)}`, charge);
+  }
+
+  /** @type {(step: string) => string} */
+  #pathOf(step) {
+    return `/v1/reserve/${encodeURIComponent(this.id)}/${step}`;
   }
 }
+
+/** @type {(numbers: number[]) => boolean} */
+const hasTokens = (numbers) => numbers.some((number) => number > 0);
+
+/** @type {(numbers: number[]) => number[] | number | undefined} */
+const oneOrList = (numbers) => (numbers.length > 1 ? numbers : numbers[0]);
+
+/** @type {(numbers: number[], bounds: number[]) => number[]} */
+const excess = (numbers, bounds) => numbers.map((number, i) => Math.max(0, number - Number(bounds[i])));
 
 /** @type {(settlements: API.Settlement[]) => API.Settlement} */
 function greatestOf(each) {
@@ -128,7 +249,7 @@ function greatestOf(each) {
 }
 
 /**
- * Runs `work` with a reservation, and cancels it if `work` ends without a commit.
+ * Runs `work` with a reservation, and ends it if `work` has not.
  * @template T
  * @param {API.Reservation | API.Refusal} reservation
  * @param {(reservation: API.Reservation) => T | Promise<T>} work
@@ -137,14 +258,19 @@ function greatestOf(each) {
  */
 export async function within(reservation, work, timeoutMs) {
   if (!reservation.allowed) throw new Refused(`the reservation is refused: ${reasonFor(reservation)}`, reservation);
+  // A subclass of the client may return a reservation of its own.
+  const leave = () =>
+    reservation instanceof Reservation
+      ? Reservation.leave(reservation, { timeoutMs })
+      : reservation.cancel({ timeoutMs });
   let result;
   try {
     result = await work(reservation);
   } catch (error) {
-    // The work's own error matters more than a cancel that fails.
-    await reservation.cancel({ timeoutMs }).catch(() => {});
+    // The work's own error matters more than a commit or cancel that fails.
+    await leave().catch(() => {});
     throw error;
   }
-  await reservation.cancel({ timeoutMs });
+  await leave();
   return result;
 }

@@ -15,6 +15,16 @@ import { afterAttentiveMs, onAbort } from "./signals.js";
 /** Node's `fetch` ends a request whose answer has not begun after 300 s. */
 const LONGEST_FETCH_MS = 290_000;
 
+const VERSION = "0.5.0";
+
+/**
+ * A browser ignores this field, or asks the server's permission to send it.
+ * @type {Record<string, string>}
+ */
+const IDENTITY = globalThis.navigator?.userAgent?.startsWith("Mozilla/")
+  ? {}
+  : { "User-Agent": `millrace-javascript/${VERSION}` };
+
 const process = Reflect.get(globalThis, "process");
 
 /**
@@ -40,7 +50,7 @@ const hasNodeModules =
  */
 export class Transport {
   /** @type {Record<string, string>} */
-  #headers = { Accept: "application/json, application/problem+json" };
+  #headers = { Accept: "application/json, application/problem+json", ...IDENTITY };
   /** @type {object | undefined} */
   #agent;
 

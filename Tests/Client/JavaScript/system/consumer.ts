@@ -11,6 +11,32 @@ export const middleware = [
   rateLimit(limiter, { rule: "api", key: (request: { user: string }) => request.user, cost: (r) => r.user.length }),
 ];
 
+const refusal = {
+  allowed: false,
+  limit: 1,
+  remaining: 0,
+  retryAfterMs: 1,
+  resetAfterMs: 1,
+  replayed: false,
+  headers: {},
+};
+export const withAStandIn = rateLimit({ acquire: async (): Promise<Decision> => refusal }, { rule: "api" });
+export const byStatus = rateLimit(limiter, {
+  rule: "api",
+  countIf: (status) => status < 500,
+  labels: (r) => ({ path: r.path }),
+});
+
+export async function takeBack(): Promise<number | undefined> {
+  const { outcome } = await (await limiter.acquire("api", "ann", { labels: { model: "large" } })).undo();
+  const stream = await limiter.reserve("llm", "ann", 900, { onExpiry: "progress" });
+  if (outcome === "kept" || !stream.allowed || stream.ended === "committed") return limiter.close();
+  stream.progress(70);
+  (await stream.commit()).charged.toFixed();
+  const page = await limiter.journal({ waitMs: 20_000 });
+  return page.missed ? page.lines[0]?.usedAfter : limiter.acknowledgeJournal(page.next);
+}
+
 const limit = rateLimitFetch(limiter, { rule: "api", key: (_, info: { address: string }) => addressKey(info.address) });
 export const handler = (request: Request): Promise<Response> =>
   limit(request, (decision) => Response.json([decision?.remaining, addressKey(request, { proxies: 1 })]), {

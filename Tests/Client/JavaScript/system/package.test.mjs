@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { before, test } from "node:test";
 import { run, temporaryFolder } from "../support/helpers.mjs";
 import { mockNode } from "../support/mock.mjs";
-import { root } from "../support/package.mjs";
+import { Client, root } from "../support/package.mjs";
 
 const cwd = temporaryFolder();
 const installed = join(cwd, "node_modules/millrace-client");
@@ -29,6 +29,13 @@ test("the tarball has only what users need, and the program's version", () => {
   const { version } = JSON.parse(readFileSync(join(installed, "package.json")));
   const source = readFileSync(join(root, "Sources/Server/MillraceServer/Node+Version.swift"), "utf8");
   assert.equal(version, source.match(/let version: String = "(.+)"/)[1]);
+});
+
+test("the client tells the nodes its version", async (t) => {
+  const node = await mockNode(t);
+  await new Client(node.address).acquire("api", "ann");
+  const { version } = JSON.parse(readFileSync(join(installed, "package.json")));
+  assert.equal(node.calls[0].headers["user-agent"], `millrace-javascript/${version}`);
 });
 
 test("require and import give the same classes, without a warning", async (t) => {

@@ -1,0 +1,94 @@
+import { Unavailable, warnOnce } from "./errors.js";
+import { pause } from "./signals.js";
+
+/** The number of chores that may wait. */
+const LIMIT = 10_000;
+/** How many chores are sent at a time while the nodes answer. Otherwise one probes for all. */
+const ROUND = 64;
+/** After an hour, the cluster takes nothing back. */
+const LIFETIME_MS = 3_600_000;
+/** How long after the latest chore the pauses keep the process alive. */
+const GRACE_MS = 3_000;
+const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [50, 4_000];
+
+/**
+ * Makes one attempt, with these options for `Cluster.ask`. It throws `Unavailable` if it must be repeated.
+ * @typedef {(options: { once: true }) => Promise<unknown>} Chore
+ */
+
+/**
+ * The calls that make the bill agree with what the application was told, such as undos. Nobody awaits them, so they
+ * are repeated in the background until a node answers.
+ *
+ * They go in rounds, with a common pause after a failure. If each had its own repeats, some request would always be
+ * under way during an outage, and the process could never end.
+ */
+export class Backlog {
+  /** @type {{ chore: Chore, until: number }[]} */
+  #waiting = [];
+  /** This includes the chores of the current round. */
+  #count = 0;
+  #addedAt = 0;
+  /** @type {Promise<void>} */
+  #emptied = Promise.resolve();
+  #hurry = new AbortController();
+  #warn = warnOnce();
+
+  /** @param {Chore} chore */
+  add(chore) {
+    if (this.#count === LIMIT) {
+      this.#warn(`${LIMIT} undos wait for the cluster already, so further calls that have failed may stay billed`);
+      return;
+    }
+    this.#addedAt = performance.now();
+    this.#waiting.push({ chore, until: this.#addedAt + LIFETIME_MS });
+    if (++this.#count === 1) this.#emptied = this.#work();
+  }
+
+  /**
+   * Waits until no chore is left, or for `ms`. Returns the number of those that are left.
+   * @type {(ms: number) => Promise<number>}
+   */
+  async drain(ms) {
+    const done = new AbortController();
+    this.#hurry.abort();
+    await Promise.race([this.#emptied, pause(Math.min(ms, LIFETIME_MS), done.signal)]);
+    done.abort();
+    return this.#count;
+  }
+
+  async #work() {
+    let failures = 0;
+    do {
+      const round = this.#waiting.splice(0, failures > 0 ? 1 : ROUND);
+      const isDone = await Promise.all(round.map((entry) => this.#try(entry)));
+      // A chore that no node can decide goes to the back, so that it holds up no other.
+      const failed = round.filter((_, i) => !isDone[i]);
+      this.#waiting.push(...failed);
+      this.#count -= round.length - failed.length;
+      failures = failed.length < round.length ? 0 : failures + 1;
+      if (failures > 0) {
+        const ms = Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
+        await pause(ms, this.#hurry.signal, performance.now() + ms > this.#addedAt + GRACE_MS).catch(() => {
+          this.#hurry = new AbortController();
+          failures = 1;
+        });
+      }
+    } while (this.#count > 0);
+  }
+
+  /**
+   * Whether the chore is over. A problem ends it too: a repeat would get the same one.
+   * @type {(entry: { chore: Chore, until: number }) => Promise<boolean>}
+   */
+  async #try({ chore, until }) {
+    if (performance.now() > until) {
+      this.#warn("no node has confirmed an undo within an hour, so a call that has failed may stay billed");
+      return true;
+    }
+    return chore({ once: true }).then(
+      () => true,
+      (error) => !(error instanceof Unavailable),
+    );
+  }
+}

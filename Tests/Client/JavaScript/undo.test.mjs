@@ -1,0 +1,247 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually, freePort, run, serve } from "./support/helpers.mjs";
+import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
+import { Client, entry, express, rateLimit, rateLimitFetch, Unavailable } from "./support/package.mjs";
+
+const undone = { body: { outcome: "undone" } };
+const isUndo = (call) => call.line === "POST /v1/undo";
+const identityOf = (call) => [call.id, call.headers["millrace-attempt"], call.body];
+
+/** A client, and a node with answers for undos and for all other calls. `undos` waits for those in the background. */
+async function setUp(t, answer, answerToUndo = () => undone) {
+  const node = await mockNode(t, (call) => (isUndo(call) ? answerToUndo : answer)(call));
+  const client = new Client(node.address, { ...patient, exactlyOnce: true });
+  async function undos() {
+    assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
+    return node.calls.filter(isUndo);
+  }
+  return { client, node, undos };
+}
+
+const calls = {
+  acquire: (client, options) => client.acquire("api", "ann", { cost: 5, ...options }),
+  reservation: (client, options) => client.reserveAll([{ rule: "api", key: "ann", cost: 5 }], options),
+};
+
+for (const [name, call] of Object.entries(calls)) {
+  test(`the attempts of one ${name} share a value, and a repeat by the application has another`, async (t) => {
+    const { client, node, undos } = await setUp(t, inTurn(hangUp, allowed({ id: "f1" })));
+    for (const _ of [1, 2]) await call(client, { idempotencyKey: "job-7" });
+    const [first, second, third] = node.calls.map((each) => each.headers["millrace-attempt"]);
+    assert.ok(first && first === second && third && third !== first);
+    assert.deepEqual(await undos(), []);
+  });
+
+  test(`one ${name} that fails after an attempt without a verdict is undone, with its body and fields`, async (t) => {
+    for (const last of [refused, problem(422, "cost-above-burst"), problem(404, "unknown-rule")]) {
+      for (const doubts of [[], [hangUp], [busy]]) {
+        const { client, node, undos } = await setUp(t, inTurn(...doubts, last));
+        await call(client).catch((error) => assert.equal(error.code, "unknown-rule"));
+        assert.deepEqual(
+          (await undos()).map(identityOf),
+          doubts.map(() => identityOf(node.calls[0])),
+        );
+      }
+    }
+  });
+
+  test(`one unavailable ${name} is undone, until a node confirms`, async (t) => {
+    const { client, undos } = await setUp(
+      t,
+      () => silence,
+      inTurn(busy, hangUp, { status: 404, body: "<html>" }, undone),
+    );
+    await assert.rejects(call(client, { timeoutMs: 300 }), Unavailable);
+    assert.equal((await undos()).length, 4);
+  });
+
+  test(`one aborted ${name} is undone, even with an id of the caller's`, async (t) => {
+    const { client, node, undos } = await setUp(t, () => silence);
+    const stop = new AbortController();
+    const calling = call(client, { signal: stop.signal, idempotencyKey: "job-7", timeoutMs: 3_000 });
+    await eventually(() => node.calls.length > 0);
+    stop.abort();
+    await assert.rejects(calling, { name: "AbortError" });
+    assert.deepEqual((await undos()).map(identityOf), [identityOf(node.calls[0])]);
+  });
+}
+
+test("what cannot have counted is not undone, nor is a call without an id, or a charge", async (t) => {
+  const { client, node, undos } = await setUp(t, () => busy);
+  await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100, cost: 0 }), Unavailable);
+  await assert.rejects(client.acquire("api", "ann", { timeoutMs: 100, exactlyOnce: false }), Unavailable);
+  await assert.rejects(client.charge("api", "ann", 5, { timeoutMs: 100 }), Unavailable);
+  assert.deepEqual(await undos(), []);
+  assert.ok(node.calls.every((call) => call.body.cost === 0 || !call.headers["millrace-attempt"]));
+
+  const nowhere = `127.0.0.1:${await freePort()}`;
+  const withADeadNode = new Client(
+    [
+      nowhere,
+      (
+        await setUp(
+          t,
+          () => refused,
+          () => busy,
+        )
+      ).node.address,
+    ],
+    patient,
+  );
+  for (const _ of [1, 2]) await withADeadNode.reserve("api", "ann", 5);
+  assert.equal(await withADeadNode.close({ timeoutMs: 1 }), 0);
+});
+
+test("a reservation of a node that is cut off undoes its earlier attempts", async (t) => {
+  const { client, undos } = await setUp(t, inTurn(hangUp, allowed({ id: "f1", isolated: true })));
+  await client.reserve("api", "ann", 5);
+  assert.equal((await undos()).length, 1);
+});
+
+test("nodes that cannot undo are asked once, and their answer does not end an outage", async (t) => {
+  const notUpgraded = {
+    ...busy,
+    body: { ...busy.body, detail: "some nodes run an older version, which cannot do this" },
+  };
+  for (const answer of [problem(404, "not-found"), notUpgraded]) {
+    const { client, undos } = await setUp(
+      t,
+      () => busy,
+      () => answer,
+    );
+    await assert.rejects(client.acquire("api", "ann", { timeoutMs: 300, failFast: true }), Unavailable);
+    assert.equal((await undos()).length, 1);
+    await assert.rejects(client.acquire("api", "ann", { timeoutMs: 300, failFast: true }), /still away/);
+  }
+});
+
+test("an undo that no node can decide holds up no other", async (t) => {
+  const answer = ({ body }) => (body.key === "stuck" ? busy : undone);
+  const { client, node } = await setUp(t, () => busy, answer);
+  for (const key of ["stuck", "ann"]) await assert.rejects(client.acquire("api", key, { timeoutMs: 300 }));
+  await eventually(() => node.calls.some((call) => isUndo(call) && call.body.key === "ann"));
+});
+
+test("10,000 undos can wait, one of them probes, and the next is dropped with a warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  let isBack = false;
+  let probes = 0;
+  const confirmed = new Set();
+  const realFetch = fetch;
+  t.after(() => Object.assign(globalThis, { fetch: realFetch }));
+  // This stands in for a node, since so many real requests would take long.
+  globalThis.fetch = async (url, { headers }) => {
+    if (url.endsWith("/acquire")) return Response.json(allowed().body);
+    if (isBack) return confirmed.add(headers["Idempotency-Key"]) && Response.json(undone.body);
+    probes++;
+    return Response.json(busy.body, { status: 503 });
+  };
+  const client = new Client(`127.0.0.1:${await freePort()}`, patient);
+  const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf: () => false });
+  const request = new Request("http://a.test");
+  for (let i = 0; i < 10_000; i++) await limit(request, () => new Response());
+  assert.equal(warn.mock.callCount(), 0);
+  await limit(request, () => new Response());
+  assert.match(warn.mock.calls[0].arguments[0], /10000 undos wait/);
+  assert.equal(await client.close({ timeoutMs: 100 }), 10_000);
+  assert.match(warn.mock.calls[1].arguments[0], /no node has confirmed 10000/);
+  assert.ok(probes < 100, `${probes} probes`);
+  isBack = true;
+  assert.deepEqual([await client.close({ timeoutMs: 60_000 }), confirmed.size], [0, 10_000]);
+});
+
+test("a process that ends repeats its undos for a moment, but does not outwait silent nodes", async (t) => {
+  async function undosOfAProcess(answer) {
+    const { node } = await setUp(t, () => silence, answer);
+    const script = `
+      import { Client } from "${entry}";
+      const client = new Client(Array(3).fill("${node.address}"), { exactlyOnce: true, timeoutMs: 1_000 });
+      await Promise.allSettled(Array.from({ length: 3 }, () => client.acquire("api", "ann")));`;
+    await run(process.execPath, ["--input-type=module", "-e", script]);
+    return node.calls.filter(isUndo).length;
+  }
+  const [repeated, unanswered] = await Promise.all([inTurn(busy, undone), () => silence].map(undosOfAProcess));
+  assert.ok(repeated === 4 && unanswered > 0, `${repeated} and ${unanswered} undos`);
+});
+
+test("a decision undoes its call as it was made, and stays plain data", async (t) => {
+  const kept = { outcome: "kept", reason: "replayed" };
+  const { client, node, undos } = await setUp(t, inTurn(allowed(), refused, allowed()), () => ({ body: kept }));
+  const permits = [{ rule: "api", key: "ann" }];
+  const decision = await client.acquireAll(permits, { exactlyOnce: false, labels: { model: "large" } });
+  permits[0].key = "changed";
+  assert.deepEqual(await decision.undo(), kept);
+  assert.deepEqual(structuredClone(decision), decision);
+
+  assert.deepEqual(await (await client.acquire("api", "ann")).undo(), { outcome: "unknown" });
+  assert.deepEqual(await (await client.acquire("api", "ann", { cost: 0 })).undo(), { outcome: "unknown" });
+  await assert.rejects((await client.acquire("api", "ann", { exactlyOnce: false })).undo(), /set 'exactlyOnce'/);
+  assert.deepEqual((await undos()).map(identityOf), [identityOf(node.calls[0])]);
+});
+
+test("an undo without a verdict is pending, and goes on", async (t) => {
+  let answer = busy;
+  const { client, undos } = await setUp(
+    t,
+    () => allowed(),
+    () => answer,
+  );
+  assert.deepEqual(await (await client.acquire("api", "ann")).undo({ timeoutMs: 100 }), { outcome: "pending" });
+  t.mock.method(console, "warn", () => {});
+  assert.equal(await client.close({ timeoutMs: 10 }), 1);
+  answer = undone;
+  await undos();
+});
+
+const countIf = (status) => status < 500;
+
+test("Express counts by the status, however the handler answers, and even after a hang-up", async (t) => {
+  const { node } = await setUp(t, () => allowed());
+  const client = new Client(node.address, patient);
+  const app = express().set("env", "test");
+  app.use(rateLimit(client, { rule: "api", key: (request) => request.path, countIf, labels: () => ({ a: "b" }) }));
+  app.get("/fine", (_, response) => response.status(404).send("none"));
+  app.get("/sent", (_, response) => response.status(502).send("failed"));
+  app.get("/head", (_, response) => response.writeHead(503).end());
+  app.get("/thrown", () => assert.fail());
+  let [visitor, ended] = [undefined, 0];
+  app.get("/left/:status", (request, response) => {
+    response.once("close", () => response.status(Number(request.params.status)).end("late") && ended++);
+    visitor.abort();
+  });
+  const address = await serve(t, app);
+  for (const path of ["/fine", "/sent", "/head", "/thrown", "/left/200", "/left/500"]) {
+    visitor = new AbortController();
+    await fetch(`http://${address}${path}`, { signal: visitor.signal }).catch(() => {});
+  }
+  await eventually(() => ended === 2);
+  await client.close({ timeoutMs: 60_000 });
+  assert.deepEqual(
+    node.calls
+      .filter(isUndo)
+      .map((call) => call.body.key)
+      .sort(),
+    ["/head", "/left/500", "/sent", "/thrown"],
+  );
+  assert.deepEqual(node.calls[0].body.labels, { a: "b" });
+});
+
+test("the middleware for fetch counts by the status, and an error is 500", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const { client, undos } = await setUp(t, ({ body }) => (body.key === "refused" ? refused : allowed()));
+  const visit = (key, next, more) =>
+    rateLimitFetch(client, { rule: "api", key: () => key, countIf, ...more })(new Request("http://a.test"), next);
+  await visit("fine", () => new Response());
+  await visit("failed", () => new Response("", { status: 502 }));
+  await assert.rejects(
+    visit("thrown", () => assert.fail("mine")),
+    /mine/,
+  );
+  await visit("awaited", () => new Response(), { countIf: async () => false });
+  await visit("refused", assert.fail, { countIf: () => false });
+  assert.equal((await visit("mistake", () => new Response(), { countIf: () => assert.fail("typo") })).status, 200);
+  assert.deepEqual((await undos()).map((call) => call.body.key).sort(), ["awaited", "failed", "thrown"]);
+  assert.match(warn.mock.calls[0].arguments[0], /stays counted.*typo/);
+  assert.throws(() => rateLimit(client, { rule: "api", countIf: 200 }), /'countIf' must be a function/);
+});
