@@ -35,6 +35,9 @@ public struct ClusterParameters: Hashable, Sendable {
         return Int64(1_000_000_000).dividingFullWidth(product).quotient + 1
     }
 
+    /// The log counts the memory for keys in units of this many bytes.
+    package static let bytesPerKey: Int = 512
+
     var initialKeys: Int { bucketsPerRange * RangeID.count }
 
     /// How far the log may cover a quiet key ahead of need. It is 0 if that would not be enough for one token.

@@ -53,6 +53,7 @@ public enum RuleChange: Hashable, Sendable {
     /// The first format that has this kind of change.
     var firstFormat: Format {
         switch self {
+        case .put(let rule) where rule != rule.inFormat13: .ledger
         case .put(let rule) where rule != rule.inFormat12: .rates
         case .put(let rule) where rule.visitors != .standard || rule != rule.inFormat11: .calls
         case .put(let rule) where rule.keySource != .address || rule.hasAccounts: .keys

@@ -54,7 +54,7 @@ public struct ReplicatedState: ~Copyable {
     public internal(set) var slots = SlotTable()
     package internal(set) var accounts = AccountTable()
     /// The budget for live keys. Owners take no new keys beyond it (docs/internals/owners.md, "Memory").
-    public internal(set) var maximumKeys = ClusterParameters().initialKeys
+    public private(set) var maximumKeys = ClusterParameters().initialKeys
     /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
     var lastLegacyEntry = LogIndex.max
     private let inPlace = InPlace()
@@ -150,7 +150,7 @@ public struct ReplicatedState: ~Copyable {
         case .genesis(let genesis):
             guard self.genesis == nil else { return [] }  // two first leaders proposed; the first one counts
             self.genesis = genesis
-            maximumKeys = genesis.parameters.initialKeys
+            use(budget: genesis.parameters.initialKeys)
             let capacity = genesis.parameters.boundsPerRange
             ranges = RangeMap { _ in RangeState(capacity: capacity) }
             return [.formed]
@@ -218,7 +218,7 @@ public struct ReplicatedState: ~Copyable {
             use(format)
             return [.upgraded(format)]
         case .budget(let keys):
-            if format >= .keys { maximumKeys = keys }
+            if format >= .keys { use(budget: keys) }
             return []
         case .outage(let stamps, let node, let isCertain, let request):
             guard format >= .keys else { return [] }
@@ -230,12 +230,12 @@ public struct ReplicatedState: ~Copyable {
 
     /// Turns this copy of another cluster's state into that of a new cluster with one member.
     mutating func begin(cluster: UInt64, of member: ClusterMember) {
-        genesis?.cluster = cluster
         use(.newest)
+        accounts.leave(cluster: genesis?.cluster ?? 0)
+        genesis?.cluster = cluster
         members = ClusterMembers([member])
         // Their callers hear nothing from the new cluster.
         slots = SlotTable()
-        accounts.beginCluster()
         if accounts.clock.time > 0 { restores.add(backupAt: accounts.clock.time) }
     }
 
@@ -247,6 +247,12 @@ public struct ReplicatedState: ~Copyable {
     mutating func followRules() {
         guard let genesis else { return }
         accounts.follow(rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)))
+    }
+
+    /// The journal's outbox gets an eighth of the memory for so many keys.
+    mutating func use(budget keys: Int) {
+        maximumKeys = keys
+        accounts.journal.capacity = min(Journal.maximumBytes, keys * ClusterParameters.bytesPerKey / 8)
     }
 
     private mutating func use(_ format: Format) {

@@ -39,6 +39,8 @@ public struct AccountFigures: Equatable, Sendable {
     public var droppedWindows: UInt64
     /// How many notices there have been in the cluster's life.
     public var notices: UInt64
+    /// How many reservations have expired in the cluster's life.
+    public var expiredReservations: UInt64
     /// Calls that this node has refused for lack of memory for their ids.
     public var refusedIds: UInt64
     /// Requests for new keys that this node has refused for lack of memory.
@@ -80,7 +82,7 @@ extension NodeRuntime {
             areIdsNearlyFull: budget.isShortOfIDs,
             windowsMissingUntil: state.accounts.windowsMissingUntil,
             droppedWindows: state.accounts.droppedWindows, notices: state.accounts.noticeCount,
-            refusedIds: accountBatcher.refusedIDs,
+            expiredReservations: state.accounts.holds.expiredCount, refusedIds: accountBatcher.refusedIDs,
             refusedKeys: accountBatcher.refusedKeys,
             clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0,
             clockOffset: clockOffset)
@@ -170,7 +172,9 @@ extension NodeRuntime {
     }
 
     mutating func submit(_ asked: consuming AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
-        guard state.format >= .rates || state.format >= .keys && !asked.concernsRate else {
+        guard state.format >= .ledger || !asked.needsLedger,
+            state.format >= .rates || state.format >= .keys && !asked.concernsRate
+        else {
             return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now)
         }
         var outcome: AccountOutcome?
@@ -262,6 +266,7 @@ extension NodeRuntime {
                 if i < callers.count, case .holder = callers[i] { break }
                 guard batch.proposer.node == configuration.node else { break }
                 holder.repeatRefunds(of: ended, now: now)
+            case .undo(let undo): holder.expectTokens(of: undo, store: store, now: now)
             case .plain(let commands): applied(commands, now: now)
             default: break
             }
@@ -303,13 +308,18 @@ extension NodeRuntime {
         case (.keyRequest(let number), .answer(let answer)): continueKeyRequest(number, afterReading: answer, now: now)
         case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)
         case (.holder(let number), .notEnded(let why)): holder.receive(why, to: number, now: now)
+        case (.holder(let number), .undone(let result)): holder.receive(result, to: number, now: now)
+        case (.holder(let number), .progressed(let result)): holder.receive(result, to: number, now: now)
+        case (.journal(let number), .journal(let answer)): outputs.journalAnswers.append((number, answer))
+        case (.journal(let number), .answer(let answer)):
+            outputs.journalAnswers.append((number, .unavailable(answer.refusal.failure ?? .timeout)))
         case (.change(let number), .answer(let answer)):
             guard let at = changes.firstIndex(where: { $0.number == number }) else { return }
             changes.remove(at: at)
             complete(number, answer.refusal == .quota ? .applied(state.applied) : .unknown)
         case (.plain(let number), _): answerPlainList(number, outcome, now: now)
         case (.nobody, _): break
-        case (.holder, _), (.client, _), (.keyRequest, _), (.change, _):
+        case (.holder, _), (.client, _), (.keyRequest, _), (.change, _), (.journal, _):
             preconditionFailure("\(outcome) is not the kind of outcome that \(caller) waits for")
         }
     }

@@ -94,6 +94,7 @@ extension NodeRuntime {
             return .unavailable(
                 "not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
         }
+        guard state.format >= .ledger || request.isOfFormat13 else { return .lacksFormat14 }
         guard state.format >= .rates || request.isOfFormat12 else { return .lacksFormat13 }
         guard state.format >= .calls || request.isOfFormat11 else { return .notUpgraded }
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {

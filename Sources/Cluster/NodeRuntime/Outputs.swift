@@ -107,6 +107,8 @@ public struct Outputs: Sendable {
     public var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
     /// Answers to requests about keys, by number.
     public var keyAnswers: [(number: UInt64, answer: KeyAnswer)] = []
+    /// Answers to the journal's reader, by number.
+    public var journalAnswers: [(number: UInt64, answer: JournalAnswer)] = []
     /// Answers to lists of plain commands.
     package var plainAnswers: [(sink: Int, number: UInt64, answer: PlainAnswer)] = []
     /// Keys that were blocked, to send now to all connected clients that know accounts.
@@ -150,6 +152,7 @@ public struct Outputs: Sendable {
         completions.clear()
         slotAnswers.clear()
         keyAnswers.clear()
+        journalAnswers.clear()
         plainAnswers.clear()
         blockedKeys.clear()
         resets.clear()

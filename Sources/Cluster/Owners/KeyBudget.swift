@@ -9,8 +9,8 @@ package struct KeyBudget: Sendable {
     /// This range's part of the buckets that the log counts. They take the room of quiet keys.
     private let keysInLog: Int
 
-    /// The log counts the memory in units of this many bytes. Nodes before log format 12 keep one key in each.
-    package static let unit: Int = 512
+    /// Nodes before log format 12 keep one key in each such unit of memory.
+    package static let unit: Int = ClusterParameters.bytesPerKey
     /// The snapshot of more keys would be too large to be sent.
     package static let maximumKeys: Int = 30_000_000
 

@@ -16,7 +16,8 @@ package struct AccountImage: Sendable {
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
-        books.store.expectedBytes + books.notices.expectedBytes + 48 * plain.count + 40 * calls.ids.count
+        books.store.expectedBytes + books.notices.expectedBytes + books.journal.expectedBytes + 48 * plain.count + 40
+            * calls.ids.count
     }
 
     /// It lets the customers' pages go at once, so it can be called only once.
@@ -39,7 +40,7 @@ package struct AccountImage: Sendable {
         }
         books.holds.encode(into: &writer)
         plain.encode(into: &writer, at: clock)
-        books.store.books.encode(into: &writer, namesOf: keys, at: clock)
+        books.store.books.encode(into: &writer, namesOf: keys, at: now)
         calls.encode(into: &writer, at: clock)
         writer.write(now.closing.haltedAt)
         writer.write(now.closing.heldUntil)
@@ -56,13 +57,16 @@ package struct AccountImage: Sendable {
         retention.encode(into: &writer)
         books.store.planEnds.encode(into: &writer)
         books.notices.encode(into: &writer)
-        books.store.encodeSharesAndErasures(into: &writer, at: clock)
+        books.store.encodeSharesAndErasures(into: &writer, at: now)
 
         guard !now.semantics.lacksLedger else { return }
         writer.write(varying: clock.retentionLimit)
         writer.write(clock.birth)
         books.rules.pastPeriods.encode(into: &writer)
         writer.write(each: books.rules.lastConverted.map { [$0] } ?? []) { $0.write($1) }
+        calls.ids.encodeClaims(into: &writer, at: clock)
+        books.holds.encodeCallsAndProgress(into: &writer)
+        books.journal.encode(into: &writer)
     }
 }
 
@@ -87,7 +91,7 @@ extension AccountTable {
         }
         try books.holds.read(from: &reader)
         try plain.read(from: &reader)
-        try books.store.readBooks(from: &reader)
+        try books.store.readBooks(from: &reader, semantics)
         try calls.read(from: &reader)
         (books.now.closing.haltedAt, books.now.closing.heldUntil) = try (reader.readTime(), reader.read())
         try books.store.loans.read(from: &reader)
@@ -103,12 +107,15 @@ extension AccountTable {
         try retention.read(from: &reader)
         try books.store.planEnds.read(from: &reader)
         try books.notices.read(from: &reader)
-        try books.store.readSharesAndErasures(from: &reader)
+        try books.store.readSharesAndErasures(from: &reader, semantics)
 
         guard !semantics.lacksLedger else { return }
         (books.now.clock.retentionLimit, books.now.clock.birth) = try (reader.readVarying(), reader.readTime())
         try books.rules.pastPeriods.read(from: &reader)
         if try reader.readCount(limit: 1, bytesEach: 16) == 1 { books.rules.lastConverted = try reader.readBucketID() }
+        try calls.ids.readClaims(from: &reader)
+        try books.holds.readCallsAndProgress(from: &reader)
+        try books.journal.read(from: &reader)
     }
 }
 

@@ -15,6 +15,13 @@ extension AccountTable {
         _modify { yield &books.rules.homes }
     }
 
+    package var journal: Journal {
+        _read { yield books.journal }
+        _modify { yield &books.journal }
+    }
+
+    func hasJournal(_ rule: UInt64) -> Bool { books.rules.policies[rule]?.journal != nil }
+
     package func hash(ofRule name: String) -> UInt64 { books.now.hash(ofRule: name) }
 
     /// The number of the last batch of a process that has counted; 0 if there is none.
@@ -22,9 +29,9 @@ extension AccountTable {
 
     // MARK: Whether a batch is due
 
-    /// Whether a review of the keys, or the end of a plan, waits for a batch at this time.
+    /// Whether a review of the keys, a break in the journal or the end of a plan waits for a batch at this time.
     package func hasWork(at time: Int64) -> Bool {
-        retention.review != nil || books.store.planEnds.earliest ?? .max <= time
+        retention.review != nil || books.journal.owesBreaks || books.store.planEnds.earliest ?? .max <= time
     }
 
     /// Whether keys wait for their rules' new rates.
@@ -46,9 +53,11 @@ extension AccountTable {
     func examine(_ request: AccountRequest, at clock: ClusterClock, drift: DriftBound, into ruling: inout Ruling) {
         var now: Moment = books.now
         now.clock = clock
-        let account: Account = books.load(request.account, under: request.limits, at: clock)
+        var account: Account = books.load(request.account, under: request.limits, at: clock)
         Examiner(at: now, drift: drift).examine(
             calls.permit(for: request, of: account, at: now), of: account, into: &ruling)
+        books.notify(&account, of: ruling, on: request, at: now)
+        if !account.effects.isEmpty { ruling.needsLog = true }
     }
 
     /// Tells a caller which of its key's tokens are only reserved, and so may be back before their window ends.

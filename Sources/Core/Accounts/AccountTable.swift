@@ -54,6 +54,7 @@ package struct AccountTable: ~Copyable {
         precedents.forget(in: &books.store.keys)
         books.rules.follow(rules.map(\.rule), at: books.now)
         retention.follow(&books)
+        books.journal.follow(books.rules.policies.keys().map { books.rules.policies[known: $0] })
     }
 
     /// Remembers earlier versions of rules, so that an erasure finds all counters of a key.
@@ -79,8 +80,9 @@ package struct AccountTable: ~Copyable {
         for zone in zones where books.store.books.zones[zone.name] != nil { books.store.books.zones[zone.name] = zone }
     }
 
-    /// Forgets the nodes' batches and the readers' cursors, because the accounts go to a new cluster.
-    package mutating func beginCluster() {
+    /// Forgets the nodes' batches and the readers' cursors, because the accounts go from this cluster to a new one.
+    package mutating func leave(cluster: UInt64) {
+        books.journal.leave(cluster: cluster)
         proposers = Proposers()
         books.notices.beginCluster()
     }
@@ -124,9 +126,10 @@ package struct AccountTable: ~Copyable {
     private mutating func advance(by reading: ClockReading, operations: Int) {
         let before: ClusterClock = clock
         books.now.advance(by: reading)
+        if books.journal.owesBreaks { books.journal.addOwedBreaks(at: clock.time) }
         endPlans(since: before)
-        let expired: [Reserved] = books.holds.takeExpired(
-            at: clock.steady, remembers: !semantics.forgetsEndedReservations)
+        let expired: [Reserved] = books.holds.takeExpired(at: books.now)
+        for reserved in expired { ReturnStep.expire(reserved, &books, &calls) }
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * operations + Int(min(1 << 18, (clock.time - before.time) >> 12))
         // About once an hour. Otherwise precedents would keep the shapes of windows that have ended.
@@ -217,8 +220,11 @@ package struct AccountTable: ~Copyable {
 
     /// The accounts in which an operation counts.
     private func accounts(of operation: AccountOperation) -> [BucketID] {
-        guard case .end(let id, _, _) = operation else { return operation.account.map { [$0] } ?? [] }
-        return books.holds[id]?.parts.map(\.account) ?? []
+        switch operation {
+        case .end(let id, _, _): books.holds[id]?.parts.map(\.account) ?? []
+        case .undo(let undo): undo.keys.map(\.account)
+        default: operation.account.map { [$0] } ?? []
+        }
     }
 
     /// Lets the judge decide a request for each permit, and perhaps their reservation.
@@ -254,7 +260,12 @@ package struct AccountTable: ~Copyable {
                 ?? .answer(AccountAnswer(.notYet))
         case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
         case .end(let id, let actual, let call):
-            return ReturnStep.end(reservation: id, actual: actual, as: call, &books, &calls)
+            return ReturnStep.end(reservation: id, actual: actual, once: call, &books, &calls)
+        case .progress(let id, let used):
+            if let obstacle = books.holds.obstacle(to: used, of: id) { return .notEnded(obstacle) }
+            return .progressed(books.holds.noteProgress(used, of: id))
+        case .undo(let undo): return UndoStep(undo, at: books.now).apply(&books, &calls)
+        case .acknowledge(let last): return .journal(books.journal.acknowledge(through: last))
         case .giveUp(let turn): return .ended(ReturnStep.giveUp(turn, &books, &calls))
         case .putBack(let returned): ReturnStep.endLoan(returned, &books)
         case .drains(let account, let interval, let unit):
@@ -276,7 +287,7 @@ package struct AccountTable: ~Copyable {
     }
 
     private mutating func change(_ request: KeyRequest, by origin: ChangeOrigin, at index: LogIndex) -> KeyAnswer {
-        guard let step = ChangeStep(request, books) else { return .noSuchRule }
+        guard let step = ChangeStep(request, by: origin.author, books) else { return .noSuchRule }
         if let answer = step.earlyAnswer(calls, at: books.now) { return answer }
         for id in step.accounts { endPlanIfDue(of: id) }
         let (answer, records) = step.apply(&books, &calls)
@@ -308,9 +319,11 @@ package struct AccountTable: ~Copyable {
             books.store.save(account.moved(by: step, from: books.now), at: old)
         }
         books.holds.moveTimes { $0.moved(by: old.part(of: step, forTimesFrom: $0)) }
+        calls.ids.moveTimes { $0.moved(by: old.part(of: step, forTimesFrom: $0)) }
         plain.move(by: step, from: old)
         retention.move(by: step, from: old)
         books.now.setClock(by: step)
+        books.journal.noteStepOfClock(to: clock.time)
         guard step < 0, !semantics.dropsUsageEarly else { return }
         for id in books.store.kept.cells.ids {
             guard var account = books.load(named: id) else { continue }

@@ -11,14 +11,15 @@ private let checksAccounts = Atomic<Bool>(_isDebugAssertConfiguration())
 /// Makes each later save of an account in this process check its invariants, also in a release build.
 package func checkAccountsAlways() { checksAccounts.store(true, ordering: .relaxed) }
 
-/// The ``AccountStore`` together with the time, the rules, the reservations and the notices. It loads an ``Account``
-/// with its setting, and carries out the account's effects when it saves it.
+/// The ``AccountStore`` together with the time, the rules, the reservations, the notices and the journal. It loads an
+/// ``Account`` with its setting. When it saves one, it carries out the account's effects, and writes its lines.
 struct Books: Sendable {
     var now = Moment()
     var rules = Rulebook()
     var store = AccountStore()
     var holds = Holds()
     var notices = NoticeLog()
+    var journal = Journal()
     private let inPlace = InPlace()
 
     // MARK: Loading
@@ -72,8 +73,10 @@ struct Books: Sendable {
 
     // MARK: Saving
 
-    mutating func save(_ account: Account) {
+    /// `cause` is needed only under a rule with a journal.
+    mutating func save(_ account: Account, as cause: @autoclosure () -> Journal.Cause = Journal.Cause(.set)) {
         let old: Account? = checksAccounts.load(ordering: .relaxed) ? reloaded(account) : nil
+        if account.policy?.journal != nil { addLines(of: account, cause()) }
         store.save(account, at: now.clock)
         for effect in account.effects {
             switch effect {
@@ -87,6 +90,13 @@ struct Books: Sendable {
             let fault = account.brokenInvariant(saved: new, since: old, at: now)
         else { return }
         preconditionFailure("the account \(account.id) is broken: \(fault)")
+    }
+
+    /// Explains how a key differs from what the store has. An erasure has a line of its own.
+    mutating func addLines(of account: Account, _ cause: Journal.Cause) {
+        guard account.policy?.journal != nil, cause.kind != .erase else { return }
+        journal.add(
+            account, since: store.load(account.id, in: account.setting, counters: [], at: clock), cause, at: now)
     }
 
     private func reloaded(_ account: Account) -> Account {
@@ -108,17 +118,28 @@ struct Books: Sendable {
     // MARK: Notices
 
     /// Adds the notices that a key is due to its effects. It is `mutating` only so that callers do not copy the books.
-    mutating func notify(_ account: inout Account) {
-        guard account.policy?.bookkeeping.notifyAt.isEmpty == false else { return }
+    mutating func notify(_ account: inout Account, counted: Int64 = 0) {
+        guard account.policy?.bookkeeping.hasNotices == true else { return }
         noteHolds(of: &account)
-        Notifier.notify(&account, at: now)
+        Notifier.notify(&account, counted: counted, at: now)
     }
 
     /// Gives a key the notices that it is due.
-    mutating func notify(_ id: BucketID) {
+    mutating func notify(_ id: BucketID, counted: Int64 = 0) {
         guard rules.hasNotices, var account = load(named: id) else { return }
-        notify(&account)
+        notify(&account, counted: counted)
         save(account)
+    }
+
+    /// Adds the notices that a ruling's refusal causes to a key's effects.
+    func notify(
+        _ account: inout Account, of ruling: borrowing Ruling, on request: borrowing AccountRequest, at now: Moment
+    ) {
+        guard ruling.verdict == .overQuota, account.policy?.bookkeeping.hasNotices == true, case .rule = request.limits,
+            request.terms?.need != .optional, request.cost > 0, !now.semantics.notifiesOnlyOnce
+        else { return }
+        if holds.hasAny(of: account.id) { account.noteHolds(at: now, holds.held) }
+        Notifier.notify(&account, of: ruling, cost: request.cost, at: now)
     }
 }
 

@@ -16,7 +16,8 @@ extension Semantics {
         if format <= 13 {
             (dropsUsageEarly, forgetsTurnsAtNewRate, spendsWaitingCalls, losesCountOfLoans) = (true, true, true, true)
             (erasesInPart, forgetsGifts, leavesTracesOfRefusals, lacksLedger) = (true, true, true, true)
-            (movesForHopelessCalls, returnsHeldTokens) = (true, true)
+            (movesForHopelessCalls, returnsHeldTokens, lacksUndo, forgetsResets) = (true, true, true, true)
+            (resetsEndedWindows, notifiesOnlyOnce) = (true, true)
         }
     }
 }

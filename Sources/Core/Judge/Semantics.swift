@@ -46,12 +46,21 @@ package struct Semantics: Equatable, Sendable {
     /// Nobody can learn how a reservation has ended, and only its first key remembers the id of its commit.
     package var forgetsEndedReservations: Bool = false
 
+    /// No call can be undone, an id does not know how its reservation has ended, and none bills its progress.
+    package var lacksUndo: Bool = false
+    /// Tokens from before a reset come back to its window once that has ended.
+    package var forgetsResets: Bool = false
+
     // MARK: Keys
 
     /// Keys have no names and no bills, and a stored plan does not know its rule.
     package var keepsNoNames: Bool = false
     /// A reset ignores the key's plan, leaves its window open, and does not say what it has forgotten.
     package var resetsInPlace: Bool = false
+    /// A reset also drops the ended windows of a month that the rule has lost.
+    package var resetsEndedWindows: Bool = false
+    /// A window has each notice once, whatever its limit becomes, and a refusal causes none.
+    package var notifiesOnlyOnce: Bool = false
     /// A key has the plan of a range of addresses only if it begins as that range is written.
     package var matchesAddressPrefixes: Bool = false
     /// An erasure misses lost periods, deleted rules and open reservations, and removes entries from the history.
@@ -63,7 +72,7 @@ package struct Semantics: Equatable, Sendable {
 
     /// Operations and snapshots lack calls, reservations, ids, names and terms.
     package var lacksCalls: Bool = false
-    /// Snapshots lack what waiting calls have counted, the rules' past periods, and the retention time.
+    /// Snapshots lack what waiting calls have counted, the rules' past periods, the retention time and the journal.
     package var lacksLedger: Bool = false
 
     package init() {}

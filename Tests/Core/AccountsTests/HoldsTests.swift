@@ -25,10 +25,12 @@ struct HoldsTests {
                 for i in open.indices { open[i].reserved.apply(.forgetCounter(counter, since: now - 20), to: account) }
             default:
                 if !open.isEmpty {
-                    holds.settle(open.remove(at: random.below(open.count)).reserved.id, remembers: true)
+                    _ = holds.settle(open.remove(at: random.below(open.count)).reserved.id, remembers: true)
                 }
             }
-            _ = holds.takeExpired(at: now, remembers: true)
+            var moment = Moment()
+            moment.clock.steady = now
+            _ = holds.takeExpired(at: moment)
             open.removeAll { $0.deadline <= now }
             let start: Int64 = now - Int64(random.below(300))
             let counting = open.filter { $0.reserved.parts[0].counters == [counter] }

@@ -305,6 +305,7 @@ struct RandomLog: ~Copyable {
             case .notEnded(.notOpen(let end)): writer.write(end?.rawValue ?? 0)
             case .notEnded(.wrongLength(let permits)): writer.write(Int64(permits))
             case .notEnded(.replayed(let results)): for result in results { writer.write(result.firstResult) }
+            case .notEnded(.expired), .progressed, .undone, .journal: preconditionFailure("it makes no such operations")
             case .plain(let results):
                 for result in results { writer.write("\([result.number, result.left, result.other]) \(result.isDone)") }
             case .unheard: preconditionFailure("each batch is answered")

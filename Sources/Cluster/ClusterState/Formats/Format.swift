@@ -35,7 +35,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// a new window or a refund, or be erased.
     case rates = 13
     /// Only its owner destroys a bill: past usage outlives a leap of the clock and a shortage of memory. Waiting calls
-    /// outlive a change of rate, an erasure finds all of a key, and the history has each gift. See `Semantics`.
+    /// outlive a change of rate, an erasure finds all of a key, and the history has each gift. Calls can be undone,
+    /// reservations can bill their progress, and rules can say `journal` and `notifyAtCredits`. See `Semantics`.
     case ledger = 14
 
     /// The newest format that this program knows.

@@ -57,8 +57,8 @@ extension ReplicatedState {
         let capacity = (genesis?.parameters ?? ClusterParameters()).boundsPerRange
         ranges = RangeMap { _ in RangeState(capacity: capacity) }
         for range in RangeID.all { try ranges[range].read(from: &reader, format: format) }
-        maximumKeys = parameters.initialKeys
-        if format >= .keys { (lastLegacyEntry, maximumKeys) = (try reader.read(), Int(try reader.read(UInt32.self))) }
+        if format >= .keys { lastLegacyEntry = try reader.read() }
+        use(budget: format >= .keys ? Int(try reader.read(UInt32.self)) : parameters.initialKeys)
         if format >= .keys { try accounts.read(from: &reader) }
         followRules()
         if format >= .slots { slots = try reader.readSlotTable() }

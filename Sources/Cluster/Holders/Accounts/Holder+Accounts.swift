@@ -161,6 +161,7 @@ extension Holder {
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
             (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.ownersWait)
             request.needsLog = call != 0 || first.hasID
+            if request.id != nil { request.note = (first.step?.call?.waiting ?? first).request.note }
             // A look has numbers of its own, and a reset must leave the key unused.
             mayBorrow =
                 mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
@@ -296,7 +297,7 @@ extension Holder {
                 asked.requests.count == 1 ? view.answer.counted : min(waiting.request.cost, view.answer.counted - spent)
             let isAdmitted: Bool = k < view.answer.admitted
             let before: Int64 = spent
-            if k == view.answer.admitted { view.noteRefusal(after: before) }
+            if k == view.answer.admitted { view.noteRefusal(of: waiting.request.cost, after: before) }
             spent += tokens
             if k >= asked.timedOut {
                 var result = AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted)
@@ -322,7 +323,7 @@ extension Holder {
 
 extension AccountAnswer.Refusal {
     /// Why nobody could decide; nil if this is a decision.
-    fileprivate var failure: Decision.Cause? {
+    package var failure: Decision.Cause? {
         switch self {
         case .quota, .blocked, .noRoom, .notYet, .withheld, .replayed, .conflict: nil
         case .noRule, .staysWithOwners: .starting

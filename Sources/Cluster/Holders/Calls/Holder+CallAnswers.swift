@@ -85,8 +85,8 @@ extension Holder {
             ? decisions[joint.deciding] : isConflict ? .conflict(limit: 0) : Decision(outcome: .allowed, limit: 0)
         decision.isReplayed = !isConflict
         switch isConflict ? nil : call.waiting.request.joint?.kind {
-        case .reserve?: joint.reservation = earlier.firstResult
-        case .charge?, .end?: break
+        case .reserve?: (joint.reservation, joint.fate) = (earlier.firstResult, earlier.fate)
+        case .charge?, .end?, .progress?, .undo?: break
         case .acquire?, nil:
             guard !isConflict, call.waiting.request.purpose != .charge, let view = call.permits[0].account?.view
             else { break }

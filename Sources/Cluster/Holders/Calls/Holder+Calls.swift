@@ -7,7 +7,7 @@ import MillraceLimiterCore
 extension Holder {
     /// Takes a call that needs more than one request to an owner: an account, several permits or an idempotency key.
     mutating func begin(_ asked: PendingRequest, sink: Int, now: ClockTime) {
-        counters.requests += UInt64(asked.joint?.permits.count ?? 1)
+        if asked.joint?.kind != .undo { counters.requests += UInt64(asked.joint?.permits.count ?? 1) }
         var request: PendingRequest = asked
         let hasID: Bool = request.idempotencyKey != nil && request.joint?.permits.isEmpty != true
         if hasID, request.joint == nil, !request.bucket.isForRepeats {
@@ -41,6 +41,7 @@ extension Holder {
     func permits(of request: PendingRequest) -> [PermitProgress] {
         // An account has the idempotency keys, under any rule.
         let hasID: Bool = request.idempotencyKey != nil
+        guard request.joint?.kind != .undo else { return [] }
         guard let joint = request.joint else {
             var own: PendingRequest = request
             own.mayBeBlocked = own.mayBeBlocked || hasID
@@ -74,8 +75,12 @@ extension Holder {
 
     /// Takes a call through its next stages, until it must wait for an answer.
     mutating func advance(_ call: OpenCall, store: some AllowanceStore, replica: Replica, now: ClockTime) {
-        if case .end(let id, let actual)? = call.waiting.request.joint?.kind {
-            return end(reservation: id, actual: actual, for: call, now: now)
+        switch call.waiting.request.joint?.kind {
+        case .end(let id, let actual)?: return end(reservation: id, actual: actual, for: call, now: now)
+        case .progress(let id, let used)?:
+            return correct(by: .progress(reservation: id, used: used), for: call, now: now)
+        case .undo?: return correct(by: .undo(undo(call.waiting.request)), for: call, now: now)
+        case .acquire?, .charge?, .reserve?, nil: break
         }
         // An answer that comes at once must not make the call ready.
         call.awaited += 1

@@ -16,7 +16,7 @@ extension Holder {
             return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
         case _ where request.idempotencyKey != nil: return NamedCall(call, in: directory)
         case .acquire where call.permits.count == 1 || call.permits.allSatisfy(\.bucket.isInLog): return nil
-        case .acquire, .charge, .reserve: return NamedCall(call, in: directory)
+        case .acquire, .charge, .reserve, .progress, .undo: return NamedCall(call, in: directory)
         }
     }
 

@@ -11,8 +11,10 @@ extension Holder {
         let parts: [Reserved.Part] = (first + call.permits.indices.filter { !first.contains($0) }).map {
             part(for: call.permits[$0])
         }
-        return Reserved(
+        var reserved = Reserved(
             id: id, life: life, caller: caller, cost: call.permits.map(\.request.cost).max() ?? 0, parts: parts)
+        reserved.billsProgress = call.waiting.request.billsProgress
+        return reserved
     }
 
     private func part(for permit: PermitProgress) -> Reserved.Part {
@@ -76,19 +78,24 @@ extension Holder {
     /// Takes the log's answer that the end of a reservation has changed nothing.
     package mutating func receive(_ ineffective: IneffectiveEnd, to number: UInt64, now: ClockTime) {
         takeEnd(number, now: now) { _, call in
-            guard let call, case .end(_, let actual)? = call.waiting.request.joint?.kind else { return }
+            guard let call else { return }
             switch ineffective {
             case .notOpen(let earlier):
                 call.end = JointAnswer(end: .notOpen)
                 call.end?.earlierEnd = earlier
+            case .expired(let billed):
+                call.end = JointAnswer(end: .notOpen)
+                (call.end!.earlierEnd, call.end!.billed) = (.expired, billed)
             case .wrongLength(let permits): call.end = JointAnswer(end: .wrongLength(permits: permits))
-            case .replayed(let results): (call.end, call.isEndReplayed) = (JointAnswer(actual, results: results), true)
+            case .replayed(let results):
+                guard case .end(_, let actual)? = call.waiting.request.joint?.kind else { return }
+                (call.end, call.isEndReplayed) = (JointAnswer(actual, results: results), true)
             }
         }
     }
 
     /// Closes the operation with this number. `body` gets the call that waits for it, if one still does.
-    private mutating func takeEnd(_ number: UInt64, now: ClockTime, _ body: (inout Holder, OpenCall?) -> Void) {
+    mutating func takeEnd(_ number: UInt64, now: ClockTime, _ body: (inout Holder, OpenCall?) -> Void) {
         guard let asked = accounts.takeAsked(number) else { return }
         accounts.heardAt = now
         let step: OpenCall.Step? = asked.requests.dropFirst(asked.timedOut).first?.step
@@ -101,9 +108,7 @@ extension Holder {
     /// Drops the cached refusals of a reservation's keys, since its rest has come back.
     package mutating func expectRest(of ended: EndedReservation, store: some AllowanceStore, now: ClockTime) {
         for (i, part) in ended.reserved.parts.enumerated() where ended.actual[i] < part.cost {
-            if accounts.open[part.account]?.loan?.view.answer.lent == 0 {
-                forgetLoan(of: part.account, store: store, now: now)
-            }
+            forgetRefusals(of: part.account, store: store, now: now)
             guard let id = part.rate?.bucket else { continue }
             store.withTable(for: id) { $0.doubtRefusals(of: id, scaled: drift.longest(now.ns)) }
         }

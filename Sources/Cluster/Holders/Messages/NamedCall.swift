@@ -57,7 +57,7 @@ public struct NamedCall: Hashable, Sendable {
     package var needsFormat13: Bool {
         switch kind {
         case .acquire: false
-        case .charge: true
+        case .charge, .progress, .undo: true
         case .reserve: permits.count > 1
         case .end(_, let actual): actual.list != nil
         }
@@ -98,6 +98,7 @@ public struct NamedCall: Hashable, Sendable {
         switch kind {
         case .acquire: writer.write(UInt8(0))
         case .charge: writer.write(UInt8(3))
+        case .progress, .undo: preconditionFailure("no embedded client makes such a call")
         case .reserve(let id, let life, _):
             writer.write(UInt8(1))
             writer.write(id)

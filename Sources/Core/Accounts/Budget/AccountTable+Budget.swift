@@ -101,7 +101,7 @@ extension KeyRequest.Action {
     fileprivate var places: Int {
         switch self {
         case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset,
-            .until(nil, _), .credit(..<0), .refund, .erase:
+            .until(nil, _), .thenNewWindow, .credit(..<0), .refund, .erase:
             0
         case .until, .plan, .block, .credit, .setCredits, .startDay, .timeZone, .quotas: 1
         case .grant, .used, .newWindow: 2

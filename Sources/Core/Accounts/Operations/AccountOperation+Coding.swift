@@ -47,6 +47,10 @@ extension ByteWriter {
     package mutating func write(_ operation: AccountOperation) {
         switch operation {
         case .request(let request):
+            if request.note != nil {
+                write(UInt8(23))
+                CallNote.write(request.note, into: &self)
+            }
             if let terms = request.terms {
                 write(UInt8(15))
                 terms.encode(into: &self)
@@ -89,7 +93,7 @@ extension ByteWriter {
             write(request)
             write(origin)
         case .reserve(let reserved, let call):
-            write(UInt8(5))
+            write(UInt8(reserved.billsProgress ? 19 : 5))
             write(reserved)
             write(call)
         case .end(let id, let actual, let call):
@@ -98,6 +102,17 @@ extension ByteWriter {
             actual.encode(into: &self)
             write(call != nil)
             call?.encode(into: &self)
+        case .progress(let id, let used):
+            write(UInt8(20))
+            write(id)
+            write(used.list != nil)
+            used.encode(into: &self)
+        case .undo(let undo):
+            write(UInt8(21))
+            undo.encode(into: &self)
+        case .acknowledge(let last):
+            write(UInt8(22))
+            write(last)
         case .drains(let account, let interval, let unit):
             write(UInt8(7))
             write(account)
@@ -196,14 +211,25 @@ extension ByteReader {
     private mutating func readAccountOperation() throws(DecodingFailure) -> AccountOperation {
         switch try read(UInt8.self) {
         case let kind where RequestParts.areValid(kind): return .request(try readRequest(kind: kind, terms: nil))
-        case 15:
-            let (terms, kind): (CallTerms, UInt8) = (try CallTerms(from: &self), try read())
+        case let first where first == 15 || first == 23:
+            let note: CallNote? = first == 23 ? try CallNote.read(from: &self) : nil
+            var kind: UInt8 = note == nil ? first : try read()
+            let terms: CallTerms? = kind == 15 ? try CallTerms(from: &self) : nil
+            if terms != nil { kind = try read() }
             guard RequestParts.areValid(kind) else { throw DecodingFailure("the terms of a call without its request") }
-            return .request(try readRequest(kind: kind, terms: terms))
+            var request: AccountRequest = try readRequest(kind: kind, terms: terms)
+            request.note = note
+            return .request(request)
         case let kind where kind == 2 || kind == 13: return .putBack(try readReturn(kind: kind))
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
-        case 5: return .reserve(try readReserved(), call: try read())
+        case let kind where kind == 5 || kind == 19:
+            var reserved: Reserved = try readReserved()
+            reserved.billsProgress = kind == 19
+            return .reserve(reserved, call: try read())
+        case 20: return .progress(reservation: try read(), used: try ActualCosts(from: &self, isList: try readBool()))
+        case 21: return .undo(try Undo(from: &self))
+        case 22: return .acknowledge(through: try read())
         case let kind where kind == 6 || kind == 16:
             return .end(
                 reservation: try read(), actual: try ActualCosts(from: &self, isList: kind == 16),

@@ -10,6 +10,11 @@ public enum AccountOperation: Hashable, Sendable {
     /// Keeps a reservation. It comes last in its call.
     indirect case reserve(Reserved, call: UInt32)
     case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil)
+    /// Notes what was used of a reservation so far.
+    case progress(reservation: UInt64, used: ActualCosts)
+    indirect case undo(Undo)
+    /// Frees the lines of the journal up to this number.
+    case acknowledge(through: UInt64)
     /// Undoes a call that waits for its turn, once none of its callers does.
     indirect case giveUp(GivenUpTurn)
     /// Lets the ids of requests before this second of steady time go, because memory is short.
@@ -32,10 +37,7 @@ public enum AccountOperation: Hashable, Sendable {
         switch self {
         case .request(let request): request.call
         case .reserve(_, let call): call
-        case .putBack, .lockOut, .change, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices,
-            .giveUp:
-            0
+        default: 0
         }
     }
 
@@ -49,9 +51,16 @@ public enum AccountOperation: Hashable, Sendable {
     var returnsTokens: Bool {
         switch self {
         case .putBack, .giveUp: true
-        case .request, .lockOut, .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs,
-            .forgetWindows, .forgetNotices:
-            false
+        default: false
+        }
+    }
+
+    /// Whether only log format 14 has it. An earlier one can do without attempts and notes.
+    package var needsLedger: Bool {
+        switch self {
+        case .progress, .undo, .acknowledge: true
+        case .reserve(let reserved, _): reserved.billsProgress
+        default: false
         }
     }
 
@@ -76,7 +85,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .lockOut(_, _, let key): key == nil
         case .change(let request, _): request.isOfFormat11
         case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .forgetNotices,
-            .giveUp:
+            .giveUp, .progress, .undo, .acknowledge:
             false
         }
     }
@@ -114,8 +123,9 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): returned.account
         case .lockOut(let account, _, _): account
         case .giveUp(let turn): turn.account
+        case .undo(let undo): undo.keys[0].account
         case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices:
+            .forgetNotices, .progress, .acknowledge:
             nil
         }
     }
@@ -128,7 +138,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
         case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .giveUp:
+            .forgetNotices, .giveUp, .progress, .undo, .acknowledge:
             return nil
         }
         return switch limits {
@@ -141,7 +151,7 @@ public enum AccountOperation: Hashable, Sendable {
     package var isOfClient: Bool {
         if case .giveUp(let turn) = self { return turn.isOfClient }
         if case .request(var request) = self {
-            guard request.purpose == .take || request.purpose == .charge else { return false }
+            guard request.purpose == .take || request.purpose == .charge, request.note == nil else { return false }
             if request.terms.take() != nil { return AccountOperation.request(request).isOfClient }
         }
         return rule != nil && inFormat11.isOfFormat11 && keyBytes <= Rule.maximumKeyBytes
@@ -156,8 +166,11 @@ public enum AccountOutcome: Hashable, Sendable {
     case changed(KeyAnswer)
     /// To the end of a reservation or a turn; nil if the turn was not open, or stays so.
     indirect case ended(EndedReservation?)
-    /// To the end of a reservation that has changed nothing.
+    /// To the end or the progress of a reservation, if that has changed nothing.
     case notEnded(IneffectiveEnd)
+    case progressed(ProgressOutcome)
+    case undone(UndoOutcome)
+    indirect case journal(JournalAnswer)
     /// To plain commands that were executed, one for each.
     case plain([PlainResult])
     /// To a request of another node. Only that node needs the answer.

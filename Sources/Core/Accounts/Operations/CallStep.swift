@@ -36,7 +36,7 @@ struct CallStep {
         if decision.verdict == .admitted {
             if let reserved,
                 !books.keep(
-                    held(reserved, by: decision.rulings),
+                    held(reserved, for: requests, by: decision.rulings, at: books.now),
                     paying: zip(requests, decision.rulings).map { ($0.account, $1.paid) }, on: accounts)
             {
                 books.drop(accounts)
@@ -48,36 +48,70 @@ struct CallStep {
             (result.word.refusal, result.word.admitted) = (.quota, 1)
         }
         books.drop(decision.dropped)
-        // Nothing may follow from a look or a refusal, since a node may answer those by itself.
-        for i in keys.indices where result.answers[i].counted > 0 || result.answers[i].lent > 0 {
-            books.notify(&accounts[keys[i]])
+        notify(of: requests, keys: keys, result, &accounts, &books)
+        accounts.span.forEachInPlace { key, account in
+            books.save(account, as: cause(ofKey: key, among: keys, requests, result.answers, reserves: reserved != nil))
         }
-        accounts.span.forEachInPlace { books.save($1) }
+        let isReplay: Bool = decision.verdict == .repeated && decision.answers.allSatisfy { $0.refusal == .replayed }
         for i in keys.indices where requests[i].id != nil {
+            if isReplay { result.answers[i].fate = calls.noteReplay(of: requests[i], at: books.now) }
+            var receipt = Receipt(time: books.now.time)
+            for k in keys.indices where keys[k] == keys[i] { receipt.add(decision.rulings[k]) }
             remember(
-                requests[i], under: accounts[keys[i]].policy, decision.verdict, &result.answers[i], &calls,
+                requests[i], under: accounts[keys[i]].policy, decision.verdict, receipt, &result.answers[i], &calls,
                 at: books.now)
         }
         return result
     }
 
+    /// Nothing may follow from a look, since a node may answer that by itself. It asks the log about a refusal that
+    /// causes a notice.
+    private func notify(
+        of requests: [AccountRequest], keys: [Int], _ result: Result, _ accounts: inout [Account], _ books: inout Books
+    ) {
+        guard books.rules.hasNotices else { return }
+        let isCutOff: Bool =
+            result.decision.verdict.isDecision && result.decision.verdict != .admitted && !result.decision.isHopeless
+        for i in keys.indices {
+            if result.answers[i].counted > 0 || result.answers[i].lent > 0 {
+                let own: [AccountAnswer] = keys.indices.filter { keys[$0] == keys[i] }.map { result.answers[$0] }
+                books.notify(&accounts[keys[i]], counted: own.reduce(Amount.zero) { $0 + $1.counted + $1.lent }.value)
+            }
+            guard isCutOff else { continue }
+            books.notify(&accounts[keys[i]], of: result.decision.rulings[i], on: requests[i], at: books.now)
+        }
+    }
+
+    /// What the lines of one of the call's keys say.
+    private func cause(
+        ofKey key: Int, among keys: [Int], _ requests: [AccountRequest], _ answers: [AccountAnswer], reserves: Bool
+    ) -> Journal.Cause {
+        let first: AccountRequest = requests[keys.firstIndex(of: key)!]
+        var cause = Journal.Cause(reserves ? .reserve : first.purpose.kindOfLine, note: first.note)
+        for i in keys.indices where keys[i] == key { cause.lent += answers[i].lent }
+        return cause
+    }
+
     /// A permit that a shadow rule has refused holds nothing.
-    private func held(_ asked: Reserved, by rulings: [Ruling]) -> Reserved {
+    private func held(_ asked: Reserved, for requests: [AccountRequest], by rulings: [Ruling], at now: Moment)
+        -> Reserved
+    {
         var reserved: Reserved = asked
         for (i, ruling) in zip(reserved.parts.indices, rulings) where ruling.answer.admitted == 0 {
             (reserved.parts[i].cost, reserved.parts[i].limits, reserved.parts[i].watchedKey) = (0, nil, [])
         }
+        guard !now.semantics.lacksUndo else { return reserved }
+        (reserved.key, reserved.note) = (requests[0].id?.key, requests.lazy.compactMap(\.note).first)
         return reserved
     }
 
     /// Remembers the idempotency key of a request that has passed. Only a request by itself can wait for a turn.
     private func remember(
-        _ request: AccountRequest, under policy: AccountPolicy?, _ verdict: Judge.Verdict,
-        _ answer: inout AccountAnswer,
-        _ calls: inout CallMemory, at now: Moment
+        _ request: AccountRequest, under policy: AccountPolicy?, _ verdict: Judge.Verdict, _ receipt: Receipt,
+        _ answer: inout AccountAnswer, _ calls: inout CallMemory, at now: Moment
     ) {
         guard request.call == 0 else {
-            if verdict == .admitted { calls.remember(request, under: policy, at: now) }
+            if verdict == .admitted { calls.remember(request, under: policy, receipt: receipt, at: now) }
             return
         }
         if request.sharesTurn(by: answer) { calls.joinTurn(of: request, due: answer.firstResult, at: now) }
@@ -86,7 +120,8 @@ struct CallStep {
             return
         }
         let waits: Bool = request.terms?.need == .required && request.purpose == .take
-        answer.firstResult = calls.remember(request, under: policy, dueIn: waits ? answer.rate?.dueIn ?? 0 : 0, at: now)
+        answer.firstResult = calls.remember(
+            request, under: policy, receipt: receipt, dueIn: waits ? answer.rate?.dueIn ?? 0 : 0, at: now)
     }
 }
 
@@ -113,6 +148,17 @@ extension Books {
         for tried in accounts {
             store.shareBills(of: tried, at: now.clock)
             update(tried.id, rule: nil) { account, _ in account.bucket = account.bucket }
+        }
+    }
+}
+
+extension Purpose {
+    var kindOfLine: JournalLine.Kind {
+        switch self {
+        case .take: .call
+        case .charge: .charge
+        case .giveBack: .refund
+        case .reset: .set
         }
     }
 }

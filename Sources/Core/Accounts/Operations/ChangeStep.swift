@@ -5,20 +5,21 @@ package import MillraceLimiterCore
 /// Applies an operator's request: all of its changes, or none. ``KeyChanges`` makes each.
 struct ChangeStep {
     private let request: KeyRequest
+    private let author: String
     private let rule: UInt64
     private let policy: AccountPolicy
     /// The account of each item.
     let accounts: [BucketID]
 
     /// Nil if there is no such rule. The keys of a deleted rule can still be erased.
-    init?(_ request: KeyRequest, _ books: Books) {
+    init?(_ request: KeyRequest, by author: String = "", _ books: Books) {
         let (now, rule): (Moment, UInt64) = (books.now, books.now.hash(ofRule: request.rule))
         let erasesDeleted: Bool = request.items[0].action == .erase && books.rules.pastPeriods[rule] != nil
         guard
             let policy = books.rules.policies[rule]
                 ?? (erasesDeleted ? (try? Rule(name: request.rule, limit: .unlimited)).map(AccountPolicy.init) : nil)
         else { return nil }
-        (self.request, self.rule, self.policy) = (request, rule, policy)
+        (self.request, self.author, self.rule, self.policy) = (request, author, rule, policy)
         accounts = request.items.map { now.account(of: $0.key.span.bytes, rule: rule) }
     }
 
@@ -28,6 +29,7 @@ struct ChangeStep {
         if case .known(let refusal, let result) = calls.recall(CallID(of: request), in: accounts[0], at: now) {
             return refusal == .replayed ? answer(returning: Int64(clamping: result), isReplayed: true) : .conflict
         }
+        if now.semantics.lacksLedger, !request.isOfFormat13 { return .lacksFormat14 }
         return now.semantics.leavesRatesToOwners && !request.isOfFormat12 ? .lacksFormat13 : nil
     }
 
@@ -47,7 +49,7 @@ struct ChangeStep {
             if item.action == .newWindow { ending.remove(id) }
             records += apply(item, to: id, updatesBills: item.action != .erase && !ending.contains(id), &books)
         }
-        for (_, id) in changed where !policy.bookkeeping.notifyAt.isEmpty { books.notify(id) }
+        for (_, id) in changed where policy.bookkeeping.hasNotices { books.notify(id) }
         let returned: Int64 = if case .refund(let tokens)? = records.first?.item.action { tokens } else { 0 }
         if let call = CallID(of: request) {
             calls.remember(
@@ -71,13 +73,17 @@ struct ChangeStep {
     {
         let other: [Period] = item.action.resetsRate ? books.rules.otherPeriods(of: rule, policy) : []
         var account: Account = books.load(id, rule: rule, counters: other.map { CounterTerms.id(of: $0, in: id) })
-        if case .refund = item.action { books.noteHolds(of: &account) }
+        var cause = Journal.Cause(item.action.kindOfLine, note: request.note)
+        cause.by = author
+        if cause.kind == .refund || cause.kind == .credits { books.noteHolds(of: &account) }
         let changes = KeyChanges(at: books.now)
         let records: [KeyChanges.Record] = changes.apply(
             item, to: &account, requesting: changes.plan(of: item, in: request, policy), other: other)
         if updatesBills { Bookkeeper(at: books.now).update(&account, as: Customer(key: KeyBytes(item.key))) }
-        books.save(account)
-        if item.action == .erase { books.notices.forget(item.key, ofRule: request.rule) }
+        books.save(account, as: cause)
+        guard item.action == .erase else { return records }
+        books.notices.forget(item.key, ofRule: request.rule)
+        books.journal.erase(item.key, id, ofRule: request.rule, by: author, at: books.now.time)
         return records
     }
 
@@ -92,7 +98,20 @@ extension KeyRequest.Action {
     fileprivate var isLikeGrant: Bool {
         switch self {
         case .grant, .credit, .refund, .newWindow: true
-        case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .erase: false
+        case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
+            .erase:
+            false
+        }
+    }
+
+    fileprivate var kindOfLine: JournalLine.Kind {
+        switch self {
+        case .credit, .setCredits: .credits
+        case .refund: .refund
+        case .erase: .erase
+        case .show, .reset, .block, .plan, .grant, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
+            .newWindow:
+            .set
         }
     }
 }

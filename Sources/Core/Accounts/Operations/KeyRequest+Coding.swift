@@ -11,6 +11,10 @@ extension ByteWriter {
             // No request has no items.
             write(UInt32(0))
             key.encode(into: &self)
+            if request.note != nil {
+                write(UInt32(0))
+                CallNote.write(request.note, into: &self)
+            }
         }
         var zones: [String: Int64] = [:]
         write(each: request.items) { $0.write($1, zones: &zones) }
@@ -72,6 +76,7 @@ extension ByteWriter {
             write(kind)
             if let number { write(varying: number) }
             write(then ?? "")
+        case .thenNewWindow: write(UInt8(22))
         case .newWindow: write(UInt8(18))
         case .refund(let tokens):
             write(UInt8(19))
@@ -132,6 +137,10 @@ extension ByteReader {
             request.idempotencyKey = try IdempotencyKey(from: &self)
             count = try readCount(limit: KeyRequest.maximumItems, bytesEach: 4)
         }
+        if count == 0 {
+            request.note = try CallNote.read(from: &self)
+            count = try readCount(limit: KeyRequest.maximumItems, bytesEach: 4)
+        }
         for _ in 0..<count { request.items.append(try readKeyItem(zones: &zones)) }
         if let fault = request.fault { throw DecodingFailure(fault) }
         return request
@@ -171,6 +180,7 @@ extension ByteReader {
         case 19: return KeyRequest.Item(key: key, action: .refund(try readVarying()))
         case 20: return KeyRequest.Item(key: key, action: .erase)
         case 21: return KeyRequest.Item(key: key, action: try .until(.date(readVarying()), then: readName()))
+        case 22: return KeyRequest.Item(key: key, action: .thenNewWindow)
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }

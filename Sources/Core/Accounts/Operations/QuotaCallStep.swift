@@ -42,6 +42,7 @@ struct QuotaCallStep {
             var account: Account = books.load(
                 one.account.id, rule: one.request.limits.rule, counters: one.account.tallies.map(\.id))
             account.undo(one.ruling, to: one.account)
+            books.addLines(of: account, Journal.Cause(.return))
             // It may bring back a window that the request has dropped, which `Books.save` would take for new credits.
             books.store.save(account, at: books.clock)
         }
@@ -85,7 +86,7 @@ struct QuotaCallStep {
     private func enter(_ ruling: Ruling, about request: AccountRequest, in old: Account, _ books: inout Books) {
         var account: Account = old
         Examiner(at: books.now, drift: drift).enter(ruling, about: Permit(request), in: &account)
-        books.save(account)
+        books.save(account, as: Journal.Cause(request.purpose.kindOfLine, note: request.note))
     }
 
     /// The permits of one key add up. Later ones with other quotas need not fit into this one's.

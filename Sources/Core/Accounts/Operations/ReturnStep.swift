@@ -6,7 +6,7 @@ enum ReturnStep {
     static func endLoan(_ returned: AccountReturn, _ books: inout Books) {
         var account: Account = load(for: returned, books)
         Returns(at: books.now).endLoan(returned, of: &account)
-        books.save(account)
+        books.save(account, as: Journal.Cause(.return))
     }
 
     private static func load(for returned: AccountReturn, _ books: Books) -> Account {
@@ -28,7 +28,7 @@ enum ReturnStep {
         var keeping: [BucketID] = []
         if let quotas = tokens.quotas, case var account = load(for: quotas, books) {
             keeping = Returns(at: books.now).putBack(quotas, to: &account, returnsWhatItPaid: isInLog)
-            books.save(account)
+            books.save(account, as: Journal.Cause(.return))
         }
         if let key = turn.key { calls.markGivenUp(turn, key: key, keptIn: keeping, at: books.now) }
         books.update(turn.account, rule: tokens.rate.parts.first?.rule) { account, now in
@@ -45,11 +45,11 @@ enum ReturnStep {
     /// The reservation's accounts are not known afterwards, so the key is also remembered under its id: once for each
     /// actual cost, since an entry has room for one result.
     static func end(
-        reservation id: UInt64, actual: ActualCosts, as call: CallID?, _ books: inout Books, _ calls: inout CallMemory
+        reservation id: UInt64, actual: ActualCosts, once call: CallID?, _ books: inout Books, _ calls: inout CallMemory
     )
         -> AccountOutcome
     {
-        guard let call else { return end(reservation: id, actual: actual, &books) }
+        guard let call else { return end(reservation: id, actual: actual, &books, &calls) }
         let now: Moment = books.now
         let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
         let all: [Reserved.Part] = books.holds[id]?.parts ?? []
@@ -66,7 +66,7 @@ enum ReturnStep {
             }
             return .notEnded(.replayed(([first] + others).map { .init(firstResult: $0) }))
         }
-        let outcome: AccountOutcome = end(reservation: id, actual: actual, &books)
+        let outcome: AccountOutcome = end(reservation: id, actual: actual, &books, &calls)
         guard case .ended(let ended?) = outcome else { return outcome }
         let policy: AccountPolicy? = parts.first.flatMap { books.rules.policies[$0.rule] }
         for (scope, result) in zip(own, ended.results) {
@@ -79,17 +79,42 @@ enum ReturnStep {
         return outcome
     }
 
-    private static func end(reservation id: UInt64, actual: ActualCosts, _ books: inout Books) -> AccountOutcome {
-        guard let reserved = books.holds[id] else { return .notEnded(.notOpen(books.holds.past[id])) }
-        guard actual.fits(permits: reserved.parts.count) else {
-            return .notEnded(.wrongLength(permits: reserved.parts.count))
-        }
-        books.holds.settle(id, remembers: !books.now.semantics.forgetsEndedReservations)
+    /// The same without an idempotency key. `kind` replaces the usual kind of its lines.
+    static func end(
+        reservation id: UInt64, actual: ActualCosts, as kind: JournalLine.Kind? = nil, _ books: inout Books,
+        _ calls: inout CallMemory
+    ) -> AccountOutcome {
+        if let obstacle = books.holds.obstacle(to: actual, of: id) { return .notEnded(obstacle) }
+        let reserved: Reserved = books.holds.settle(id, remembers: !books.now.semantics.forgetsEndedReservations)
+        let isCancelled: Bool = reserved.parts.indices.allSatisfy { actual[$0] == 0 }
+        calls.noteEnd(of: reserved, isCancelled ? .cancelled : .committed, at: books.now)
+        let results = putBack(reserved, actual: actual, as: kind ?? (isCancelled ? .cancel : .commit), &books)
+        return .ended(EndedReservation(reserved, actual: actual, results: results))
+    }
+
+    /// Bills a reservation whose time has run out: its progress, or else all its tokens.
+    static func expire(_ reserved: Reserved, _ books: inout Books, _ calls: inout CallMemory) {
+        let billed: [Int64] = reserved.parts.map(reserved.billsProgress ? \.progress : \.cost)
+        let ending: RememberedCalls.Ending =
+            !reserved.billsProgress ? .expired : billed.contains { $0 > 0 } ? .expiredAfterProgress : .cancelled
+        calls.noteEnd(of: reserved, ending, at: books.now)
+        if !books.now.semantics.lacksUndo { _ = putBack(reserved, actual: .each(billed), as: .expire, &books) }
+    }
+
+    private static func putBack(
+        _ reserved: Reserved, actual: ActualCosts, as kind: JournalLine.Kind, _ books: inout Books
+    )
+        -> [EndedReservation.Result]
+    {
         var (accounts, keys) = books.load(
             reserved.parts.map { ($0.account, $0.limits?.rule, $0.counters.compactMap(\.self)) })
         let results: [EndedReservation.Result] = Returns(at: books.now).end(
             reserved, actual: actual, keys: keys, on: &accounts)
-        for account in accounts { books.save(account) }
-        return .ended(EndedReservation(reserved, actual: actual, results: results))
+        for account in accounts {
+            var cause = Journal.Cause(kind, note: reserved.note)
+            cause.counted = reserved.parts.first { $0.account == account.id && !$0.counters.isEmpty }?.time
+            books.save(account, as: cause)
+        }
+        return results
     }
 }

@@ -15,6 +15,8 @@ package struct AccountBatcher: Sendable {
         /// A change that ends with a completion, like one of the rules.
         case change(UInt64)
         case plain(UInt64)
+        /// The reader of the journal.
+        case journal(UInt64)
         case nobody
     }
 
@@ -44,8 +46,10 @@ package struct AccountBatcher: Sendable {
         func isLate(at now: ClockTime) -> Bool {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
-            case .request, .lockOut, .reserve, .end, .plain, .forgetIDs, .forgetWindows, .forgetNotices: true
-            case .change, .setClock, .readClock: now - since > AccountBatcher.changeTimeout
+            case .request, .lockOut, .reserve, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
+                .forgetNotices:
+                true
+            case .change, .setClock, .readClock, .acknowledge: now - since > AccountBatcher.changeTimeout
             case .putBack, .giveUp, .drains: false
             }
         }
@@ -142,6 +146,18 @@ package struct AccountBatcher: Sendable {
                 call.use = .refuse
                 operation = .end(reservation: id, actual: actual, id: call)
             }
+        case .undo(var undo):
+            if budget.hasID(besides: recentIDs.count(of: undo.keys[0].rule, at: now)) {
+                takes.ids = 1
+                recentIDs.add(1, to: undo.keys[0].rule, at: now)
+            } else {
+                undo.asAcquire.use = .refuse
+            }
+            if !undo.keys.contains(where: { table.hasJournal($0.rule) }) { undo.note = nil }
+            operation = .undo(undo)
+        case .change(var request, let origin) where request.note != nil:
+            if !table.hasJournal(table.hash(ofRule: request.rule)) { request.note = nil }
+            operation = .change(request, by: origin)
         case .lockOut(let account, let rule, _):
             guard table.hasRoom(toLockOut: account, of: rule, in: budget) else {
                 return .answer(AccountAnswer(.noRoom))
@@ -172,6 +188,8 @@ package struct AccountBatcher: Sendable {
         _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> AccountAnswer? {
         if table.semantics.lacksCalls { request.reduceToFormat11() }
+        if table.semantics.lacksUndo { request.id?.attempt = 0 }
+        if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)) {
             request.id!.use = .refuse
@@ -400,12 +418,14 @@ extension AccountOperation {
     /// Its size in a log entry at most.
     fileprivate var maximumBytes: Int {
         switch self {
-        case .change(let request, _): 256 + 12 * request.items.count + request.textBytes
+        case .change(let request, _): 1_024 + 12 * request.items.count + request.textBytes
         case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 144 + $1.watchedKey.count }
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
-        case .end(_, .each(let list), _): 64 + 9 * list.count
+        case .end(_, .each(let list), _), .progress(_, .each(let list)): 64 + 9 * list.count
+        case .undo(let undo): 1_024 + 24 * undo.keys.count
+        case .request(let request): 232 + keyBytes + (request.note?.byteCount ?? 0)
         default: 224 + keyBytes
         }
     }

@@ -19,6 +19,10 @@ struct CallMemory: Sendable {
         return BucketID(high: high, low: low)
     }
 
+    static func invocation(of call: CallID, in scope: BucketID, at now: Moment) -> Invocation {
+        Invocation(call: identity(of: call.key, in: scope, at: now), attempt: call.attempt)
+    }
+
     func entry(of key: IdempotencyKey, in scope: BucketID, at now: Moment) -> RememberedCalls.Entry? {
         ids.entry(CallMemory.identity(of: key, in: scope, at: now), at: now.clock)
     }
@@ -28,9 +32,14 @@ struct CallMemory: Sendable {
         -> Permit.Recall
     {
         guard let call else { return .new }
-        let first: RememberedCalls.Entry? = entry(of: call.key, in: scope, at: now)
+        let invocation: Invocation = CallMemory.invocation(of: call, in: scope, at: now)
+        let standing: Invocation.Standing = invocation.standing(in: ids, at: now.clock)
+        if case .undone = standing { return .known(.conflict, firstResult: 0) }
+        var first: RememberedCalls.Entry? = ids.entry(invocation.call, at: now.clock)
+        // A job that is tried again after a cancel reserves anew. A late copy of an earlier attempt must not.
+        if first?.ending(of: call) == .cancelled, call.attempt != 0, standing == .stranger { first = nil }
         if let first, first.result != RememberedCalls.Entry.givenUp {
-            return .known(first.fingerprint == call.fingerprint ? .replayed : .conflict, firstResult: first.result)
+            return .known(first.ending(of: call) != nil ? .replayed : .conflict, firstResult: first.result)
         }
         guard call.use != .refuse else { return .known(.overloaded, firstResult: 0) }
         guard first != nil else { return .new }
@@ -45,28 +54,57 @@ struct CallMemory: Sendable {
         return Permit(request, recall: recall(request.id, in: request.account, counters: counters.map(\.id), at: now))
     }
 
+    /// With a `receipt`, a call that has an attempt can be undone.
     mutating func remember(
-        _ call: CallID, in scope: BucketID, under policy: AccountPolicy?, result: UInt64, isGrant: Bool = false,
-        at now: Moment
+        _ call: CallID, in scope: BucketID, under policy: AccountPolicy?, result: UInt64, receipt: Receipt? = nil,
+        isGrant: Bool = false, at now: Moment
     ) {
         let life: Int64 = max(
             policy?.rememberIdsFor ?? IdempotencyKey.defaultLife, isGrant ? IdempotencyKey.lifeOfGrants : 0)
         let id: BucketID = CallMemory.identity(of: call.key, in: scope, at: now)
-        ids.add(id, call, result: result, life: life, isGrant: isGrant, at: now.clock)
+        if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != call.attempt {
+            Invocation(call: id, attempt: earlier).end(
+                as: .undone, fingerprint: call.fingerprint, in: &ids, at: now.clock)
+        }
+        let claim: RememberedCalls.Claim? =
+            call.attempt == 0 ? nil : receipt.map { RememberedCalls.Claim(receipt: $0, attempt: call.attempt) }
+        ids.add(
+            id, fingerprint: call.fingerprint, result: result, claim: claim, life: life, isGrant: isGrant, at: now.clock
+        )
     }
 
     /// Remembers the key of a request that has passed. Returns its ``AccountAnswer/firstResult``.
     @discardableResult
     mutating func remember(
-        _ request: borrowing AccountRequest, under policy: AccountPolicy?, dueIn: Int64 = 0, at now: Moment
+        _ request: borrowing AccountRequest, under policy: AccountPolicy?, receipt: Receipt? = nil, dueIn: Int64 = 0,
+        at now: Moment
     )
         -> UInt64
     {
         guard let call = request.id, call.use == .record else { return 0 }
         let wait: Int64 = max(request.wait, dueIn)
         let result: UInt64 = wait > 0 ? UInt64(clamping: now.time + wait) : call.reservation
-        remember(call, in: request.account, under: policy, result: result, at: now)
+        remember(call, in: request.account, under: policy, result: result, receipt: receipt, at: now)
         return result
+    }
+
+    /// Notes that a request was told of its earlier call. Returns how that call's reservation has ended.
+    mutating func noteReplay(of request: borrowing AccountRequest, at now: Moment) -> ReservationFate? {
+        guard let call = request.id, !now.semantics.lacksUndo else { return nil }
+        let invocation: Invocation = CallMemory.invocation(of: call, in: request.account, at: now)
+        invocation.noteReplay(in: &ids, hasRoom: call.use != .refuse, at: now.clock)
+        return ids.entry(invocation.call, at: now.clock)?.ending(of: call)?.fate
+    }
+
+    /// Tells the id of a reservation's call how that has ended.
+    mutating func noteEnd(of reserved: Reserved, _ ending: RememberedCalls.Ending, at now: Moment) {
+        guard let key = reserved.key else { return }
+        for (i, part) in reserved.parts.enumerated()
+        where !reserved.parts[..<i].contains(where: { $0.account == part.account }) {
+            ids.update(CallMemory.identity(of: key, in: part.account, at: now), at: now.clock) { entry, _ in
+                if entry.result == reserved.id { entry.fingerprint &+= ending.rawValue }
+            }
+        }
     }
 
     // MARK: Turns that repeats share

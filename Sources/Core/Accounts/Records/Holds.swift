@@ -7,6 +7,8 @@ package struct Holds: Sendable {
     private var open = ReservationTable<Reserved>()
     /// Empty before log format 13.
     private(set) var past = PastReservations()
+    /// How many have expired since log format 14.
+    package private(set) var expiredCount: UInt64 = 0
     /// These two follow from ``open``.
     private var byCounter: [BucketID: HeldTokens] = [:]
     private var erasedParts: [BucketID: Int] = [:]
@@ -36,7 +38,22 @@ package struct Holds: Sendable {
     /// Whether a reservation from before a key's erasure is still open.
     func outlivesErasure(of account: BucketID) -> Bool { !erasedParts.isEmpty && erasedParts[account] != nil }
 
+    /// Why a reservation cannot take these numbers; nil if it can.
+    func obstacle(to numbers: ActualCosts, of id: UInt64) -> IneffectiveEnd? {
+        guard let count = open[id]?.parts.count else {
+            return past.billed[id].map { .expired(billed: $0) } ?? .notOpen(past[id])
+        }
+        return numbers.fits(permits: count) ? nil : .wrongLength(permits: count)
+    }
+
     // MARK: Changes
+
+    /// It must be open, and the numbers must fit.
+    mutating func noteProgress(_ used: ActualCosts, of id: UInt64) -> ProgressOutcome {
+        var reserved: Reserved = open[id]!
+        defer { open.replace(id, with: reserved) }
+        return reserved.noteProgress(used)
+    }
 
     /// Returns false if too many are open.
     mutating func add(_ reserved: Reserved, until deadline: Int64) -> Bool {
@@ -45,19 +62,24 @@ package struct Holds: Sendable {
         return true
     }
 
-    /// Removes a reservation that is committed or cancelled. If it `remembers`, a late caller can learn that.
-    mutating func settle(_ id: UInt64, remembers: Bool) {
-        guard let entry = open.take(id) else { return }
+    /// Removes an open reservation that is committed or cancelled. If it `remembers`, a late caller can learn that.
+    mutating func settle(_ id: UInt64, remembers: Bool) -> Reserved {
+        let entry: ReservationTable<Reserved>.Entry = open.take(id)!
         tally(entry.value, until: entry.deadline, isOpen: false)
         if remembers { past.add(id, .settled) }
+        return entry.value
     }
 
-    /// Removes the reservations whose time has run out. All their tokens stay counted.
-    mutating func takeExpired(at steady: Int64, remembers: Bool) -> [Reserved] {
-        open.takeExpired(at: steady).map { entry in
-            tally(entry.value, until: entry.deadline, isOpen: false)
-            if remembers { past.add(entry.value.id, .expired) }
-            return entry.value
+    /// Removes the reservations whose time has run out.
+    mutating func takeExpired(at now: Moment) -> [Reserved] {
+        open.takeExpired(at: now.clock.steady).map { entry in
+            let reserved: Reserved = entry.value
+            tally(reserved, until: entry.deadline, isOpen: false)
+            if !now.semantics.lacksUndo { expiredCount &+= 1 }
+            if !now.semantics.forgetsEndedReservations {
+                past.add(reserved.id, .expired, billed: reserved.billsProgress ? reserved.parts.map(\.progress) : nil)
+            }
+            return reserved
         }
     }
 
@@ -126,6 +148,32 @@ package struct Holds: Sendable {
     }
 
     mutating func readPast(from reader: inout ByteReader) throws(DecodingFailure) { try past.read(from: &reader) }
+
+    /// What log format 14 has added, in the order of ``encode(into:)``.
+    func encodeCallsAndProgress(into writer: inout ByteWriter) {
+        writer.write(expiredCount)
+        past.encodeBilled(into: &writer)
+        for reserved in open.all.map(\.value) {
+            writer.write(reserved.key != nil)
+            reserved.key?.encode(into: &writer)
+            CallNote.write(reserved.note, into: &writer)
+            writer.write(reserved.billsProgress)
+            for part in reserved.parts where reserved.billsProgress { writer.write(varying: part.progress) }
+        }
+    }
+
+    mutating func readCallsAndProgress(from reader: inout ByteReader) throws(DecodingFailure) {
+        expiredCount = try reader.read()
+        try past.readBilled(from: &reader)
+        for var reserved in open.all.map(\.value) {
+            if try reader.readBool() { reserved.key = try IdempotencyKey(from: &reader) }
+            (reserved.note, reserved.billsProgress) = try (CallNote.read(from: &reader), reader.readBool())
+            for i in reserved.parts.indices where reserved.billsProgress {
+                reserved.parts[i].progress = try reader.readVarying()
+            }
+            open.replace(reserved.id, with: reserved)
+        }
+    }
 }
 
 extension Reserved {

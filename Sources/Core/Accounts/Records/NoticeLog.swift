@@ -103,6 +103,7 @@ struct NoticeLog: Sendable {
             for number in [entry.notice.end, Int64(entry.notice.percent), entry.notice.at] {
                 writer.write(varying: number)
             }
+            if let credits = entry.notice.credits { writer.write(varying: credits) }
         }
     }
 
@@ -111,10 +112,11 @@ struct NoticeLog: Sendable {
         let highest = Int64(Bookkeeping.percentages.upperBound)
         for _ in 0..<(try reader.readCount(limit: Notice.maximumCount, bytesEach: 20)) {
             let number: UInt64 = try reader.read()
-            let notice = try Notice(
+            var notice = try Notice(
                 rule: reader.readString(limit: Rule.maximumNameLength),
                 key: Array(reader.readCounted(limit: Rule.maximumKeyBytes)), period: reader.readPlainPeriod(),
                 end: reader.readVarying(), percent: Int(reader.readVarying(upTo: highest)), at: reader.readVarying())
+            if notice.percent == 0 { notice.credits = try reader.readVarying() }
             append(notice, as: number)
         }
     }

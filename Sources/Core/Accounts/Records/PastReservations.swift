@@ -8,14 +8,18 @@ import MillraceLimiterCore
 struct PastReservations: Sendable {
     private var settled: Ring = Ring()
     private var expired: Ring = Ring()
+    /// For those among the expired ones that have billed their progress: that of each permit.
+    private(set) var billed: [UInt64: [Int64]] = [:]
 
     /// The number of ids that are kept of each kind.
     static let capacity: Int = 4_096
 
-    mutating func add(_ id: UInt64, _ end: ReservationEnd) {
+    mutating func add(_ id: UInt64, _ end: ReservationEnd, billed progress: [Int64]? = nil) {
         switch end {
         case .settled: settled.add(id)
-        case .expired: expired.add(id)
+        case .expired:
+            if let oldest = expired.add(id) { billed[oldest] = nil }
+            billed[id] = progress
         }
     }
 
@@ -33,16 +37,31 @@ struct PastReservations: Sendable {
         }
     }
 
+    func encodeBilled(into writer: inout ByteWriter) {
+        for id in expired.oldestFirst { writer.write(each: billed[id] ?? []) { $0.write(varying: $1) } }
+    }
+
+    mutating func readBilled(from reader: inout ByteReader) throws(DecodingFailure) {
+        for id in expired.oldestFirst {
+            if let list = try ActualCosts(from: &reader, isList: true).list, !list.isEmpty { billed[id] = list }
+        }
+    }
+
     private struct Ring: Sendable {
         private(set) var ids: [UInt64] = []
         private var oldest: Int = 0
 
         var oldestFirst: [UInt64] { Array(ids[oldest...] + ids[..<oldest]) }
 
-        mutating func add(_ id: UInt64) {
-            guard ids.count == PastReservations.capacity else { return ids.append(id) }
-            ids[oldest] = id
-            oldest = (oldest + 1) % PastReservations.capacity
+        /// Returns the id whose place it takes.
+        @discardableResult
+        mutating func add(_ id: UInt64) -> UInt64? {
+            guard ids.count == PastReservations.capacity else {
+                ids.append(id)
+                return nil
+            }
+            defer { (ids[oldest], oldest) = (id, (oldest + 1) % PastReservations.capacity) }
+            return ids[oldest]
         }
     }
 }

@@ -4,7 +4,24 @@ import MillraceLimiterCore
 
 /// The calls that have succeeded with an idempotency key. They age by steady time, in whole seconds.
 struct RememberedCalls: Sendable {
+    /// How the reservation of a call has ended.
+    enum Ending: UInt64 {
+        /// It is open, or the call has made none.
+        case none
+        case cancelled, committed, expired, expiredAfterProgress
+
+        var fate: ReservationFate? {
+            switch self {
+            case .none: nil
+            case .cancelled: .cancelled
+            case .committed: .committed
+            case .expired, .expiredAfterProgress: .expired
+            }
+        }
+    }
+
     struct Entry: Sendable, BitwiseCopyable {
+        /// That of its call. Once the call's reservation has ended, its ``Ending`` is added, so that no entry grows.
         var fingerprint: UInt64
         /// See ``AccountAnswer/firstResult``.
         var result: UInt64
@@ -15,10 +32,28 @@ struct RememberedCalls: Sendable {
         /// The ``result`` of a call whose turn was given up. Its repeat is decided anew.
         static let givenUp: UInt64 = .max
 
+        /// What has become of the reservation of a call with this id; nil if the entry is that of another call.
+        func ending(of call: CallID) -> Ending? {
+            Ending(rawValue: fingerprint &- call.fingerprint).flatMap {
+                $0 == .none || call.reservation != 0 ? $0 : nil
+            }
+        }
+
         fileprivate func isOver(at second: UInt32, floor: UInt32) -> Bool { until < second || since < floor }
     }
 
+    /// What an undo needs beside a call's entry.
+    struct Claim: Sendable, BitwiseCopyable {
+        var receipt: Receipt
+        /// The invocation that has counted the call.
+        let attempt: UInt32
+        /// How many invocations were told that it has passed, and have not undone it; `.max` if it stays for good.
+        var callers: UInt32 = 1
+    }
+
     private(set) var entries: ShardedTable<Entry> = ShardedTable()
+    /// The calls that can be undone are apart, so that the others take no more memory.
+    private var claimed: ShardedTable<(entry: Entry, claim: Claim)> = ShardedTable()
     /// Older entries have gone early, because memory was short.
     private var floor: UInt32 = 0
     /// When that last happened.
@@ -32,31 +67,70 @@ struct RememberedCalls: Sendable {
         UInt32(clamping: (clock.steady + life) / 1_000_000_000)
     }
 
-    var count: Int { entries.count }
+    /// Its part of the budget. A call that can be undone counts one and a half times.
+    var count: Int { entries.count + claimed.count * 3 / 2 }
 
     func entry(_ id: BucketID, at clock: ClusterClock) -> Entry? {
-        entries[id].flatMap { $0.isOver(at: Self.second(clock), floor: floor) ? nil : $0 }
+        if claimed.count > 0, let entry = claimed[id]?.entry, isKept(entry, at: clock) { return entry }
+        return entries[id].flatMap { isKept($0, at: clock) ? $0 : nil }
+    }
+
+    /// A call's claim, and its age in whole seconds.
+    func claim(_ id: BucketID, at clock: ClusterClock) -> (claim: Claim, age: Int64)? {
+        guard let (entry, claim) = claimed[id], isKept(entry, at: clock) else { return nil }
+        return (claim, Int64(Self.second(clock)) - Int64(entry.since))
+    }
+
+    private func isKept(_ entry: Entry, at clock: ClusterClock) -> Bool {
+        !entry.isOver(at: Self.second(clock), floor: floor)
     }
 
     mutating func add(
-        _ id: BucketID, _ call: CallID, result: UInt64, life: Int64, isGrant: Bool, at clock: ClusterClock
+        _ id: BucketID, fingerprint: UInt64, result: UInt64, claim: Claim? = nil, life: Int64, isGrant: Bool = false,
+        at clock: ClusterClock
     ) {
         let since: UInt32 = isGrant ? .max : Self.second(clock)
         set(
             id,
-            to: Entry(
-                fingerprint: call.fingerprint, result: result, since: since, until: Self.second(clock, plus: life)))
+            to: Entry(fingerprint: fingerprint, result: result, since: since, until: Self.second(clock, plus: life)),
+            claim: claim)
     }
 
-    mutating func set(_ id: BucketID, to entry: Entry?) {
-        if let old = entries.set(id, to: entry) { countsByMinute.add(-1, to: old.since / 60) }
+    /// Stores or removes a call, in both tables.
+    mutating func set(_ id: BucketID, to entry: Entry?, claim: Claim? = nil) {
+        if claim == nil || entries.count > 0, let old = entries.set(id, to: claim == nil ? entry : nil) {
+            countsByMinute.add(-1, to: old.since / 60)
+        }
+        if claim != nil || claimed.count > 0, let old = claimed.set(id, to: claim.map { (entry!, $0) }) {
+            countsByMinute.add(-1, to: old.entry.since / 60)
+        }
         if let entry { countsByMinute[entry.since / 60, default: 0] += 1 }
+    }
+
+    /// Changes a call, if it is remembered.
+    mutating func update(_ id: BucketID, at clock: ClusterClock, _ change: (inout Entry, inout Claim?) -> Void) {
+        guard var entry = entry(id, at: clock) else { return }
+        var claim: Claim? = claim(id, at: clock)?.claim
+        change(&entry, &claim)
+        set(id, to: entry, claim: claim)
+    }
+
+    /// Follows a step of the clock.
+    mutating func moveTimes(_ moved: (Int64) -> Int64) {
+        for id in claimed.ids {
+            var call: (entry: Entry, claim: Claim) = claimed[id]!
+            call.claim.receipt.time = moved(call.claim.receipt.time)
+            claimed.set(id, to: call)
+        }
     }
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
         let (second, floor) = (Self.second(clock), floor)
         entries.sweep(steps, where: { $0.isOver(at: second, floor: floor) }) {
             countsByMinute.add(-1, to: $0.since / 60)
+        }
+        claimed.sweep(steps, where: { $0.entry.isOver(at: second, floor: floor) }) {
+            countsByMinute.add(-1, to: $0.entry.since / 60)
         }
     }
 
@@ -89,21 +163,49 @@ struct RememberedCalls: Sendable {
     func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
         writer.write(floor)
         writer.write(shortAt)
-        writer.write(entries, where: { !$0.isOver(at: Self.second(clock), floor: floor) }) { writer, entry in
-            writer.write(entry.fingerprint)
-            writer.write(entry.result)
-            writer.write(entry.since)
-            writer.write(entry.until)
-        }
+        writer.write(entries, where: { isKept($0, at: clock) }) { $0.write($1) }
     }
 
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         (floor, shortAt) = (try reader.read(), try reader.read())
         for _ in 0..<(try reader.readCount(bytesEach: 40, for: &entries)) {
-            try set(
-                reader.readBucketID(),
-                to: Entry(fingerprint: reader.read(), result: reader.read(), since: reader.read(), until: reader.read())
-            )
+            try set(reader.readBucketID(), to: reader.readEntry())
         }
+    }
+
+    func encodeClaims(into writer: inout ByteWriter, at clock: ClusterClock) {
+        writer.write(claimed, where: { isKept($0.entry, at: clock) }) { writer, call in
+            writer.write(call.entry)
+            writer.write(call.claim.receipt.time)
+            writer.write(varying: call.claim.receipt.tokens)
+            writer.write(varying: call.claim.receipt.credits)
+            writer.write(call.claim.attempt)
+            writer.write(varying: Int64(call.claim.callers - 1))
+        }
+    }
+
+    mutating func readClaims(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(bytesEach: 55, for: &claimed)) {
+            let (id, entry): (BucketID, Entry) = try (reader.readBucketID(), reader.readEntry())
+            let claim = try Claim(
+                receipt: Receipt(time: reader.readTime(), tokens: reader.readVarying(), credits: reader.readVarying()),
+                attempt: reader.read(), callers: UInt32(reader.readVarying(upTo: Int64(UInt32.max - 1))) + 1)
+            set(id, to: entry, claim: claim)
+        }
+    }
+}
+
+extension ByteWriter {
+    fileprivate mutating func write(_ entry: RememberedCalls.Entry) {
+        write(entry.fingerprint)
+        write(entry.result)
+        write(entry.since)
+        write(entry.until)
+    }
+}
+
+extension ByteReader {
+    fileprivate mutating func readEntry() throws(DecodingFailure) -> RememberedCalls.Entry {
+        try RememberedCalls.Entry(fingerprint: read(), result: read(), since: read(), until: read())
     }
 }

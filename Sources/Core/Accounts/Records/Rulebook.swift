@@ -6,7 +6,7 @@ struct Rulebook: Sendable {
     private(set) var policies = WorkTable<UInt64, AccountPolicy>()
     /// The keys that have a rate of their own, by their accounts.
     private(set) var overrides = WorkTable<BucketID, Limit>()
-    /// Whether any rule says `notifyAt`.
+    /// Whether any rule says `notifyAt` or `notifyAtCredits`.
     private(set) var hasNotices: Bool = false
     var homes = RuleHomes()
     var pastPeriods = PastPeriods()
@@ -26,7 +26,7 @@ struct Rulebook: Sendable {
                 if overrides[id] == nil { overrides.insert(override.limit, as: id) }
             }
         }
-        hasNotices = rules.contains { !$0.bookkeeping.notifyAt.isEmpty }
+        hasNotices = rules.contains { $0.bookkeeping.hasNotices }
         notePeriods(of: rules, at: now)
     }
 

@@ -78,8 +78,8 @@ extension AccountStore {
         }
     }
 
-    mutating func readBooks(from reader: inout ByteReader) throws(DecodingFailure) {
-        try books.read(from: &reader, namesInto: &keys)
+    mutating func readBooks(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
+        try books.read(from: &reader, namesInto: &keys, semantics)
     }
 
     func encodeBuckets(of keys: KeyImage, into writer: inout ByteWriter, at now: Moment) {
@@ -111,25 +111,33 @@ extension AccountStore {
         try pledges.read(from: &reader, semantics)
     }
 
-    func encodeSharesAndErasures(into writer: inout ByteWriter, at clock: ClusterClock) {
-        writer.write(told, where: { $0.end > clock.time }) { writer, told in
+    func encodeSharesAndErasures(into writer: inout ByteWriter, at now: Moment) {
+        let isRecent = { (time: Int64) in now.time - time <= AccountStore.lifeOfErasures }
+        writer.write(told, where: { $0.end > now.time }) { writer, told in
             writer.write(varying: Int64(told.percent))
             writer.write(told.end)
             writer.write(told.isFixed)
+            if !now.semantics.lacksLedger { writer.write(varying: told.limit) }
         }
         writer.write(each: awaitingNotices.sorted()) { $0.write($1) }
-        writer.write(erasures, where: { clock.time - $0 <= AccountStore.lifeOfErasures }) { $0.write($1) }
+        writer.write(erasures, where: isRecent) { $0.write($1) }
+        if !now.semantics.lacksLedger { writer.write(resets, where: isRecent) { $0.write($1) } }
     }
 
-    mutating func readSharesAndErasures(from reader: inout ByteReader) throws(DecodingFailure) {
+    mutating func readSharesAndErasures(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(bytesEach: 26, for: &told)) {
             let counter: BucketID = try reader.readBucketID()
             let percent = Int(try reader.readVarying(upTo: Int64(Bookkeeping.percentages.upperBound)))
-            try told.set(counter, to: Tally.Told(percent: percent, end: reader.readTime(), isFixed: reader.readBool()))
+            let (end, isFixed): (Int64, Bool) = try (reader.readTime(), reader.readBool())
+            let limit: Int64 = semantics.lacksLedger ? 0 : try reader.readVarying()
+            told.set(counter, to: Tally.Told(percent: percent, limit: limit, end: end, isFixed: isFixed))
         }
         for _ in 0..<(try reader.readCount(bytesEach: 16)) { awaitingNotices.insert(try reader.readBucketID()) }
         for _ in 0..<(try reader.readCount(bytesEach: 24, for: &erasures)) {
             try erasures.set(reader.readBucketID(), to: reader.readTime())
+        }
+        for _ in 0..<(semantics.lacksLedger ? 0 : try reader.readCount(bytesEach: 24, for: &resets)) {
+            try resets.set(reader.readBucketID(), to: reader.readTime())
         }
     }
 }

@@ -17,6 +17,7 @@ struct AccountStore: Sendable {
     var loans = OpenLoans()
     var waitingCalls = OpenLoans()
     var erasures: ShardedTable<Int64> = ShardedTable()
+    var resets: ShardedTable<Int64> = ShardedTable()
     /// The notices that each window has had, by its counter's identity.
     var told: ShardedTable<Tally.Told> = ShardedTable()
     var awaitingNotices: Set<BucketID> = []
@@ -26,13 +27,13 @@ struct AccountStore: Sendable {
     private(set) var keysByPlan = WorkTable<StoredPlan, Int>()
     private let inPlace = InPlace()
 
-    /// So long after an erasure, no turn from before it can be given up.
+    /// So long after an erasure or a reset, no call from before it can be given up or undone.
     static let lifeOfErasures: Int64 = 2 * Rule.maximumDelay
 
     /// Its part of the budget. Loans and pledges have fixed limits instead.
     var places: Int {
         keys.places + blocks.count + plans.count + books.places + kept.places + planEnds.count + erasures.count
-            + (told.count + awaitingNotices.count) / 2
+            + (told.count + awaitingNotices.count + resets.count) / 2
     }
 
     // MARK: Loading
@@ -64,10 +65,11 @@ struct AccountStore: Sendable {
             loans: loans[id], waitingCalls: waitingCalls[id],
             kept: kept.cells[id].filter { !clock.isPast($0.keptUntil) },
             erasedAt: erasures[id].filter { clock.time - $0 <= AccountStore.lifeOfErasures },
+            resetAt: resets[id].filter { clock.time - $0 <= AccountStore.lifeOfErasures },
             awaitsNotice: !awaitingNotices.isEmpty && awaitingNotices.contains(id), tallies: tallies)
     }
 
-    private func tally(_ id: BucketID, of account: BucketID, in open: CustomerCells.Open?, at clock: ClusterClock)
+    func tally(_ id: BucketID, of account: BucketID, in open: CustomerCells.Open?, at clock: ClusterClock)
         -> Tally
     {
         let counter: Counter? = keys.counter(id, of: account, in: open).filter { !$0.isOver(at: clock) }
@@ -96,6 +98,7 @@ struct AccountStore: Sendable {
             case .waitingCalls: waitingCalls[id] = account.waitingCalls
             case .kept: kept.set(id, to: account.kept)
             case .erasedAt: erasures.set(id, to: account.erasedAt)
+            case .resetAt: resets.set(id, to: account.resetAt)
             case .awaitsNotice:
                 if account.awaitsNotice { awaitingNotices.insert(id) } else { awaitingNotices.remove(id) }
             }
@@ -166,7 +169,7 @@ struct AccountStore: Sendable {
             inCells[id] = keys.customers.shapes[cell.shape].counterID(in: id)
         }
         all += keys.otherCounters.ids + books.bills.ids + books.slides.ids + told.ids
-        all += blocks.ids + planEnds.entries.ids + kept.cells.ids + erasures.ids
+        all += blocks.ids + planEnds.entries.ids + kept.cells.ids + erasures.ids + resets.ids
         let counters: Set<BucketID> = Set(inCells.values)
         return Set(all).subtracting(counters).sorted().map { id in (id, inCells[id].map { [id, $0] } ?? [id]) }
     }
@@ -192,6 +195,7 @@ struct AccountStore: Sendable {
         kept.sweep(steps, at: clock)
         told.sweep(steps, where: { $0.end <= clock.time }) { _ in }
         erasures.sweep(steps, where: { clock.time - $0 > AccountStore.lifeOfErasures }) { _ in }
+        resets.sweep(steps, where: { clock.time - $0 > AccountStore.lifeOfErasures }) { _ in }
         // These three are in snapshots as they are, so all replicas sweep them at the same entries.
         loans.sweep(from: before.steady, to: clock.steady)
         waitingCalls.sweep(from: before.time, to: clock.time)

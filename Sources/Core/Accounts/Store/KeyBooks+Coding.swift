@@ -4,7 +4,8 @@ import MillraceLimiterCore
 
 extension KeyBooks {
     /// A snapshot has the names of `keys` among the books.
-    func encode(into writer: inout ByteWriter, namesOf keys: KeyImage, at clock: ClusterClock) {
+    func encode(into writer: inout ByteWriter, namesOf keys: KeyImage, at now: Moment) {
+        let clock: ClusterClock = now.clock
         writer.write(each: planNames.values.sorted()) { $0.write($1) }
         writer.write(each: zones.keys.sorted()) { $0.write(zones[$1]!) }
         writer.write(keys.names, where: { !clock.isPast($0.keptUntil) }) { writer, name in
@@ -18,6 +19,7 @@ extension KeyBooks {
             writer.write(own.terms)
             writer.write(own.rule)
             writer.write(own.hasHadCredits)
+            if own.hasHadCredits, !now.semantics.lacksLedger { writer.write(varying: own.armedBelow) }
         }
         writer.write(bills, where: { !clock.isPast($0.keptUntil) }) { writer, bill in
             writer.write(bill.current)
@@ -32,7 +34,9 @@ extension KeyBooks {
         }
     }
 
-    mutating func read(from reader: inout ByteReader, namesInto keys: inout KeyStore) throws(DecodingFailure) {
+    mutating func read(from reader: inout ByteReader, namesInto keys: inout KeyStore, _ semantics: Semantics)
+        throws(DecodingFailure)
+    {
         for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumPlanNames, bytesEach: 5)) {
             let name: String = try reader.readString(limit: Rule.maximumNameLength)
             planNames[PlanID(name: name)] = name
@@ -54,9 +58,10 @@ extension KeyBooks {
         }
         for _ in 0..<(try reader.readCount(bytesEach: 32, for: &terms)) {
             let id: BucketID = try reader.readBucketID()
-            try store(
-                StoredTerms(terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool()), as: id
-            )
+            var own = try StoredTerms(
+                terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool())
+            if own.hasHadCredits, !semantics.lacksLedger { own.armedBelow = try reader.readVarying(upTo: .max) }
+            store(own, as: id)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 75, for: &bills)) {
             try bills.set(

@@ -56,15 +56,17 @@ struct PlanEnds: Sendable {
             writer.write(entry.end.until)
             writer.write(entry.end.then ?? "")
             writer.write(entry.rule)
-            writer.write(entry.isDuration)
+            writer.write(UInt8(entry.isDuration ? 1 : 0) | (entry.end.beginsWindow ? 2 : 0))
         }
     }
 
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(bytesEach: 37, for: &entries)) {
             let account: BucketID = try reader.readBucketID()
-            let end = try PlanEnd(until: reader.readTime(), then: reader.readName())
-            try set(PlannedEnd(end: end, rule: reader.read(), isDuration: reader.readBool()), of: account)
+            var end = try PlanEnd(until: reader.readTime(), then: reader.readName())
+            let (rule, flags): (UInt64, Int64) = try (reader.read(), reader.readVarying(upTo: 3))
+            end.beginsWindow = flags & 2 != 0
+            set(PlannedEnd(end: end, rule: rule, isDuration: flags & 1 != 0), of: account)
         }
     }
 }

@@ -27,8 +27,25 @@ struct Precedents {
             if let unit = precedent.second?.unit {
                 books.store.keys.add(request.cost, toOtherCounter: CounterTerms.id(of: unit, in: request.account))
             }
-            if request.id != nil { calls.remember(request, under: precedent.policy, at: books.now) }
-            if after.used >= precedent.firstShare { books.notify(request.account) }
+            if request.id != nil {
+                let receipt = Receipt(time: books.now.time, tokens: request.cost)
+                calls.remember(request, under: precedent.policy, receipt: receipt, at: books.now)
+            }
+            if let period = precedent.policy.journal { addLine(of: request, in: period, &books) }
+            if after.used >= precedent.firstShare { books.notify(request.account, counted: request.cost) }
+        }
+
+        private func addLine(of request: borrowing AccountRequest, in period: UInt64, _ books: inout Books) {
+            let (id, open) = (
+                CounterTerms.id(ofCounter: period, in: request.account), books.store.keys.customers[request.account]!
+            )
+            let tally: Tally = books.store.tally(id, of: request.account, in: open, at: books.now.clock)
+            var line = JournalLine(.call, at: books.now.time, rule: precedent.policy.name)
+            (line.keyBytes, line.note) = (books.store.keys.customers.names[open.cell.key], request.note)
+            line.figures = JournalLine.Figures(
+                window: tally.bill(of: tally.counter!)?.current.start ?? tally.counter!.start, tokens: request.cost,
+                usedAfter: tally.counter!.used, credits: 0, creditsAfter: 0)
+            books.journal.add(line, of: request.account)
         }
     }
 
@@ -69,8 +86,10 @@ struct Precedents {
             guard own?.withoutUsage == common else { return nil }
         }
         if let call = request.id {
-            let id: BucketID = CallMemory.identity(of: call.key, in: request.account, at: books.now)
-            guard call.use == .record, call.reservation == 0, calls.ids.entry(id, at: clock) == nil else { return nil }
+            let invocation: Invocation = CallMemory.invocation(of: call, in: request.account, at: books.now)
+            guard call.use == .record, call.reservation == 0, calls.ids.entry(invocation.call, at: clock) == nil,
+                !invocation.isMarked(in: calls.ids, at: clock)
+            else { return nil }
         }
         return Followed(precedent: precedent, before: before, after: after, isNewKey: cell == nil)
     }

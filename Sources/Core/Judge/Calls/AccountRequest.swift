@@ -23,6 +23,8 @@ public struct AccountRequest: Hashable, Sendable {
     /// The name of a rule's account.
     package var key: KeyBytes?
     package var id: CallID?
+    /// Only under a rule with a journal.
+    package var note: CallNote?
     /// How long the call must still wait for a turn that its owner has given, in nanoseconds. So do its repeats.
     package var wait: Int64 = 0
     /// Nil unless the log decides the whole request.

@@ -16,6 +16,8 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
     /// A hash of what the call asks for. A repeat must have the same.
     package private(set) var fingerprint: UInt64
     package var use: Use = .record
+    /// The ``Attempt/bits`` of an acquire's or a reservation's invocation; 0 if it cannot be undone.
+    package var attempt: UInt32 = 0
     /// The reservation that the call makes; 0 if it makes none.
     package private(set) var reservation: UInt64 = 0
 
@@ -32,11 +34,23 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
         guard let key = request.idempotencyKey else { return nil }
         let kind: Kind =
             switch request.joint?.kind {
-            case .end?: .end
+            case .end?, .progress?: .end
             case .reserve?: .reserve
             case .charge?: .charge
-            case .acquire?, nil: request.purpose == .charge ? .charge : .take
+            case .acquire?, .undo?, nil: request.purpose == .charge ? .charge : .take
             }
+        self.init(key, kind, of: request)
+    }
+
+    /// The ids that the call of an undo may have had. An undo does not say whether that was a reservation.
+    package static func candidates(forUndo request: borrowing PendingRequest) -> (acquire: CallID, reservation: CallID)
+    {
+        var reservation = CallID(request.idempotencyKey!, .reserve, of: request)
+        reservation.reservation = .max
+        return (CallID(request.idempotencyKey!, .take, of: request), reservation)
+    }
+
+    private init(_ key: IdempotencyKey, _ kind: Kind, of request: borrowing PendingRequest) {
         let (joint, cost) = (request.joint, request.cost)
         self.init(key, kind) { state in
             guard let joint else { return state.absorb(UInt64(bitPattern: cost)) }
@@ -55,6 +69,7 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
             }
         }
         if case .reserve(let id, _, _)? = joint?.kind { reservation = id }
+        if kind == .take || kind == .reserve { attempt = request.attempt?.bits ?? 0 }
     }
 
     /// The id of an operator's request, whose changes have these bytes.
@@ -65,15 +80,17 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
     package func encode(into writer: inout ByteWriter) {
         key.encode(into: &writer)
         writer.write(fingerprint)
-        writer.write(use.rawValue << 1 | (reservation == 0 ? 0 : 1))
+        writer.write((attempt == 0 ? 0 : 8) | use.rawValue << 1 | (reservation == 0 ? 0 : 1))
         if reservation != 0 { writer.write(reservation) }
+        if attempt != 0 { writer.write(attempt) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingFailure) {
         (key, fingerprint) = (try IdempotencyKey(from: &reader), try reader.read())
         let bits: UInt8 = try reader.read()
-        guard let known = Use(rawValue: bits >> 1) else { throw DecodingFailure("an unknown use of an id") }
+        guard let known = Use(rawValue: (bits & ~8) >> 1) else { throw DecodingFailure("an unknown use of an id") }
         use = known
         if bits & 1 == 1 { reservation = try reader.read(UInt64.self, otherThan: 0) }
+        if bits & 8 != 0 { attempt = try reader.read(UInt32.self, otherThan: 0) }
     }
 }

@@ -59,7 +59,7 @@ package struct Judge {
         /// ``Semantics/leavesTracesOfRefusals`` needs them.
         package var dropped: [Account] = []
         /// Whether it was refused, and no wait would help.
-        var isHopeless: Bool = false
+        package fileprivate(set) var isHopeless: Bool = false
     }
 
     package init(at now: Moment, drift: DriftBound) { examiner = Examiner(at: now, drift: drift) }

@@ -17,6 +17,8 @@ public struct Reserved: Hashable, Sendable {
         package var counters: [BucketID?] = []
         /// The part of its cost that credits have paid for. The log fills it in with the time.
         package var credits: Int64 = 0
+        /// The highest number that its caller has reported as used.
+        package var progress: Int64 = 0
         package var rate: Rate?
         /// The key's bytes, if a trial or a recording must hear what was used.
         package var watchedKey: [UInt8] = []
@@ -53,6 +55,11 @@ public struct Reserved: Hashable, Sendable {
     /// The tokens that its caller has asked of each permit.
     package var cost: Int64
     package var parts: [Part]
+    /// Whether its expiry bills the progress of its parts, and not all their tokens.
+    package var billsProgress: Bool = false
+    /// Those of its call. The log fills them in.
+    package var key: IdempotencyKey?
+    package var note: CallNote?
 
     /// A week. Without such an age, those of dead callers could fill the table for years.
     package static let staleAge: Int64 = 7 * 86_400_000_000_000
@@ -63,6 +70,17 @@ public struct Reserved: Hashable, Sendable {
 
     /// The id under which a key's rate keeps the tokens of one part. Several parts may be for the same key.
     package func place(ofPart index: Int) -> UInt64 { id ^ UInt64(index) << 56 }
+
+    /// Notes what was used so far. The numbers must fit its permits.
+    package mutating func noteProgress(_ used: ActualCosts) -> ProgressOutcome {
+        guard billsProgress else { return .notWanted }
+        // A permit that a shadow rule has refused holds nothing, and never uses too many.
+        if let i = parts.indices.first(where: { parts[$0].cost > 0 && used[$0] > parts[$0].cost }) {
+            return .aboveReserved(permit: i, reserved: parts[i].cost)
+        }
+        for i in parts.indices { parts[i].progress = max(parts[i].progress, used[i]) }
+        return .noted(parts.map(\.progress))
+    }
 
     /// Notes that a key has got another rate.
     package mutating func drain(_ account: BucketID, interval: Int64, unit: Int64) {
@@ -92,6 +110,7 @@ public struct Reserved: Hashable, Sendable {
             case .erase(let marks):
                 (parts[i].counters, parts[i].credits, parts[i].rate, parts[i].watchedKey) = ([], 0, nil, [])
                 parts[i].isErased = marks
+                if parts.allSatisfy(\.isErased) { note = nil }
             }
         }
     }

@@ -1,7 +1,7 @@
 package import MillraceLimiterCore
 
-/// Takes tokens back: the rest of an allowance or of a reservation, or those of a call that was given up. They go to
-/// the window in which they were counted, if that is still open to them.
+/// Takes tokens back: the rest of an allowance or of a reservation, or those of a call that was given up or undone.
+/// They go to the window in which they were counted, if that is still open to them.
 package struct Returns {
     /// What has become of tokens that came back to a window.
     private enum Fate {
@@ -13,7 +13,7 @@ package struct Returns {
     private enum Credits {
         /// A reservation knows its own.
         case upTo(Int64)
-        /// So does a turn, but its window closes to it sooner.
+        /// So does a call that is given up or undone, but its window closes to it sooner.
         case paidByTurn(Int64)
         /// Those that would not have been spent without these tokens.
         case of(AccountReturn)
@@ -74,6 +74,29 @@ package struct Returns {
             block.until - time > stoppedAt
         else { return }
         account.block = nil
+    }
+
+    // MARK: Undo
+
+    /// Takes a call off the bill. Its rate gets back only a turn that still waits. Call ``Account/noteHolds(at:_:)``
+    /// first.
+    package func undo(_ receipt: Receipt, of account: inout Account) -> UndoOutcome {
+        if account.bucket?.hasTurns == true { account.bucket!.giveUp(turn: UInt64(receipt.time)) }
+        guard receipt.tokens > 0 else { return .undone }
+        var (outcome, credits): (UndoOutcome, Int64) = (.reset, receipt.credits)
+        for terms in account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock) {
+            switch putBack(receipt.tokens, countedAt: receipt.time, to: terms.id, terms, .paidByTurn(credits), &account)
+            {
+            case .freed(let freed):
+                account.addCredits(freed)
+                (outcome, credits) = (.undone, credits - freed)
+            case .final: if outcome == .reset { outcome = .final }
+            case .gone:
+                // A sliding quota has taken the tokens back, unless they have slid out by themselves.
+                if terms.period!.isSliding, !account.wasReset(after: receipt.time, before: .max) { outcome = .undone }
+            }
+        }
+        return outcome
     }
 
     // MARK: Reservations
@@ -167,6 +190,7 @@ package struct Returns {
             return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
         }
         let billed: Bill.Window? = isLatest ? bill?.current : bill?.previous
+        if !isLatest, account.wasReset(after: time, before: billed?.end ?? counter.start) { return .gone }
         var freed: Int64 = 0
         switch credits {
         case .upTo(let paid), .paidByTurn(let paid):
@@ -175,7 +199,7 @@ package struct Returns {
             {
                 return .final
             }
-            freed = min(billed?.fromCredits ?? 0, paid)
+            freed = max(0, min((billed?.fromCredits ?? 0) - (isLatest ? tally.held.credits : 0), paid))
         case .of(let returned):
             guard var billed else { break }
             if let terms, isClosed(isLatest ? counter.end : billed.end, terms, to: credits) { return .final }
@@ -206,7 +230,7 @@ package struct Returns {
         guard let terms, let kept = account.kept, case var all = kept.all,
             let at = all.firstIndex(where: {
                 $0.counter == terms.period?.counter && $0.billed.start <= time && time < $0.billed.end
-            })
+            }), !account.wasReset(after: time, before: all[at].billed.end)
         else { return .gone }
         guard !isClosed(all[at].billed.end, terms, to: credits) else { return .final }
         let paid: Int64 =

@@ -9,8 +9,16 @@ package import MillraceLimiterCore
 /// `keys(heldBy:)` and `sweep`.
 package struct Account: Sendable {
     /// The parts that are stored apart from each other, beside the tallies. `changedParts` has room for 16.
-    package enum Part: UInt8, Sendable {
-        case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, awaitsNotice
+    package enum Part: UInt8, CaseIterable, Sendable {
+        case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, resetAt, awaitsNotice
+
+        /// Whether it has times of the cluster's clock. Rates and loans have clocks of their own.
+        package var hasTimes: Bool {
+            switch self {
+            case .name, .planEnd, .block, .waitingCalls, .kept, .erasedAt, .resetAt: true
+            case .plan, .terms, .zone, .bucket, .loans, .awaitsNotice: false
+            }
+        }
     }
 
     package let id: BucketID
@@ -33,6 +41,8 @@ package struct Account: Sendable {
     package var kept: KeptWindows? { didSet { mark(.kept) } }
     /// When it was erased, if it has had credits. A turn from before must not give its credits to the new key.
     package var erasedAt: Int64? { didSet { mark(.erasedAt) } }
+    /// When usage of it was last forgotten, for as long as a call from before could come back.
+    package var resetAt: Int64? { didSet { mark(.resetAt) } }
     /// Whether it may be due a notice once its loans are spent, or its waiting calls have passed.
     package var awaitsNotice: Bool { didSet { mark(.awaitsNotice) } }
     /// One for each period of its rule, and for any other counter that the operation names.
@@ -48,7 +58,8 @@ package struct Account: Sendable {
     package init(
         id: BucketID, setting: Setting, name: AccountName?, plan: StoredPlan?, planEnd: PlannedEnd?,
         terms: StoredTerms?, zone: TimeZoneRules?, block: Block?, bucket: LoggedBucket?, loans: KeyLoans?,
-        waitingCalls: KeyLoans?, kept: KeptWindows?, erasedAt: Int64?, awaitsNotice: Bool, tallies: [Tally]
+        waitingCalls: KeyLoans?, kept: KeptWindows?, erasedAt: Int64?, resetAt: Int64?, awaitsNotice: Bool,
+        tallies: [Tally]
     ) {
         self.id = id
         self.setting = setting
@@ -63,6 +74,7 @@ package struct Account: Sendable {
         self.waitingCalls = waitingCalls
         self.kept = kept
         self.erasedAt = erasedAt
+        self.resetAt = resetAt
         self.awaitsNotice = awaitsNotice
         self.tallies = tallies
     }
@@ -87,6 +99,10 @@ package struct Account: Sendable {
 
     /// Nil unless its plan is still to end.
     package func endOfPlan(after time: Int64) -> PlanEnd? { planEnd?.end.until ?? 0 > time ? planEnd!.end : nil }
+
+    /// Whether tokens of this time were forgotten in a window that has ended since. A counter knows only of resets in
+    /// its latest window.
+    func wasReset(after time: Int64, before end: Int64) -> Bool { resetAt.map { time < $0 && $0 <= end } ?? false }
 
     /// The plan that decides.
     package func tier(in policy: AccountPolicy, requested: PlanID, at time: Int64)
@@ -163,19 +179,20 @@ package struct Account: Sendable {
             id: id, setting: setting, name: nil, plan: nil, planEnd: nil, terms: nil, zone: nil, block: nil,
             bucket: nil,
             loans: nil, waitingCalls: nil, kept: nil, erasedAt: terms?.hasHadCredits == true ? time : erasedAt,
-            awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
+            resetAt: nil, awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
         (new.changedParts, new.effects) = (.max, effects)
         return new
     }
 
-    /// The key after an operator has set the clock by `step`. Rates and loans have clocks of their own.
+    /// The key after an operator has set the clock by `step`.
     package func moved(by step: Int64, from now: Moment) -> Account {
         var new = Account(
             id: id, setting: setting, name: name?.moved(by: step), plan: plan, planEnd: planEnd?.moved(by: step),
             terms: terms, zone: zone, block: block?.moved(by: step), bucket: bucket, loans: loans, waitingCalls: nil,
-            kept: kept?.moved(by: step, from: now.clock), erasedAt: nil, awaitsNotice: awaitsNotice,
+            kept: kept?.moved(by: step, from: now.clock), erasedAt: nil, resetAt: resetAt?.moved(by: step),
+            awaitsNotice: awaitsNotice,
             tallies: tallies.map { $0.moved(by: step, from: now) })
-        for part in [.name, .planEnd, .block, .waitingCalls, .kept, .erasedAt] as [Part] { new.mark(part) }
+        new.changedParts = Part.allCases.filter(\.hasTimes).reduce(0) { $0 | 1 << $1.rawValue }
         return new
     }
 
@@ -188,6 +205,8 @@ package struct Account: Sendable {
             rest &= rest - 1
         }
     }
+
+    func hasChanged(_ part: Part) -> Bool { changedParts & 1 << part.rawValue != 0 }
 
     private mutating func mark(_ part: Part) { changedParts |= 1 << part.rawValue }
 }

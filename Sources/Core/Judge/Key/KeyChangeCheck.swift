@@ -108,15 +108,3 @@ package struct KeyChangeCheck {
         return "rule '\(request.rule)' has no quota \(what), \(known): add one to the rule first"
     }
 }
-
-extension Period {
-    /// For an error.
-    package var name: String {
-        let units: [(name: String, ms: Int64)] = [
-            ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
-        ]
-        let ms: Int64 = length / 1_000_000
-        return unit?.name ?? units.first { ms % $0.ms == 0 }.map { "\(ms / $0.ms)\($0.name)" }!
-            + (isSliding ? " (sliding)" : "")
-    }
-}

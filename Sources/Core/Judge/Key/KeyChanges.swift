@@ -18,7 +18,7 @@ package struct KeyChanges {
     }
 
     /// Makes one change of a key whose requests name `plan`. A reset and an erasure need the tallies of the `other`
-    /// periods in which the key may have counters, and a refund needs ``Account/noteHolds(at:_:)``.
+    /// periods in which the key may have counters, and a refund or credits need ``Account/noteHolds(at:_:)``.
     package func apply(_ item: KeyRequest.Item, to account: inout Account, requesting plan: PlanID, other: [Period])
         -> [Record]
     {
@@ -33,6 +33,7 @@ package struct KeyChanges {
             account.planEnd = time.map { end(at: $0, then: then, of: account, requesting: plan) }
             // The key's time zone may change later, so the history has the time that a date has meant.
             if case .date? = time { done.action = .until(.at(account.planEnd!.end.until), then: then) }
+        case .thenNewWindow: account.planEnd!.end.beginsWindow = true
         case .block(let time):
             account.block = time.map { Block(until: now.time + $0, limit: LimitNumber(rule: account.setting.rule)) }
         case .grant(let tokens):
@@ -49,10 +50,7 @@ package struct KeyChanges {
                     forgotten.append(replaced)
                 }
             }
-        case .newWindow:
-            for terms in counters where !terms.period!.isSliding {
-                books.beginWindow(terms, of: customer, in: &account)
-            }
+        case .newWindow: beginWindows(counters, of: customer, in: &account)
         case .refund(let tokens):
             done.action = .refund(refund(tokens, to: &account, as: customer, counters))
             // The key may have been erased.
@@ -90,8 +88,12 @@ package struct KeyChanges {
 
     /// Writes down a planned end that has come, as if an operator had stored the next plan.
     package func endPlan(of account: inout Account) {
-        let customer = Customer(key: account.name?.key)
-        setPlan(account.planEnd!.end.then, of: &account, key: customer.key?.array ?? [])
+        let (customer, end): (Customer, PlanEnd) = (Customer(key: account.name?.key), account.planEnd!.end)
+        setPlan(end.then, of: &account, key: customer.key?.array ?? [])
+        if end.beginsWindow {
+            let counters = account.counters(requesting: account.name?.plan ?? .none, at: now.time)
+            beginWindows(counters, of: customer, in: &account)
+        }
         books.update(&account, as: customer)
     }
 
@@ -108,11 +110,25 @@ package struct KeyChanges {
         own.terms.apply(action, account.policy!)
         own.hasHadCredits = own.hasHadCredits || own.terms.credits > 0
         account.newCredits += own.terms.credits - account.credits
+        if own.terms.credits > account.credits, !now.semantics.notifiesOnlyOnce {
+            own.armedBelow = (Amount(own.terms.credits) + Unsettled.credits(of: account, at: now)).value
+        }
         if case .timeZone(let zone) = action { account.zone = zone }
         account.terms = own.hasHadCredits || own.terms != KeyTerms() ? own : nil
     }
 
     // MARK: Usage
+
+    private func beginWindows(_ counters: ShortList<CounterTerms>, of customer: Customer, in account: inout Account) {
+        for terms in counters where !terms.period!.isSliding { books.beginWindow(terms, of: customer, in: &account) }
+    }
+
+    /// Notes that a window's usage is replaced: nothing from before comes back to it, and its shares may lie ahead again.
+    private func forget(_ window: Window, leaving used: Int64, in account: inout Account) {
+        account.effects.append(.changeHolds(.forgetCounter(window.terms.id, since: window.counter.start)))
+        if window.counter.used > 0, !now.semantics.forgetsResets { account.resetAt = now.time }
+        Notifier.arm(window, above: used, in: &account, at: now)
+    }
 
     /// Sets the usage of a window, and returns the one that it replaces. What was lent or reserved before does not come
     /// back to it.
@@ -121,7 +137,7 @@ package struct KeyChanges {
     {
         var window: Window = account.window(terms, at: now)
         let replaced: Quota? = window.usage
-        account.effects.append(.changeHolds(.forgetCounter(terms.id, since: window.counter.start)))
+        forget(window, leaving: used, in: &account)
         // Credits have paid for the last tokens, so those go first.
         window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
         (window.counter.used, window.counter.start) = (used, now.time)
@@ -181,14 +197,13 @@ package struct KeyChanges {
             isInPlace ? account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock) : counters
         for id in CallerWindow.endsInRules.map({ CounterTerms.id(of: $0.period!, in: account.id) })
         where !own.contains(where: { $0.id == id }) {
-            account.effects.append(.changeHolds(.forgetCounter(id, since: 0)))
-            account[counter: id].counter = nil
+            reset(foreignCounter: id, of: &account)
         }
         var forgotten: [Quota] = []
         for terms in own where account[counter: terms.id].counter != nil {
             var window: Window = account.window(terms, at: now)
             if let usage = window.usage { forgotten.append(usage) }
-            account.effects.append(.changeHolds(.forgetCounter(terms.id, since: window.counter.start)))
+            forget(window, leaving: 0, in: &account)
             (window.counter.used, window.counter.granted, window.counter.start, window.fromCredits) = (
                 0, 0, now.time, 0
             )
@@ -202,6 +217,19 @@ package struct KeyChanges {
             }
         }
         return forgotten
+    }
+
+    /// Resets a counter of a caller's window, or of a period that the rule has lost. Its ended windows stay.
+    private func reset(foreignCounter id: BucketID, of account: inout Account) {
+        var counter: Counter? = now.semantics.resetsEndedWindows ? nil : account[counter: id].counter
+        guard now.time < counter?.end ?? .max else { return }
+        account.effects.append(.changeHolds(.forgetCounter(id, since: counter?.start ?? 0)))
+        if counter?.previousUsed ?? 0 > 0 {
+            (counter!.used, counter!.granted, counter!.start, counter!.isReset) = (0, 0, now.time, true)
+        } else {
+            counter = nil
+        }
+        account[counter: id].counter = counter
     }
 
     /// Forgets a key and its name. The ids of its calls stay: they are hashes, and keep repeats from counting.
@@ -235,7 +263,7 @@ extension KeyTerms {
             quotas = own.map { $0.with(policy.period(like: $0.period)!.plain, countsRefused: false) }.filter {
                 seen.insert($0.period).inserted
             }
-        case .show, .reset, .block, .plan, .grant, .used, .until, .newWindow, .refund, .erase: break
+        case .show, .reset, .block, .plan, .grant, .used, .until, .thenNewWindow, .newWindow, .refund, .erase: break
         }
     }
 }

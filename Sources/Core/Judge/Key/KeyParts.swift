@@ -61,6 +61,8 @@ package struct StoredTerms: Sendable {
     package let rule: UInt64
     /// If so, the key's bills may have tokens from credits, and these terms stay even when they are empty.
     package var hasHadCredits: Bool
+    /// The balances of `notifyAtCredits` below this one are still to have their notices.
+    package var armedBelow: Int64 = .max
 
     package init(terms: KeyTerms = KeyTerms(), rule: UInt64, hasHadCredits: Bool = false) {
         (self.terms, self.rule, self.hasHadCredits) = (terms, rule, hasHadCredits)

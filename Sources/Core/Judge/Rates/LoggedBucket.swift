@@ -158,6 +158,9 @@ package struct LoggedBucket: Sendable {
         if !hasTurns { pledges.areTurnsApart = false }
     }
 
+    /// Takes back the turn with this id, if that still waits.
+    mutating func giveUp(turn id: UInt64) { if pledges.turns.contains(where: { $0.id == id }) { takeBack(0, of: id) } }
+
     /// Takes back tokens that a caller returns by their number alone.
     package mutating func takeBack(_ tokens: Int64) {
         guard !hasTurns else { return }

@@ -1,22 +1,26 @@
 import MillraceLimiterCore
 
-/// Gives a key a notice when what it has spent reaches a share of a quota (docs/internals/log.md, "Notices").
+/// Gives a key a notice when it reaches a share of a quota, or a balance of credits (docs/internals/log.md, "Notices").
+///
+/// The notices go into the account's effects. Call ``Account/noteHolds(at:_:)`` first.
 package enum Notifier {
     /// The tokens from which on a share of a limit is reached.
     package static func tokens(reaching percent: Int, of limit: Int64) -> Int64 {
         Int64(clamping: (Int128(limit) * Int128(percent) + 99) / 100)
     }
 
-    /// Adds the notices that a key is due to its effects. Call it whenever the key may have spent more, or got a lower
-    /// limit, and call ``Account/noteHolds(at:_:)`` first.
-    package static func notify(_ account: inout Account, at now: Moment) {
-        guard let policy = account.policy, let plan = account.name?.plan else { return }
+    /// Gives the notices for what a key has spent. Call it whenever the key may have spent more, or got another limit.
+    /// `counted` are the tokens of the call that has just passed.
+    package static func notify(_ account: inout Account, counted: Int64 = 0, at now: Moment) {
+        guard let settings = account.policy?.bookkeeping, let plan = account.name?.plan else { return }
+        var payer: Window?
         for terms in account.counters(requesting: plan, at: now.time) where terms.hasWindows {
             let window: Window = account.window(terms, at: now)
+            if terms.takesCredits { payer = window }
             guard let limit = window.limit, limit > 0 else { continue }
-            let (end, used): (Int64, Int64) = (window.counter.end, window.counter.used)
-            let told: Int = account[counter: terms.id].told.flatMap { $0.end == end ? $0.percent : nil } ?? 0
-            for percent in policy.bookkeeping.notifyAt where percent > told {
+            let used: Int64 = window.counter.used
+            let told: Int = share(toldOf: window, having: used - counted, in: &account, at: now)
+            for percent in settings.notifyAt where percent > told {
                 let tokens: Int64 = tokens(reaching: percent, of: limit)
                 guard used >= tokens else { break }
                 var open = Unsettled(in: window, of: account, at: now)
@@ -26,12 +30,85 @@ package enum Notifier {
                     if open.lent > 0 || open.waiting > 0 { account.awaitsNotice = true }
                     break
                 }
-                let notice = Notice(
-                    rule: policy.name, key: account.name!.key.array, period: terms.period!.plain, end: end,
-                    percent: percent, at: now.time)
-                account.effects.append(.notice(notice))
-                account[counter: terms.id].told = Tally.Told(percent: percent, end: end, isFixed: terms.isFixed)
+                tell(percent, of: window, in: &account, at: now)
             }
+        }
+        guard let payer, let next = armedLevels(of: account).first, account.credits <= next else { return }
+        let balance: Int64 = (Amount(account.credits) + Unsettled.credits(of: account, at: now)).value
+        if balance > account.credits, Unsettled(in: payer, of: account, at: now).waiting > 0 {
+            account.awaitsNotice = true
+        }
+        tell(levelsFrom: balance, payer, in: &account, at: now)
+    }
+
+    /// Gives the notices for a refusal: a quota that cuts its key off has reached 100 %, and the key's credits 0.
+    package static func notify(_ account: inout Account, of ruling: borrowing Ruling, cost: Int64, at now: Moment) {
+        guard let settings = account.policy?.bookkeeping, account.name != nil, !ruling.neverPasses else { return }
+        // Tokens that may come back make a refusal last only for a moment.
+        let refusing: [Window] = ruling.windows.filter { window in
+            window.terms.hasWindows
+                && cost - window.room! - (window.terms.credits ?? 0)
+                    > Unsettled(in: window, of: account, at: now).tokens
+        }
+        for window in refusing where window.limit! > 0 {
+            let told: Int = share(toldOf: window, having: window.counter.used, in: &account, at: now)
+            for percent in settings.notifyAt where percent > told && percent <= 100 {
+                tell(percent, of: window, in: &account, at: now)
+            }
+        }
+        if let payer = refusing.first(where: \.terms.takesCredits) { tell(levelsFrom: 0, payer, in: &account, at: now) }
+    }
+
+    // MARK: Shares
+
+    /// The highest share that a window needs no notice for. If its limit has grown, `used` is its usage at that time.
+    private static func share(toldOf window: Window, having used: Int64, in account: inout Account, at now: Moment)
+        -> Int
+    {
+        guard let told = account[counter: window.terms.id].told, told.end == window.counter.end else { return 0 }
+        if window.limit! > told.limit { arm(window, above: used, in: &account, at: now) }
+        return account[counter: window.terms.id].told!.percent
+    }
+
+    /// Lets a window have the notices again whose shares lie above this usage.
+    static func arm(_ window: Window, above used: Int64, in account: inout Account, at now: Moment) {
+        guard !now.semantics.notifiesOnlyOnce, let told = account[counter: window.terms.id].told,
+            told.end == window.counter.end
+        else { return }
+        let reached = Int(clamping: Int128(max(0, used)) * 100 / Int128(max(1, window.limit ?? .max)))
+        note(min(told.percent, reached), of: window, in: &account, at: now)
+    }
+
+    private static func tell(_ percent: Int, of window: Window, in account: inout Account, at now: Moment) {
+        account.effects.append(.notice(notice(percent, of: window, in: account, at: now)))
+        note(percent, of: window, in: &account, at: now)
+    }
+
+    private static func note(_ percent: Int, of window: Window, in account: inout Account, at now: Moment) {
+        account[counter: window.terms.id].told = Tally.Told(
+            percent: percent, limit: now.semantics.notifiesOnlyOnce ? 0 : window.limit ?? 0, end: window.counter.end,
+            isFixed: window.terms.isFixed)
+    }
+
+    private static func notice(_ percent: Int, of window: Window, in account: Account, at now: Moment) -> Notice {
+        Notice(
+            rule: account.policy!.name, key: account.name!.key.array, period: window.terms.period!.plain,
+            end: window.counter.end, percent: percent, at: now.time)
+    }
+
+    // MARK: Credits
+
+    /// The balances that a key has not had a notice for, from the highest.
+    private static func armedLevels(of account: Account) -> ArraySlice<Int64> {
+        guard let own = account.terms, own.hasHadCredits else { return [] }
+        return account.policy!.bookkeeping.notifyAtCredits.drop { $0 >= own.armedBelow }
+    }
+
+    private static func tell(levelsFrom balance: Int64, _ payer: Window, in account: inout Account, at now: Moment) {
+        for level in armedLevels(of: account) where level >= balance {
+            var notice: Notice = notice(0, of: payer, in: account, at: now)
+            (notice.credits, account.terms!.armedBelow) = (level, level)
+            account.effects.append(.notice(notice))
         }
     }
 }

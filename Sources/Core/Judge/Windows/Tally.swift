@@ -12,12 +12,14 @@ package struct Tally: Sendable {
     /// The highest share that a window has had a notice for.
     package struct Told: Sendable {
         package let percent: Int
-        package let end: Int64
+        /// The window's limit then; 0 if that is not known. A larger one arms the shares again that lie ahead.
+        package let limit: Int64
+        package var end: Int64
         /// Whether the window keeps its dates when an operator sets the clock.
         package let isFixed: Bool
 
-        package init(percent: Int, end: Int64, isFixed: Bool) {
-            (self.percent, self.end, self.isFixed) = (percent, end, isFixed)
+        package init(percent: Int, limit: Int64, end: Int64, isFixed: Bool) {
+            (self.percent, self.limit, self.end, self.isFixed) = (percent, limit, end, isFixed)
         }
     }
 
@@ -77,7 +79,7 @@ package struct Tally: Sendable {
 
     // MARK: Bills
 
-    func bill(of counter: Counter) -> Bill? {
+    package func bill(of counter: Counter) -> Bill? {
         (ownBill ?? (counter.stamp > 1 ? sharedBill : nil))?.joined(ifEnding: counter.end)
     }
 
@@ -132,10 +134,8 @@ package struct Tally: Sendable {
 
     /// See ``Account/moved(by:from:)``. A shared bill moves as the own bill of its place.
     func moved(by step: Int64, from now: Moment) -> Tally {
-        let told: Told? = told.flatMap { old in
-            let end: Int64 = old.isFixed ? old.end : old.end.moved(by: step)
-            return old.end > now.time ? Told(percent: old.percent, end: end, isFixed: old.isFixed) : nil
-        }
+        var told: Told? = told?.end ?? 0 > now.time ? told : nil
+        if let end = told?.end, !told!.isFixed { told!.end = end.moved(by: step) }
         return Tally(
             id: id, counter: counter?.moved(by: step, from: now), ownBill: ownBill?.moved(by: step, from: now.clock),
             sharedBill: sharedBill, slide: slide?.moved(by: step, from: now.clock), told: told

@@ -28,6 +28,14 @@ package struct Unsettled {
         (reserved, waiting, credits) = (held.tokens, tokens.value, (paid + held.credits).value)
     }
 
+    /// The credits of a key that may still come back by themselves.
+    static func credits(of account: Account, at now: Moment) -> Int64 {
+        account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock).reduce(Amount.zero) {
+            $0 + Unsettled(in: account.window($1, at: now), of: account, at: now).credits
+        }.value
+    }
+
+    var tokens: Int64 { (Amount(lent) + reserved + waiting).value }
     var isKnown: Bool { lent < .max && waiting < .max }
 
     /// What remains of a usage without these tokens.

@@ -92,7 +92,7 @@ extension AccountAllowances.Allowance {
         let isOverRate: Bool =
             account.maximumWait == 0
             && view.answer.rate?.refuses(cost, by: account.priority, after: spent, age: age) == true
-        guard isBlocked || view.answer.allowsRefusals && (isOverRate || view.remaining(after: spent) < cost) else {
+        guard isBlocked || view.answer.allowsRefusals && (isOverRate || view.refusesByQuota(cost, after: spent)) else {
             return .short(view, spent: spent)
         }
         refused += 1

@@ -94,6 +94,8 @@ public struct AccountAnswer: Hashable, Sendable {
     /// With an idempotency key: the reservation that the first call has made, the cost of the one that it has ended, or
     /// when its turn comes.
     package var firstResult: UInt64 = 0
+    /// How that reservation has ended, if the call is a replay. No message has it: clients pass such calls on whole.
+    package var fate: ReservationFate?
     /// Nil unless the log has judged the key's rate.
     package var rate: RateStanding?
     /// In a refused call, the tokens that its earlier permits need of this key's quotas.

@@ -12,6 +12,8 @@ package final class AccountView: @unchecked Sendable {
     @exclusivity(unchecked) private var heardAt: ClockTime
     /// The most that the rate has given since the answer. Quotas may count refused tokens too, but a rate does not.
     @exclusivity(unchecked) private var mostOfRate: Int64 = .max
+    /// Whether the answer has refused a request for lack of a quota's tokens.
+    @exclusivity(unchecked) private var hasRefusedByQuota: Bool = false
 
     package init(
         of account: RequestedBucket, rate: RequestedBucket?, tier: AccountPolicy.Tier?, answer: AccountAnswer,
@@ -29,7 +31,7 @@ package final class AccountView: @unchecked Sendable {
             return AccountView(of: account, rate: rate, tier: tier, answer: answer, heardAt: heardAt)
         }
         (view.account, view.rate, view.tier, view.heardAt) = (account, rate, tier, heardAt)
-        (view.answer, view.mostOfRate) = (answer, .max)
+        (view.answer, view.mostOfRate, view.hasRefusedByQuota) = (answer, .max, false)
         return view
     }
 
@@ -41,7 +43,15 @@ package final class AccountView: @unchecked Sendable {
     }
 
     /// Notes that the answer refuses the requests after so many tokens. No other thread may have the view yet.
-    package func noteRefusal(after admitted: Int64) { if answer.counted > admitted { mostOfRate = admitted } }
+    package func noteRefusal(of cost: Int64, after admitted: Int64) {
+        if answer.counted > admitted { mostOfRate = admitted }
+        if tier?.hasNotices == true { hasRefusedByQuota = remaining(after: admitted) < cost }
+    }
+
+    /// Whether a holder may refuse a request by its quotas alone. The log must hear of a first refusal, for its notice.
+    func refusesByQuota(_ cost: Int64, after spent: Int64) -> Bool {
+        (hasRefusedByQuota || tier?.hasNotices != true) && remaining(after: spent) < cost
+    }
 
     /// Whether its requests take tokens from any quota.
     package var hasQuotas: Bool { !answer.windows.isEmpty }
@@ -193,9 +203,10 @@ package final class AccountView: @unchecked Sendable {
     package func time(at now: ClockTime) -> Int64 { answer.time + max(0, now - heardAt) }
 
     private func standing(of index: Int, after spent: Int64, now: ClockTime) -> LimitStanding {
-        LimitStanding(
-            quota: answer.windows[index], answer.particulars?[index], after: spent,
-            at: time(at: now))
+        var standing = LimitStanding(
+            quota: answer.windows[index], answer.particulars?[index], after: spent, at: time(at: now))
+        standing.reserved = answer.held?[index].tokens ?? 0
+        return standing
     }
 
     /// The key's credits after `spent` more tokens than the answer says.

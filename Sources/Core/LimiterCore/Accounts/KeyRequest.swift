@@ -25,6 +25,8 @@ public struct KeyRequest: Hashable, Sendable {
         case used(Int64, per: Period?)
         /// Lets the key's plan end by itself; nil cancels that. From then on, the plan `then` is stored, or none.
         case until(PlanEnd.Time?, then: String?)
+        /// Lets a new window begin when the plan ends. It comes right behind the key's `until`.
+        case thenNewWindow
         /// Ends the key's open windows, and begins whole ones. The ended ones keep the plan that they had before the
         /// request, so it belongs after the plan and the calendar, and before a usage or a grant.
         case newWindow
@@ -52,6 +54,8 @@ public struct KeyRequest: Hashable, Sendable {
     public var plan: String?
     /// With it, the changes happen once, however often they are asked for. The first item's key remembers it.
     public var idempotencyKey: IdempotencyKey?
+    /// The text of that key, for the journal.
+    public var note: CallNote?
     /// Set if it has no items, and lists keys. Embedded clients cannot ask that.
     public private(set) var query: KeyQuery?
 
@@ -81,7 +85,8 @@ public struct KeyRequest: Hashable, Sendable {
             && items.allSatisfy { item in
                 switch item.action {
                 case .show, .reset, .block, .plan, .grant: true
-                case .credit, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .newWindow, .refund, .erase:
+                case .credit, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow, .newWindow,
+                    .refund, .erase:
                     false
                 }
             }
@@ -97,6 +102,9 @@ public struct KeyRequest: Hashable, Sendable {
             }
         }
     }
+
+    /// Whether log format 13 and client protocol 5 have it, apart from its ``note``.
+    public var isOfFormat13: Bool { !items.contains { $0.action == .thenNewWindow } }
 
     /// Whether it changes nothing.
     public var isReadOnly: Bool { items.allSatisfy { $0.action == .show } }
@@ -132,7 +140,7 @@ public struct KeyRequest: Hashable, Sendable {
             return "a request can have 1 to \(KeyRequest.maximumItems) changes, with "
                 + "\(KeyRequest.maximumKeyBytes >> 10) KiB of keys and plans: split it"
         }
-        for item in items {
+        for (i, item) in items.enumerated() {
             guard (1...Rule.maximumKeyBytes).contains(item.key.count) else {
                 return "a key must have 1 to \(Rule.maximumKeyBytes) bytes"
             }
@@ -143,6 +151,9 @@ public struct KeyRequest: Hashable, Sendable {
             case .refund(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
                 return "a refund must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
             case .until(nil, .some): return "'then' needs 'until': say when the plan ends"
+            case .thenNewWindow:
+                if i > 0, items[i - 1].key == item.key, case .until(.some, _) = items[i - 1].action { continue }
+                return "'thenNewWindow' needs 'until': say when the plan ends"
             case .until(_, let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
             case .until(.after(let time)?, _) where !Period.lengths.contains(time):
                 return "a plan must last from 1 ms to 36 years"
@@ -217,6 +228,9 @@ public enum KeyAnswer: Hashable, Sendable {
     public static let lacksFormat13: KeyAnswer = .unavailable(
         "some nodes run an earlier version, which cannot end plans, begin windows, refund, erase or keep past usage: "
             + "upgrade them")
+    /// The same for a request that is not ``KeyRequest/isOfFormat13``.
+    public static let lacksFormat14: KeyAnswer = .unavailable(
+        "some nodes run an earlier version, which cannot begin a window when a plan ends: upgrade them")
 }
 
 /// Answers requests about keys: a node, or a stand-in in tests.

@@ -23,6 +23,8 @@ public struct LimitStanding: Hashable, Sendable {
     public var previousUsed: Int64 = 0
     /// The part of ``used`` that credits have paid for.
     public var fromCredits: Int64 = 0
+    /// The part of ``used`` that open reservations hold. Embedded clients are not told.
+    public var reserved: Int64 = 0
     /// The key's credits, if they are spent once this quota is used up.
     public var credits: Int64 = 0
     /// Whether it is a sliding quota. Its window ends when its last token is back. Embedded clients are not told.

@@ -1,6 +1,6 @@
 import MillraceBasics
 
-/// Says that a key has spent a share of a quota. Times are nanoseconds since 1970.
+/// Says that a key has reached a share of a quota, or a balance of credits. Times are nanoseconds since 1970.
 public struct Notice: Hashable, Sendable {
     /// A place between two notices. All nodes of a cluster understand it.
     public struct Cursor: Hashable, Sendable, LosslessStringConvertible {
@@ -32,8 +32,10 @@ public struct Notice: Hashable, Sendable {
     public var period: Period
     /// The end of the window.
     public var end: Int64
-    /// One of the rule's ``Bookkeeping/notifyAt``.
+    /// One of the rule's ``Bookkeeping/notifyAt``; 0 if it is about credits.
     public var percent: Int
+    /// One of the rule's ``Bookkeeping/notifyAtCredits``. The period is then that of the quota which takes credits.
+    public var credits: Int64?
     public var at: Int64
 
     /// How many notices are kept.

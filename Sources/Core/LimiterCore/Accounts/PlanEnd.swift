@@ -16,6 +16,8 @@ public struct PlanEnd: Hashable, Sendable {
     public var until: Int64
     /// The plan that is stored from then on; nil if none is.
     public var then: String?
+    /// Whether a new window begins then. Embedded clients are not told.
+    public var beginsWindow: Bool = false
 
     public init(until: Int64, then: String?) { (self.until, self.then) = (until, then) }
 }

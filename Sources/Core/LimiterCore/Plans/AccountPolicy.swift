@@ -8,8 +8,12 @@ package final class AccountPolicy: Sendable {
         package let limit: Limit?
         package let quotas: [Quota]
         package let isUnlimited: Bool
+        /// Whether a quota's refusal may cause a notice.
+        let hasNotices: Bool
 
-        init(id: PlanID, name: String? = nil, limit: Limit?, quotas: [Quota], isUnlimited: Bool = false) {
+        init(id: PlanID, name: String? = nil, limit: Limit?, quotas: [Quota], isUnlimited: Bool = false, of rule: Rule)
+        {
+            hasNotices = rule.bookkeeping.hasNotices
             (self.id, self.name, self.limit, self.quotas, self.isUnlimited) = (id, name, limit, quotas, isUnlimited)
         }
     }
@@ -27,6 +31,8 @@ package final class AccountPolicy: Sendable {
     package let rememberIdsFor: Int64
     package let name: String
     package let bookkeeping: Bookkeeping
+    /// The ``Period/counter`` whose usage the journal explains; nil if the rule has no journal.
+    package let journal: UInt64?
     /// For each of ``periods``, how long after its end a window is kept, in nanoseconds.
     package let spans: [Int64]
     /// Whether any key can have a rate.
@@ -40,11 +46,11 @@ package final class AccountPolicy: Sendable {
     private let addresses: [(range: AddressRange, plan: PlanID)]
 
     package init(_ rule: Rule) {
-        let own = Tier(id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas)
+        let own = Tier(id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas, of: rule)
         let others: [Tier] = rule.plans.map { plan in
             Tier(
                 id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,
-                quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited)
+                quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited, of: rule)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
         (name, bookkeeping, counters) = (rule.name, rule.bookkeeping, periods.map(\.counter))
@@ -56,7 +62,7 @@ package final class AccountPolicy: Sendable {
         }
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
-        delaysCalls = rule.onLimit != .reject
+        (delaysCalls, journal) = (rule.onLimit != .reject, rule.journalPeriod?.counter)
         hasRates = tiers.contains { $0.limit != nil } || !rule.overrides.isEmpty
         addresses = rule.plans.flatMap { plan in plan.addresses.map { (range: $0, plan: PlanID(name: plan.name)) } }
             .sorted { $0.range.length > $1.range.length }

@@ -1,6 +1,6 @@
 import MillraceBasics
 
-/// What a rule keeps of its keys' usage, and when it tells of it. Only log format 13 has these settings.
+/// What a rule keeps of its keys' usage, and when it tells of it. Log format 13 has the first three settings.
 public struct Bookkeeping: Hashable, Sendable {
     /// How many ended windows are kept. Nil means 3 for periods of a week or more, and 1 for shorter ones.
     public let keepWindows: Int?
@@ -8,6 +8,10 @@ public struct Bookkeeping: Hashable, Sendable {
     public let usageBy: CalendarUnit?
     /// The percentages of a quota at which a key gets a ``Notice``, in ascending order.
     public let notifyAt: [Int]
+    /// The balances of credits at which a key gets one, in descending order.
+    public private(set) var notifyAtCredits: [Int64] = []
+    /// The period whose usage the ``JournalLine``s explain, as its user has named it; nil if the rule has no journal.
+    public private(set) var journal: Period?
 
     /// The settings of a rule that names none.
     public static let standard: Bookkeeping = try! Bookkeeping()
@@ -15,7 +19,7 @@ public struct Bookkeeping: Hashable, Sendable {
     public static let maximumWindows: Int = 400
     /// The percentages that ``notifyAt`` may have.
     public static let percentages: ClosedRange<Int> = 1...1_000
-    /// The maximum number of percentages in ``notifyAt``.
+    /// The maximum number of percentages in ``notifyAt``, and of balances in ``notifyAtCredits``.
     public static let maximumShares: Int = 16
 
     /// Throws if a number is out of range, or if a percentage comes twice.
@@ -34,28 +38,70 @@ public struct Bookkeeping: Hashable, Sendable {
         (self.keepWindows, self.usageBy, self.notifyAt) = (keepWindows, usageBy, notifyAt.sorted())
     }
 
+    /// The same with other ``notifyAtCredits``. Throws if a balance is out of range, or comes twice.
+    public func notifying(atCredits levels: [Int64]) throws(RuleError) -> Bookkeeping {
+        if let odd = levels.first(where: { !(0...Quota.maximumTokens).contains($0) }) {
+            throw RuleError("a balance in 'notifyAtCredits' must be from 0 to \(Quota.maximumTokens), not \(odd)")
+        }
+        guard levels.count <= Bookkeeping.maximumShares else {
+            throw RuleError("'notifyAtCredits' can have \(Bookkeeping.maximumShares) balances, not \(levels.count)")
+        }
+        guard Set(levels).count == levels.count else {
+            throw RuleError("'notifyAtCredits' has a balance twice: keep one")
+        }
+        var new: Bookkeeping = self
+        new.notifyAtCredits = levels.sorted(by: >)
+        return new
+    }
+
+    /// The same with another ``journal``. The rule checks that it has this period.
+    public func journaling(_ period: Period?) -> Bookkeeping {
+        var new: Bookkeeping = self
+        new.journal = period?.plain
+        return new
+    }
+
+    package var hasNotices: Bool { !notifyAt.isEmpty || !notifyAtCredits.isEmpty }
+
+    /// The same as log format 13 and client protocol 5 can express it.
+    var inFormat13: Bookkeeping { try! Bookkeeping(keepWindows: keepWindows, usageBy: usageBy, notifyAt: notifyAt) }
+
     /// How long after its end a window of this period is kept, in nanoseconds.
     package func span(of period: Period) -> Int64 {
         period.span(ofWindows: keepWindows ?? (period.length >= Period.calendar(.week).length ? 3 : 1))
     }
 
+    /// In the byte of `usageBy`, it says that the settings of log format 14 follow.
+    private static let hasMore: UInt8 = 0x80
+
     func encode(into writer: inout ByteWriter) {
         writer.write(UInt16(keepWindows ?? 0))
-        writer.write(usageBy?.rawValue ?? 0)
+        writer.write((usageBy?.rawValue ?? 0) | (self == inFormat13 ? 0 : Bookkeeping.hasMore))
         writer.write(each: notifyAt) { $0.write(UInt16($1)) }
+        guard self != inFormat13 else { return }
+        writer.write(each: notifyAtCredits) { $0.write($1) }
+        writer.write(journal != nil)
+        if let journal { writer.write(plain: journal) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
-        let (windows, unit): (UInt16, UInt8) = try (reader.read(), reader.read())
+        let (windows, bits): (UInt16, UInt8) = try (reader.read(), reader.read())
         let shares: [Int] = try reader.readEach(limit: Bookkeeping.maximumShares, bytesEach: 2) {
             (reader: inout ByteReader) throws(DecodingFailure) -> Int in Int(try reader.read(UInt16.self))
         }
-        let count: Int? = windows == 0 ? nil : Int(windows)
+        let (unit, hasMore): (UInt8, Bool) = (bits & ~Bookkeeping.hasMore, bits & Bookkeeping.hasMore != 0)
+        var levels: [Int64] = []
+        for _ in 0..<(hasMore ? try reader.readCount(limit: Bookkeeping.maximumShares, bytesEach: 8) : 0) {
+            levels.append(try reader.read())
+        }
+        var journal: Period?
+        if hasMore, try reader.readBool() { journal = try reader.readPlainPeriod() }
         guard unit == 0 || unit == CalendarUnit.day.rawValue, shares == shares.sorted(),
             let read = try? Bookkeeping(
-                keepWindows: count, usageBy: CalendarUnit(rawValue: unit), notifyAt: shares),
-            read != .standard
-        else { throw DecodingFailure("an invalid keepWindows, usageBy or notifyAt") }
+                keepWindows: windows == 0 ? nil : Int(windows), usageBy: CalendarUnit(rawValue: unit), notifyAt: shares
+            ).notifying(atCredits: levels).journaling(journal),
+            read != .standard, read.notifyAtCredits == levels, hasMore == (read != read.inFormat13)
+        else { throw DecodingFailure("an invalid keepWindows, usageBy, notifyAt, notifyAtCredits or journal") }
         self = read
     }
 }

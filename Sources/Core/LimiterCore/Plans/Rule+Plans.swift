@@ -32,7 +32,7 @@ extension Rule {
         return try changed { $0.rememberIdsFor = life }
     }
 
-    /// The same rule with another `keepWindows`, `usageBy` and `notifyAt`. It must have its quotas already.
+    /// The same rule with other settings for past usage, notices and the journal. It must have its quotas already.
     public func keeping(_ bookkeeping: Bookkeeping) throws(RuleError) -> Rule {
         try changed { $0.bookkeeping = bookkeeping }
     }
@@ -96,6 +96,13 @@ extension Rule {
         return all.filter { seen.insert($0.counter).inserted }
     }
 
+    /// The one of its ``periods`` that `journal` names. `15m` also names an aligned one.
+    var journalPeriod: Period? {
+        guard let named = bookkeeping.journal else { return nil }
+        let fitting: [Period] = periods.filter { $0.suitsJournal && $0.unit == named.unit && $0.length == named.length }
+        return fitting.first { $0.counter == named.counter } ?? fitting.first
+    }
+
     /// Why its quotas and plans contradict each other or the rest of the rule; nil if they do not.
     var faultOfAccounts: String? {
         if plans.count > Plan.maximumCount { return "\(plans.count) plans, and the maximum is \(Plan.maximumCount)" }
@@ -132,7 +139,14 @@ extension Rule {
             return "its quotas can have at most \(Quota.maximumPeriods) different periods"
         }
         if bookkeeping != .standard, periods.allSatisfy(\.isSliding) {
-            return "'keepWindows', 'usageBy' and 'notifyAt' need a quota with windows: add one, or omit them"
+            return "'keepWindows', 'usageBy', 'journal' and notices need a quota with windows: add one, or omit them"
+        }
+        if let named = bookkeeping.journal, journalPeriod == nil {
+            let known: [String] = periods.filter(\.suitsJournal).map(\.name)
+            return "it has no quota with windows per \(named.name) for its 'journal': "
+                + (known.isEmpty
+                    ? "add one that lasts a second or more"
+                    : "name one of its periods: \(known.joined(separator: ", "))")
         }
         if let blockFor, !Rule.blockTimes.contains(blockFor) { return "'blockFor' must be from 1 ms to 36 years" }
         if blockFor != nil, !limitsRate, quotas.isEmpty, plans.isEmpty, overrides.isEmpty {
@@ -146,5 +160,20 @@ extension Rule {
         if onIsolation == .share { return "only a rate can be shared: add one, or use onIsolation: deny or allow" }
         if onLimit != .reject { return "requests can wait only for a rate: add one, or use onLimit: reject" }
         return reserveForCritical > 0 ? "only a rate keeps tokens for critical requests: add one, or keep none" : nil
+    }
+}
+
+extension Period {
+    /// A line names its window by the second in which that begins.
+    fileprivate var suitsJournal: Bool { !isSliding && length >= 1_000_000_000 }
+
+    /// For an error.
+    package var name: String {
+        let units: [(name: String, ms: Int64)] = [
+            ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
+        ]
+        let ms: Int64 = length / 1_000_000
+        return unit?.name ?? units.first { ms % $0.ms == 0 }.map { "\(ms / $0.ms)\($0.name)" }!
+            + (isSliding ? " (sliding)" : "")
     }
 }

@@ -103,6 +103,37 @@ public struct Call: Sendable {
         request = PendingRequest(JointCall(.end(id: id, actual: actual.clamped), refilled: buckets), number: 0)
     }
 
+    /// Reports the tokens that were used of a reservation so far. See ``billingProgress(_:)``.
+    public init(progressOf id: UInt64, used: ActualCosts) {
+        precondition(used.list?.count ?? 0 <= JointCall.maximumPermits, "too many numbers")
+        request = PendingRequest(JointCall(.progress(id: id, used: used.clamped)), number: 0)
+    }
+
+    /// Takes back the acquire or the reservation that an invocation has made for these permits. It moves no rule.
+    public init(undoing permits: [JointCall.Permit], key: IdempotencyKey, attempt: Attempt) {
+        request = PendingRequest(JointCall(.undo, permits: permits), number: 0)
+        (request.idempotencyKey, request.attempt) = (key, attempt)
+    }
+
+    /// The same reservation, but its expiry bills only the progress that was reported, beginning at 0.
+    public consuming func billingProgress(_ billsProgress: Bool = true) -> Call {
+        if case .reserve? = request.joint?.kind { request.billsProgress = billsProgress }
+        return self
+    }
+
+    /// The same call as an attempt of an invocation, which can then be undone. Give it its idempotency key first.
+    public consuming func attempted(as attempt: Attempt?) -> Call {
+        if let attempt, request.idempotencyKey != nil { request.attempt = attempt }
+        return self
+    }
+
+    /// The same call with what its lines in the journal say. Give it its idempotency key first. Under rules without a
+    /// journal, the note is ignored.
+    public consuming func noted(_ note: CallNote?) -> Call {
+        if request.idempotencyKey != nil { request.note = note }
+        return self
+    }
+
     /// The same call, but it counts once however often it is repeated with this key. Looks ignore the key, and so do
     /// calls that bring their own limit.
     public consuming func idempotent(by key: IdempotencyKey?) -> Call {

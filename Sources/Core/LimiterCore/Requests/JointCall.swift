@@ -35,6 +35,10 @@ public final class JointCall: Sendable {
         case reserve(id: UInt64, life: Int64, caller: UInt64)
         /// Ends a reservation of which `actual` tokens were used. It has no permits.
         case end(id: UInt64, actual: ActualCosts)
+        /// Tells an open reservation how many tokens were used so far. It has no permits.
+        case progress(id: UInt64, used: ActualCosts)
+        /// Takes back the acquire or the reservation with these permits, and with its request's id and attempt.
+        case undo
     }
 
     public let kind: Kind
@@ -58,9 +62,14 @@ public final class JointCall: Sendable {
     }
 
     public init(_ kind: Kind, permits: [Permit] = [], refilled: [RequestedBucket] = []) {
-        let isEnd: Bool = if case .end = kind { true } else { false }
+        let hasPermits: Bool =
+            switch kind {
+            case .acquire, .charge, .reserve, .undo: true
+            case .end, .progress: false
+            }
         precondition(
-            permits.isEmpty == isEnd && permits.count <= JointCall.maximumPermits, "\(kind) of \(permits.count) permits"
+            permits.isEmpty != hasPermits && permits.count <= JointCall.maximumPermits,
+            "\(kind) of \(permits.count) permits"
         )
         (self.kind, self.permits, self.refilled) = (kind, permits, refilled)
     }
@@ -85,7 +94,7 @@ public struct JointAnswer: Equatable, Sendable {
     public var decisions: [Decision]
     /// The permit whose decision is that of the call.
     public var deciding: Int
-    /// For the end of a reservation, unless the call's decision is unavailable.
+    /// For the end of a reservation, unless the call's decision is unavailable. Progress may get the last two cases.
     public var end: End?
     /// If the actual costs were a list, the tokens that each permit gets back. A permit that has used 5 more than it
     /// had reserved has -5.
@@ -97,6 +106,14 @@ public struct JointAnswer: Equatable, Sendable {
     public var isAfterFinalBill: Bool = false
     /// For a replayed reservation, the id that it got at first. That replaces the id of this call.
     public var reservation: UInt64?
+    /// How that reservation has ended; nil if it is open, or if an earlier release has made it.
+    public var fate: ReservationFate?
+    /// If a reservation that bills its progress has expired: what that has billed, for each permit.
+    public var billed: [Int64] = []
+    /// For the progress of an open reservation.
+    public var progress: ProgressOutcome?
+    /// For an undo, unless the call's decision is unavailable or a conflict.
+    public var undo: UndoOutcome?
 
     public init(decisions: [Decision] = [], deciding: Int = 0, end: End? = nil) {
         (self.decisions, self.deciding, self.end) = (decisions, deciding, end)

@@ -27,7 +27,12 @@ public struct PendingRequest: Sendable {
     /// Whether the key may be blocked, although its rule has no accounts. Then its account decides first all the same.
     package var mayBeBlocked: Bool = false
     package internal(set) var idempotencyKey: IdempotencyKey?
-    /// If it is set, the other fields mean nothing, apart from the ``number`` and the idempotency key.
+    /// These two come only with an idempotency key.
+    package internal(set) var attempt: Attempt?
+    package internal(set) var note: CallNote?
+    /// For a reservation: whether its expiry bills its progress, and not all its tokens.
+    package internal(set) var billsProgress: Bool = false
+    /// If it is set, the fields before the idempotency key mean nothing.
     public var joint: JointCall?
     /// The caller's own number for the request, returned with the decision.
     public var number: UInt64

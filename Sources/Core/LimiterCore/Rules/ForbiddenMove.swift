@@ -40,6 +40,7 @@ extension RuleDirectory {
             if request.idempotencyKey != nil { try checkMove(of: request.bucket, for: .idempotencyKey) }
             return
         }
+        guard joint.kind != .undo else { return }
         let enforced: Int = joint.permits.count { !$0.bucket.isShadow }
         for permit in joint.permits {
             if case .reserve = joint.kind { try checkMove(of: permit.bucket, for: .reservation) }

@@ -36,6 +36,9 @@ extension RuleDirectory {
         logCountsRates ? inLog(bucket, key: KeyBytes(key)) : bucket
     }
 
+    /// Whether a bucket's rule has a journal. Only then does a call need a ``CallNote``.
+    public func hasJournal(_ bucket: RequestedBucket) -> Bool { bucket.isAccount && policy(of: bucket)?.journal != nil }
+
     /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
     package func account(of bucket: RequestedBucket, key: @autoclosure () -> [UInt8]) -> RequestedBucket {
         guard !bucket.asksAccount else { return bucket }

@@ -65,6 +65,7 @@ extension KeyHistory.Change {
         case .until(nil, _): action = "removeUntil"
         case .newWindow: action = "newWindow"
         case .refund(let refunded): (action, tokens) = ("refund", refunded)
+        case .thenNewWindow: (action, thenNewWindow) = ("until", true)
         case .erase: action = "delete"
         }
         if !change.forgotten.isEmpty {

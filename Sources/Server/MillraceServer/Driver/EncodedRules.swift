@@ -8,6 +8,8 @@ struct EncodedRules {
     /// What a client knows, from the newest to the oldest. It would take anything else for a malformed message.
     enum Dialect: Int, CaseIterable {
         case current
+        /// No `journal` or `notifyAtCredits`.
+        case withoutJournal
         /// All rates seem to be at the owners. The node brings those of moved rules to the log.
         case withoutHomes
         /// No sliding quotas, quotas of 0, credits or terms of keys.
@@ -21,7 +23,7 @@ struct EncodedRules {
 
         init(of client: UInt64, at transport: PeerTransport) {
             if transport.knowsHomes(client: client) {
-                self = .current
+                self = transport.knowsReservedTokens(client: client) ? .current : .withoutJournal
             } else if transport.knowsAccounts(client: client) {
                 self = transport.knowsBilling(client: client) ? .withoutHomes : .withoutBilling
             } else if transport.isOfFirstRelease(client: client) {
@@ -35,6 +37,8 @@ struct EncodedRules {
         fileprivate func known(of rules: [VersionedRule]) -> [VersionedRule] {
             switch self {
             case .current: rules
+            case .withoutJournal:
+                rules.map { VersionedRule(rule: $0.rule.inFormat13, version: $0.version, previous: $0.previous) }
             case .withoutHomes:
                 rules.map { VersionedRule(rule: $0.rule.inFormat12, version: $0.version, previous: $0.previous) }
             case .withoutBilling:

@@ -45,6 +45,7 @@ enum KeyTerm: String, CaseIterable {
             case .until(let end, let next):
                 fields.append(#""until":\#(end.map { RuleFile.quoted(TermsText.render($0)) } ?? "null")"#)
                 if let next { fields.append(#""then":\#(RuleFile.quoted(next))"#) }
+            case .thenNewWindow: fields.append(#""thenNewWindow":true"#)
             case .newWindow: fields.append(#""newWindow":true"#)
             case .show, .reset, .block, .grant, .credit, .refund, .erase: break
             }

@@ -1,0 +1,70 @@
+import MillraceJudge
+import MillraceLimiterCore
+
+/// Applies an ``Undo``. The last invocation that was told of a call takes it back, and each leaves a tombstone.
+struct UndoStep {
+    private let undo: Undo
+    /// One for each key.
+    private let invocations: [Invocation]
+
+    init(_ undo: Undo, at now: Moment) {
+        (self.undo, invocations) = (
+            undo, undo.keys.map { CallMemory.invocation(of: undo.asAcquire, in: $0.account, at: now) }
+        )
+    }
+
+    func apply(_ books: inout Books, _ calls: inout CallMemory) -> AccountOutcome {
+        let clock: ClusterClock = books.now.clock
+        for invocation in invocations {
+            if case .undone(let outcome, let fingerprint) = invocation.standing(in: calls.ids, at: clock) {
+                let isSame: Bool = [undo.asAcquire, undo.asReservation].contains { $0.fingerprint == fingerprint }
+                return isSame ? .undone(outcome) : .answer(AccountAnswer(.conflict))
+            }
+            if let entry = calls.ids.entry(invocation.call, at: clock), ending(of: entry) == nil {
+                return .answer(AccountAnswer(.conflict))
+            }
+        }
+        // Only an undo that finds its call is worth a tombstone while the memory for ids is full.
+        guard
+            undo.asAcquire.use != .refuse || invocations.contains(where: { calls.ids.entry($0.call, at: clock) != nil })
+        else { return .answer(AccountAnswer(.overloaded)) }
+        let outcomes: [UndoOutcome] = invocations.indices.map { leave(key: $0, &books, &calls) }
+        let outcome: UndoOutcome = outcomes.contains(.undone) ? .undone : outcomes.first(where: \.isKept) ?? .unknown
+        // The id is free again, under all keys. That of a cancelled reservation stays, to say so.
+        for id in invocations.map(\.call) where outcome == .undone {
+            if calls.ids.entry(id, at: clock).flatMap(ending) != .cancelled { calls.ids.set(id, to: nil) }
+        }
+        invocations[0].end(as: outcome, fingerprint: undo.asAcquire.fingerprint, in: &calls.ids, at: clock)
+        return .undone(outcome)
+    }
+
+    private func ending(of entry: RememberedCalls.Entry) -> RememberedCalls.Ending? {
+        entry.ending(of: undo.asAcquire) ?? entry.ending(of: undo.asReservation)
+    }
+
+    /// Takes the invocation off the callers that one key remembers.
+    private func leave(key i: Int, _ books: inout Books, _ calls: inout CallMemory) -> UndoOutcome {
+        let (id, clock): (BucketID, ClusterClock) = (invocations[i].call, books.now.clock)
+        guard let entry = calls.ids.entry(id, at: clock) else { return .unknown }
+        guard let (claim, age) = calls.ids.claim(id, at: clock) else { return .replayed }
+        guard age * 1_000_000_000 <= Invocation.life else { return .tooLate }
+        guard invocations[i].standing(in: calls.ids, at: clock) == .caller else { return .unknown }
+        let ending: RememberedCalls.Ending = ending(of: entry)!
+        if ending == .committed || ending == .expiredAfterProgress { return .committed }
+        if ending == .cancelled { return .undone }
+        guard claim.callers == 1 else {
+            if claim.callers < .max { calls.ids.update(id, at: clock) { $1!.callers -= 1 } }
+            return .replayed
+        }
+        // The other keys then find it cancelled.
+        if ending == .none, entry.ending(of: undo.asReservation) != nil {
+            _ = ReturnStep.end(reservation: entry.result, actual: .all(0), as: .undo, &books, &calls)
+            return .undone
+        }
+        var account: Account = books.load(undo.keys[i].account, rule: undo.keys[i].rule)
+        books.noteHolds(of: &account)
+        let outcome: UndoOutcome = Returns(at: books.now).undo(claim.receipt, of: &account)
+        books.save(account, as: Journal.Cause(.undo, note: undo.note))
+        return outcome
+    }
+}

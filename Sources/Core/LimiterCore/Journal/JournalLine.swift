@@ -1,0 +1,63 @@
+/// One change of a bill or of a balance. Times are nanoseconds since 1970.
+///
+/// A line with ``figures`` continues the one before it: `after = before + change`, for its window's usage and for its
+/// key's credits.
+public struct JournalLine: Hashable, Sendable {
+    /// What has happened.
+    public enum Kind: UInt8, CaseIterable, Sendable {
+        case call, charge, reserve, commit, cancel, expire, undo, refund, borrow, `return`, credits, set, erase
+        /// Sums across this line are not promised. Its ``JournalLine/reason`` says why.
+        case `break`
+    }
+
+    /// The reason for a break.
+    public enum Reason: UInt8, CaseIterable, Sendable {
+        /// A rule has got a journal, has lost it, or names another period.
+        case started = 1, stopped, period
+        /// An operator has set the clock.
+        case clock
+        /// The cluster has begun from a backup. It has lost the lines that had this line's number or a later one.
+        case restore
+        /// A key's new window has begun in the same second as the one before it.
+        case window
+    }
+
+    /// What has changed, and what the key has afterwards.
+    public struct Figures: Hashable, Sendable {
+        /// The start of the window, rounded up to a second as in an export.
+        public var window: Int64
+        public var tokens: Int64
+        public var usedAfter: Int64
+        public var credits: Int64
+        public var creditsAfter: Int64
+
+        public init(window start: Int64, tokens: Int64, usedAfter: Int64, credits: Int64, creditsAfter: Int64) {
+            window = Figures.rounded(start)
+            (self.tokens, self.usedAfter, self.credits, self.creditsAfter) = (tokens, usedAfter, credits, creditsAfter)
+        }
+
+        package static func rounded(_ start: Int64) -> Int64 { (start + 999_999_999) / 1_000_000_000 * 1_000_000_000 }
+    }
+
+    public var kind: Kind
+    public var at: Int64
+    /// Empty for a break that concerns all rules.
+    public var rule: String
+    package var keyBytes: KeyBytes?
+    public var note: CallNote?
+    /// The author of an operator's change; otherwise empty.
+    public var by: String = ""
+    /// Nil for an erasure or a break.
+    public var figures: Figures?
+    public var reason: Reason?
+    /// Whether its key was erased while it waited. It has lost its key and its note.
+    public var isErased: Bool = false
+
+    public init(_ kind: Kind, at: Int64, rule: String) { (self.kind, self.at, self.rule) = (kind, at, rule) }
+
+    /// Nil for most breaks, and once it ``isErased``.
+    public var key: [UInt8]? {
+        get { keyBytes?.array }
+        set { keyBytes = newValue.map { KeyBytes($0) } }
+    }
+}
