@@ -25,6 +25,8 @@ class Blocking:
         async def resolve():
             return await pending
 
+        if pending is None:  # The method is not async.
+            return None
         if inspect.isasyncgen(pending):
             return iter(lambda: self._run(anext(pending, None)), None)
         result = asyncio.run_coroutine_threadsafe(resolve(), self._loop).result()

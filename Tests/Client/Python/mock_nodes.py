@@ -14,11 +14,15 @@ REFUSED = (429, {**ALLOWED[1], "allowed": False, "remaining": 0, "retryAfterMs":
 SETTLED = (200, {"committed": 1, "returned": 2})
 CHARGED = (200, {"charged": 1, "limit": 5, "remaining": 0, "debtMs": 500, "resetAfterMs": 900})
 GIVEN_BACK = (200, {"givenBack": True})
+UNDONE = (200, {"outcome": "undone"})
 UNDECIDED = (503, {"type": "https://iana.org/#temporary-reduced-capacity", "detail": "no leader"})
 
 
 def problem(status, name):
     return status, {"type": f"urn:millrace:problem:{name}", "detail": "what is wrong", "remedy": "what to do"}
+
+
+NO_ROUTE = problem(404, "unknown-path")
 
 
 def slot(lease_ms):
@@ -50,12 +54,15 @@ class MockNodes:
     """The nodes share one list of answers, and repeat its last one. An answer may be a function of the request.
     Bytes are sent as they are, and then the connection is closed.
 
-    Probes are not in `requests`. A node passes them if it is in `ready`.
+    Probes are not in `requests`. A node passes them if it is in `ready`. Undos, which come in the background, have
+    the lists `undos` and `undo_answers`.
     """
 
     def __init__(self, count):
         self.answers = [ALLOWED]
         self.requests = []
+        self.undo_answers = [UNDONE]
+        self.undos = []
         self.probes = []
         self.ready = set()
         self._lock = threading.Lock()
@@ -78,8 +85,10 @@ class MockNodes:
             self.probes.append(request.node)
             return (200, {"ready": True}) if request.node in self.ready else DROP
         with self._lock:
-            self.requests.append(request)
-            answer = self.answers.pop(0) if len(self.answers) > 1 else self.answers[0]
+            is_undo = request.path == "/v1/undo"
+            requests, answers = (self.undos, self.undo_answers) if is_undo else (self.requests, self.answers)
+            requests.append(request)
+            answer = answers.pop(0) if len(answers) > 1 else answers[0]
         answer = answer(request) if callable(answer) else answer
         if answer == HANG:
             self._closed.wait()

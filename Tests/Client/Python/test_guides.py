@@ -32,19 +32,19 @@ def test_the_recipes_print_what_they_show_on_their_own_cluster(tmp_path):
     ("verdict", "printed"), [(ALLOWED, "allowed"), (REFUSED, "refused"), (problem(404, "unknown-rule"), "wrong call…")]
 )
 def test_the_loop_for_other_languages_goes_round_the_nodes_with_one_id(mock, tmp_path, verdict, printed):
-    mock.answers = [DROP, UNDECIDED, DROP, verdict, UNDECIDED, (200, {"outcome": "unknown"})]
+    mock.answers, mock.undo_answers = [DROP, UNDECIDED, DROP, verdict], [UNDECIDED, (200, {"outcome": "unknown"})]
     steps = [step_with("cat > acquire.sh", "http"), Step("sh acquire.sh '{}'", [printed])]
     follow(steps, mock.addresses, tmp_path)
     undos = [] if verdict == ALLOWED else [(0, "/v1/undo"), (1, "/v1/undo")]
-    assert [(request.node, request.path) for request in mock.requests] == [
+    assert [(request.node, request.path) for request in mock.requests + mock.undos] == [
         *((node, "/v1/acquire") for node in (0, 1, 2, 0)),
         *undos,
     ]
-    (names,) = {(request.id, request.headers.get("Millrace-Attempt")) for request in mock.requests}
+    (names,) = {(request.id, request.headers.get("Millrace-Attempt")) for request in mock.requests + mock.undos}
     assert all(names)
 
 
 def test_the_loop_for_other_languages_undoes_no_call_that_was_refused_at_once(mock, tmp_path):
     mock.answers = [REFUSED]
     follow([step_with("cat > acquire.sh", "http"), Step("sh acquire.sh '{}'", ["refused"])], mock.addresses, tmp_path)
-    assert mock.paths == ["/v1/acquire"]
+    assert (mock.paths, mock.undos) == (["/v1/acquire"], [])

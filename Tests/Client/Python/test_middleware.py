@@ -132,6 +132,11 @@ class TestWithMocks:
         assert (status, headers["Retry-After"]) == (429, None)
         assert mock.requests[0].body == {"rule": "api", "key": "ann", "cost": 7, "plan": "pro", "priority": "critical"}
 
+    def test_the_application_labels_its_requests(self, serve, mock):
+        with serve(mock.addresses, rule="api", labels=lambda _: {"route": "/"}, timeout=90) as port:
+            assert get(port, "ann")[0] == 200
+        assert (mock.requests[0].body["labels"], bool(mock.requests[0].id)) == ({"route": "/"}, True)
+
     def test_the_application_chooses_what_happens_without_a_verdict(self, serve, mock, caplog):
         mock.answers = [UNDECIDED]
         with serve(mock.addresses, rule="api", timeout=0.1) as port:

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from millrace_client import AsyncClient, InvalidCall, Permit, Refused, Unavailable
-from mock_nodes import CHARGED, DROP, REFUSED, RESERVED, SETTLED, UNDECIDED, eventually, problem
+from mock_nodes import CHARGED, DROP, NO_ROUTE, REFUSED, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem
 
 RESERVE, COMMIT, CANCEL, CHARGE = "/v1/reserve", "/v1/reserve/abc/commit", "/v1/reserve/abc/cancel", "/v1/charge"
 PERMITS = [Permit("llm", "ann", 900, plan="pro"), Permit("cents", "acme", 30)]
@@ -122,10 +122,15 @@ def test_only_its_own_node_is_asked_to_end_an_isolated_reservation(connect, mock
 
 
 @pytest.mark.parametrize(
-    ("cancelled_during", "paths"),
-    [(RESERVE, [RESERVE, RESERVE, CANCEL]), (CHARGE, [RESERVE, CHARGE, CHARGE, COMMIT])],
+    ("cancelled_during", "undo", "paths"),
+    [
+        (RESERVE, UNDONE, [RESERVE, RESERVE, "/v1/undo"]),
+        (RESERVE, NO_ROUTE, [RESERVE, RESERVE, CANCEL, "/v1/undo"]),
+        (CHARGE, UNDONE, [RESERVE, CHARGE, CHARGE, COMMIT]),
+    ],
+    ids=["reserve", "reserve at old nodes", "commit"],
 )
-def test_a_call_goes_on_when_its_task_is_cancelled(mock, cancelled_during, paths):
+def test_a_call_goes_on_when_its_task_is_cancelled(mock, cancelled_during, undo, paths):
     was_cancelled = threading.Event()
 
     def answer(request):
@@ -147,9 +152,9 @@ def test_a_call_goes_on_when_its_task_is_cancelled(mock, cancelled_during, paths
             was_cancelled.set()
             assert task.cancelled()
 
-    mock.answers = [answer]
+    mock.answers, mock.undo_answers = [answer], [undo]
     asyncio.run(main())
-    assert mock.paths == paths
+    assert mock.paths + [undo.path for undo in mock.undos] == paths
 
 
 def test_a_block_is_cancelled_in_a_scope_that_cancels_each_await_as_starlettes_do(mock):

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pytest
 
 from millrace_client import AsyncClient, Client, InvalidCall, Overloaded, Permit, Unavailable, _cluster, _places
-from mock_nodes import ALLOWED, GIVEN_BACK, HANG, RESERVED, SETTLED, UNDECIDED, eventually, slot
+from mock_nodes import ALLOWED, GIVEN_BACK, HANG, NO_ROUTE, RESERVED, SETTLED, UNDECIDED, eventually, slot
 from real_nodes import RealNodes
 
 
@@ -155,8 +155,9 @@ def is_admitted(limiter, *arguments, **options):
         return False
 
 
-def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connect, mock):
-    mock.answers = [UNDECIDED]
+@pytest.mark.parametrize("undo", [UNDECIDED, NO_ROUTE], ids=["new nodes", "old nodes"])
+def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connect, mock, undo):
+    mock.answers, mock.undo_answers = [UNDECIDED], [undo]
     limiter = connect(mock.addresses, exactly_once=True)
     assert not is_admitted(limiter, "api", "first", timeout=1)
     permits = [Permit("api", "ann", 5, "pro")]
@@ -171,7 +172,7 @@ def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connec
             call()
     eventually(lambda: mock.requests[-1].body == {"rule": "api", "key": "ann", "plan": "pro", "cost": 0})
     assert (mock.requests[-1].id, {request.body["key"] for request in calls_in(mock)}) == (None, {"first"})
-    mock.answers = [ALLOWED]
+    mock.answers, mock.undo_answers = [ALLOWED], [NO_ROUTE]
     eventually(lambda: is_admitted(limiter, "api", "last"))
 
 

@@ -15,6 +15,7 @@ from millrace_client import (
     Permit,
     Refund,
     Settlement,
+    Undo,
     Usage,
     WSGIMiddleware,
     address_key,
@@ -23,6 +24,7 @@ from millrace_client import (
 
 def blocking(limiter: Client, app: Flask) -> None:
     assert_type(limiter.acquire("api", "ann", cost=2), Decision)
+    assert_type(limiter.acquire("api", "ann").undo(), Undo)
     assert_type(next(limiter.usage("api")), Usage)
     with limiter.reserve("llm", "ann", 900) as reservation:
         assert_type(reservation.commit(512), Settlement)
@@ -35,12 +37,13 @@ def blocking(limiter: Client, app: Flask) -> None:
     limiter.set_key("api", "ann", until=[14])  # type: ignore[arg-type]
     limiter.acquire("api", "ann", cost="2")  # type: ignore[arg-type]
     limiter.set_key("api", "ann", start_day="17")  # type: ignore[arg-type]
-    WSGIMiddleware(app.wsgi_app, limiter, rule="api", proxies=1)
+    WSGIMiddleware(app.wsgi_app, limiter, rule="api", proxies=1, count_if=lambda status: status < 500)
     WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: environ.get("USER") or address_key(environ))
 
 
 async def concurrent(limiter: AsyncClient, app: FastAPI) -> None:
     assert_type(await limiter.acquire("api", "ann"), Decision)
+    assert_type(await (await limiter.acquire("api", "ann")).undo(), Undo)
     async for row in limiter.usage("api"):
         assert_type(row, Usage)
     async for notice in limiter.notices(after="now"):

@@ -8,6 +8,7 @@ from ._changes import KeyChange
 from ._errors import InvalidCall, MillraceError, NoticesMissed, Overloaded, Refused, SlotLost, Unavailable, UsageMissing
 from ._journal import JournalLine, JournalPage
 from ._middleware import ASGIMiddleware, WSGIMiddleware
+from ._undo import Undo
 from ._visitors import address_key
 
 __all__ = [
@@ -35,6 +36,7 @@ __all__ = [
     "Slot",
     "SlotLost",
     "Unavailable",
+    "Undo",
     "Usage",
     "UsageMissing",
     "WSGIMiddleware",

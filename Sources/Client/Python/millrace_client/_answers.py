@@ -5,7 +5,9 @@ from datetime import datetime
 from typing import Any, Literal
 
 from ._encoding import key_from_list, time_from
+from ._errors import InvalidCall
 from ._exchange import Answer
+from ._undo import Invocation, Undo
 
 _REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "charge-too-large", "no-free-slot")
 _LIMIT_FIELDS = (
@@ -36,10 +38,19 @@ class Limit:
     sliding: bool
     used_percent: int | None
     """The share of the quota and its grants that is used. It may exceed 100. A rate and a quota of 0 have none."""
+    reserved: int = 0
+    """The part of `used` that open reservations hold. Only a key's state has it."""
+
+
+class BaseDecision:
+    """The call behind a decision is no field, so that decisions can be copied, pickled and turned into dicts."""
+
+    __slots__ = ("_invocation",)
+    _invocation: Invocation
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Decision:
+class Decision(BaseDecision):
     """The cluster's verdict. It is true if the call is allowed. Its numbers describe the key's nearest limit."""
 
     allowed: bool
@@ -87,6 +98,18 @@ class Decision:
     def __bool__(self) -> bool:
         return self.allowed
 
+    def undo(self) -> Undo:
+        """Takes an acquire or a reservation off the bill, within an hour. With `AsyncClient`, await the result.
+
+        The call needs `exactly_once` or an `idempotency_key`. Its tokens return to the quotas in which they counted,
+        and its credits come back. If no node answers within the client's timeout, the undo goes on in the background.
+        """
+        if not self.allowed:
+            return Undo(outcome="unknown")
+        if not hasattr(self, "_invocation"):
+            raise InvalidCall("only an acquire with 'exactly_once' or a reservation can be undone; use 'refund'")
+        return self._invocation.undo()
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settlement:
@@ -132,6 +155,8 @@ class KeyState:
     time_zone: str | None
     quota: tuple[str, ...]
     visitor_key: str | None
+    then_new_window: bool = False
+    """A new window begins at `until`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -153,7 +178,7 @@ class Usage:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Notice:
-    """A key has reached one of the shares in its rule's `notifyAt`. It gets each notice once in a window."""
+    """A key has reached one of the shares in its rule's `notifyAt`, or a balance in `notifyAtCredits`."""
 
     rule: str
     key: str
@@ -162,18 +187,24 @@ class Notice:
     end: datetime
     """When the window ends."""
     percent: int
+    """The share. It is 0 in a notice of credits."""
     at: datetime
     cursor: str
     """Pass this as `after` to go on with the next notice."""
+    credits: int | None = None
+    """In a notice of credits, the level to which the balance has fallen."""
 
 
-def decision_of(answer: Answer) -> Decision:
+def decision_of(answer: Answer, invocation: Invocation | None = None) -> Decision:
     # A customer who asks for more than the plan has is refused like any other. That is not the program's mistake.
     if answer.problem in _REFUSALS_WITHOUT_A_TIME:
         detail, rule, permit = (answer.body.get(name) for name in ("detail", "rule", "permit"))
         return Decision(allowed=False, retry_after=None, detail=detail, rule=rule, permit=permit)
     headers = {name: answer.headers[lower] for lower, name in _LIMIT_NAMES.items() if lower in answer.headers}
-    return _decision_in(answer.checked(), _is_replayed(answer), headers)
+    decision = _decision_in(answer.checked(), _is_replayed(answer), headers)
+    if invocation is not None:
+        object.__setattr__(decision, "_invocation", invocation)
+    return decision
 
 
 def _decision_in(body: dict[str, Any], replayed: bool, headers: dict[str, str]) -> Decision:
@@ -222,6 +253,7 @@ def key_state_of(body: dict[str, Any], key: str | None = None) -> KeyState:
         plan_stored=body["planStored"],
         until=time_from(body.get("until")),
         then=body.get("then"),
+        then_new_window=body.get("thenNewWindow", False),
         blocked_until=time_from(body["blockedUntil"]),
         remaining=body["remaining"],
         limits=tuple(map(_limit_of, body["limits"])),
@@ -253,7 +285,8 @@ def notice_of(entry: dict[str, Any]) -> Notice:
         key=key_from_list(entry["key"]),
         per=entry["per"],
         end=datetime.fromisoformat(entry["end"]),
-        percent=entry["percent"],
+        percent=entry.get("percent", 0),
+        credits=entry.get("credits"),
         at=datetime.fromisoformat(entry["at"]),
         cursor=entry["cursor"],
     )
@@ -277,4 +310,5 @@ def _limit_of(body: dict[str, Any]) -> Limit:
         from_credits=body.get("fromCredits", 0),
         sliding=body.get("sliding", False),
         used_percent=body.get("usedPercent"),
+        reserved=body.get("reserved", 0),
     )

@@ -27,12 +27,15 @@ class AsyncReservation(BaseReservation):
     """Tokens that the cluster holds for work in progress.
 
     An `async with` block raises `Refused` if the reservation was refused, and cancels it if the block ends without a
-    commit. A commit or a cancel that has begun goes on even if its task is cancelled.
+    commit. With `on_expiry="progress"`, it commits the last `progress` instead, however the block is left. A commit or
+    a cancel that has begun goes on even if its task is cancelled.
     """
 
     def __init__(self, driver: Driver, hold: Hold) -> None:
         super().__init__(hold)
         self._driver = driver
+        if reports := hold.reports():
+            hold.stop_reports = driver.spawn(reports)
 
     @overload
     async def commit(self, actual: int) -> Settlement: ...
@@ -150,9 +153,11 @@ def _list(
 class AsyncClient(BaseClient):
     """A client of a Millrace cluster for asyncio, with the methods of `Client`.
 
-    If a task is cancelled, its `acquire` or change of a key may or may not count. Its charge, commit or refund goes on
-    in the background, and its reservation is cancelled there. `aclose` waits for that.
+    If a task is cancelled, its charge, commit or refund goes on in the background, and its reservation or its `acquire`
+    with an id is undone there. `aclose` waits for that. Its other calls may or may not count.
     """
+
+    _blocks = False
 
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
@@ -179,7 +184,12 @@ class AsyncClient(BaseClient):
         self._driver = Driver(tls, max_in_flight)
 
     async def aclose(self) -> None:
-        """Finishes what cancelled tasks have left, and closes the connections. A later call opens new ones."""
+        """Finishes what cancelled tasks have left, waits up to 3 seconds for pending undos, and closes the connections.
+
+        A later call opens new ones.
+        """
+        await self._driver.finish_chores()
+        await self._driver.run(self._backlog.close())
         await self._driver.close()
 
     async def __aenter__(self) -> Self:

@@ -3,12 +3,11 @@
 import asyncio
 import ssl
 import weakref
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any, cast
 
 from ._asyncio_pool import Pool
-from ._errors import InvalidCall
 from ._http import MAXIMUM_IDLE_SECONDS
 from ._places import Places
 from ._reservation import Hold
@@ -59,35 +58,45 @@ class Driver:
                     case Sleep(seconds):
                         await asyncio.sleep(seconds)
                     case Spawn(background):
-                        _start(self.run(background), self._state().probes)
+                        self.spawn(background)
         except StopIteration as end:
             return cast(T, end.value)
         finally:
             steps.close()
+
+    def spawn(self, steps: Steps[None]) -> Callable[[], None]:
+        """Performs the steps until the client is closed. Any thread may call the result, which stops them."""
+        task = _start(self.run(steps), self._state().probes)
+
+        def stop() -> None:
+            with suppress(RuntimeError):  # The loop is closed.
+                task.get_loop().call_soon_threadsafe(task.cancel)
+
+        return stop
 
     async def finish(self, steps: Steps[T]) -> T:
         """Goes on with the steps even if the caller is cancelled. Then asyncio logs their error, if they have one."""
         return await _outcome(_start(self.run(steps), self._state().chores))
 
     async def reserve(self, steps: Steps[Hold]) -> Hold:
-        """If the caller is cancelled, the reservation may still be made. It is then cancelled, or it would count."""
-        chores = self._state().chores
-        task = _start(self.run(steps), chores)
-
-        async def undo() -> None:
-            with suppress(InvalidCall):
-                await self.run((await task).leave(has_failed=True))
-
+        """If the caller is cancelled, the reservation may still be made. It is then undone, or it would count."""
+        task = _start(self.run(steps), self._state().chores)
         try:
             return await _outcome(task)
         except asyncio.CancelledError:
-            _start(undo(), chores)
+            if task.done():
+                _undo(task)
+            else:
+                task.add_done_callback(_undo)
             raise
 
+    async def finish_chores(self) -> None:
+        while chores := self._state().chores:
+            await asyncio.wait(chores)
+
     async def close(self) -> None:
+        await self.finish_chores()
         state = self._state()
-        while state.chores:
-            await asyncio.wait(state.chores)
         for probe in state.probes:
             probe.cancel()
         await asyncio.gather(*state.probes, return_exceptions=True)
@@ -100,6 +109,11 @@ class Driver:
         if (state := self._states.get(id(loop))) is None:
             state = self._states[id(loop)] = LoopState(self, loop)
         return state
+
+
+def _undo(reserving: asyncio.Task[Hold]) -> None:
+    if not reserving.cancelled() and reserving.exception() is None:
+        reserving.result().abandon()
 
 
 def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:

@@ -24,11 +24,16 @@ class Reservation(BaseReservation):
     """Tokens that the cluster holds for work in progress.
 
     A `with` block raises `Refused` if the reservation was refused, and cancels it if the block ends without a commit.
+    With `on_expiry="progress"`, it commits the last `progress` instead, however the block is left.
     """
 
     def __init__(self, driver: Driver, hold: Hold) -> None:
         super().__init__(hold)
         self._driver = driver
+        if reports := hold.reports():
+            stop = threading.Event()
+            hold.stop_reports = stop.set
+            driver.spawn(reports, stop)
 
     @overload
     def commit(self, actual: int) -> Settlement: ...
@@ -111,6 +116,8 @@ class Client(BaseClient):
     `InvalidCall` if the call is wrong. A refusal is a `Decision` that is not `allowed`.
     """
 
+    _blocks = True
+
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
     reserve = _block(Calls.reserve, Reservation)
@@ -136,7 +143,8 @@ class Client(BaseClient):
         self._driver = Driver(tls, max_in_flight)
 
     def close(self) -> None:
-        """Closes the connections. A later call opens new ones."""
+        """Waits up to 3 seconds for pending undos, and closes the connections. A later call opens new ones."""
+        self._driver.run(self._backlog.close())
         self._driver.close()
 
     def __enter__(self) -> Self:

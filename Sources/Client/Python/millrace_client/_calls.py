@@ -6,6 +6,7 @@ from datetime import date
 from typing import Any, Literal, Unpack
 
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
+from ._backlog import Backlog
 from ._changes import KeyChange, fields_of
 from ._cluster import Cluster
 from ._encoding import (
@@ -19,16 +20,19 @@ from ._encoding import (
     target,
     time_text,
 )
+from ._errors import InvalidCall
 from ._exchange import Call
 from ._journal import JournalPage, journal_page_of
 from ._lists import notice_pages, pages
 from ._reservation import Hold
 from ._slot import Lease
 from ._steps import Steps
+from ._undo import Invocation
 
 ACQUIRE = target("acquire")
 
 Priority = Literal["normal", "critical"]
+OnExpiry = Literal["all", "progress"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,8 +48,10 @@ class Permit:
 class Calls:
     """The clients publish these methods, with their signatures and docstrings."""
 
-    def __init__(self, cluster: Cluster, exactly_once: bool) -> None:
+    def __init__(self, cluster: Cluster, backlog: Backlog, exactly_once: bool, blocks: bool) -> None:
         self._cluster = cluster
+        self._backlog = backlog
+        self._blocks = blocks
         self._exactly_once = exactly_once
 
     def acquire(
@@ -67,7 +73,8 @@ class Calls:
         """Takes tokens of a key. A cost of 0 only looks.
 
         The call may `wait` that many seconds for its turn. Always set `wait` for a rule with `onLimit: {delay: …}`.
-        Without `exactly_once` or an `idempotency_key`, a call whose answer is lost may count more than once.
+        With `exactly_once` or an `idempotency_key`, the call is billed once if it is allowed, and otherwise not at all.
+        Without them, a call whose answer is lost may count more than once.
         `labels` go into the rule's journal, and imply `exactly_once`.
 
         With `fail_fast`, the call raises `Unavailable` at once if an earlier such call has found that no node decides,
@@ -76,7 +83,7 @@ class Calls:
         body = _permit(rule, key, cost, plan) | _options(priority, details, labels)
         own_id = self._id(exactly_once, idempotency_key, body)
         call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, fails_fast=fail_fast)
-        return decision_of((yield from self._cluster.ask(call, timeout)))
+        return self._acquire(call, timeout)
 
     def acquire_all(
         self,
@@ -95,7 +102,7 @@ class Calls:
         call = Call(
             "POST", ACQUIRE, ("allowed",), body, self._id(exactly_once, idempotency_key, body), fails_fast=fail_fast
         )
-        return decision_of((yield from self._cluster.ask(call, timeout)))
+        return self._acquire(call, timeout)
 
     def reserve(
         self,
@@ -104,6 +111,7 @@ class Calls:
         cost: int,
         *,
         ttl: float = 60,
+        on_expiry: OnExpiry = "all",
         plan: str | None = None,
         priority: Priority | None = None,
         details: bool = False,
@@ -112,15 +120,19 @@ class Calls:
         timeout: float | None = None,
         fail_fast: bool = False,
     ) -> Steps[Hold]:
-        """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count."""
-        options = _options(priority, details, labels)
-        return self._reserve(_permit(rule, key, cost, plan), options, ttl, idempotency_key, timeout, fail_fast)
+        """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count.
+
+        With `on_expiry="progress"`, only those count that the reservation's `progress` has reported.
+        """
+        options = _options(priority, details, labels) | _expiry(ttl, on_expiry)
+        return self._reserve(_permit(rule, key, cost, plan) | options, idempotency_key, timeout, fail_fast)
 
     def reserve_all(
         self,
         permits: Sequence[Permit],
         *,
         ttl: float = 60,
+        on_expiry: OnExpiry = "all",
         priority: Priority | None = None,
         details: bool = False,
         labels: Mapping[str, str] | None = None,
@@ -129,8 +141,8 @@ class Calls:
         fail_fast: bool = False,
     ) -> Steps[Hold]:
         """Holds the tokens of up to 16 permits, or none. Commit a list with a number for each, in their order."""
-        options = _options(priority, details, labels)
-        return self._reserve({"permits": _permits(permits)}, options, ttl, idempotency_key, timeout, fail_fast)
+        options = _options(priority, details, labels) | _expiry(ttl, on_expiry)
+        return self._reserve({"permits": _permits(permits)} | options, idempotency_key, timeout, fail_fast)
 
     def charge(
         self,
@@ -368,19 +380,18 @@ class Calls:
         state = (yield from self._cluster.ask(call, timeout)).checked()
         return key_state_of(state, key) if "limits" in state else None
 
+    def _acquire(self, call: Call, timeout: float | None) -> Steps[Decision]:
+        if call.idempotency_key is None:
+            return decision_of((yield from self._cluster.ask(call, timeout)))
+        invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
+        return decision_of((yield from invocation.ask(timeout)), invocation)
+
     def _reserve(
-        self,
-        subject: dict[str, Any],
-        options: dict[str, Any],
-        ttl: float,
-        given_id: str | None,
-        timeout: float | None,
-        fail_fast: bool,
+        self, body: dict[str, Any], given_id: str | None, timeout: float | None, fail_fast: bool
     ) -> Steps[Hold]:
-        """The subject is one permit, or has a list of `permits`."""
-        body = subject | options | {"ttlMs": milliseconds(checked_seconds("ttl", ttl))}
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
-        return Hold(self._cluster, body, (yield from self._cluster.ask(call, timeout)))
+        invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
+        return Hold(self._cluster, self._backlog, invocation, body, (yield from invocation.ask(timeout)))
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
@@ -389,6 +400,13 @@ def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
 
 def _options(priority: Priority | None, details: bool, labels: Mapping[str, str] | None) -> dict[str, Any]:
     return present(priority=priority, details=details or None, labels=checked_labels(labels))
+
+
+def _expiry(ttl: float, on_expiry: OnExpiry) -> dict[str, Any]:
+    """The default is not sent, since old nodes would refuse the field."""
+    if on_expiry not in ("all", "progress"):
+        raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
+    return present(ttlMs=milliseconds(checked_seconds("ttl", ttl)), onExpiry=None if on_expiry == "all" else on_expiry)
 
 
 def _permits(permits: Sequence[Permit]) -> list[dict[str, Any]]:

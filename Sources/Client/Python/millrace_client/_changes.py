@@ -15,6 +15,8 @@ class KeyChange(TypedDict, total=False):
     """When the plan ends: after "14d", seconds or a timedelta, at a datetime, or at the longest quota's "windowEnd"."""
     then: str | None
     """The plan that follows at `until`. By default the key has no stored plan then."""
+    then_new_window: bool
+    """Begins a new window at `until`, so that the ended plan's usage has rows of its own."""
     new_window: bool
     """Ends the key's open windows now, keeps their rows for the bill, and begins whole ones."""
     block_for: str | float | timedelta | None
@@ -29,7 +31,13 @@ class KeyChange(TypedDict, total=False):
     """Replaces the credits that it has left."""
 
 
-_JSON_NAMES = {"block_for": "blockFor", "new_window": "newWindow", "start_day": "startDay", "time_zone": "timeZone"}
+_JSON_NAMES = {
+    "block_for": "blockFor",
+    "new_window": "newWindow",
+    "start_day": "startDay",
+    "then_new_window": "thenNewWindow",
+    "time_zone": "timeZone",
+}
 
 
 def fields_of(change: KeyChange) -> dict[str, Any]:

@@ -175,6 +175,7 @@ class Cluster:
         slices = 1 if call.lane is Lane.RENEWAL else TIMEOUT_SLICES
         sent_at, attempt = now(), object()
         node.attempts.add(attempt)
+        was_in_doubt, call.is_in_doubt = call.is_in_doubt, True
         try:
             response = yield Send(node.endpoint, call.request(node, self._fields, wait), timeout, slices)
         finally:
@@ -182,10 +183,13 @@ class Cluster:
         node.probe_at = now() + PROBE_INTERVAL
         if isinstance(response, OSError):
             node.health = Health.SILENT
+            call.is_in_doubt = was_in_doubt or not isinstance(response, ConnectionRefusedError)
             return reason_of(response)
         answer = Answer(response.status, response.headers, json_object(response.content), node, sent_at)
         if answer.is_verdict_on(call):
-            node.health = Health.GOOD
+            # A node that finds fault with a call has not shown that it can decide.
+            node.health = Health.GOOD if answer.problem is None else min(node.health, Health.UNDECIDED)
+            call.is_in_doubt = was_in_doubt
             return answer
         node.health = Health.UNDECIDED
         return f"status {answer.status}, {answer.body.get('detail', 'not an answer of Millrace')}"

@@ -26,9 +26,10 @@ class MillraceError(Exception):
 
 
 class Unavailable(MillraceError):
-    """No node gave a verdict in time. The call may have counted.
+    """No node gave a verdict in time.
 
-    If the call had an id, `idempotency_key` has it. Repeat the call with that id later, and it counts once.
+    If the call had an id, `idempotency_key` has it. Repeat the call with that id later, and it counts once. An acquire
+    or a reservation with an id is undone in the background. Any other call may have counted.
     """
 
     def __init__(self, message: str, idempotency_key: str | None = None) -> None:

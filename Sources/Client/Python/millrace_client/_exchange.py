@@ -10,6 +10,7 @@ from ._errors import InvalidCall
 from ._http import Endpoint
 
 PROBLEM_PREFIX = "urn:millrace:problem:"
+UNDO = target("undo")
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -60,6 +61,10 @@ class Call:
     lane: Lane = Lane.ORDINARY
     fails_fast: bool = False
     """It is not sent while the cluster is known to be unavailable. Its body has one permit, or a list of them."""
+    attempt: str | None = None
+    """Tells this invocation from others with the same idempotency key."""
+    is_in_doubt: bool = False
+    """An attempt may have reached a node, and has no verdict."""
 
     def request(self, node: Node, fields: str, wait: float) -> bytes:
         """An attempt that may still wait for this long. `fields` are the header lines that all calls have."""
@@ -70,6 +75,8 @@ class Call:
             target += f"{'&' if '?' in target else '?'}waitMs={milliseconds(wait)}"
         if self.idempotency_key is not None:
             fields += f"Idempotency-Key: {self.idempotency_key}\r\n"
+        if self.attempt is not None:
+            fields += f"Millrace-Attempt: {self.attempt}\r\n"
         if body is None:
             return node.endpoint.request(self.method, target, fields, b"")
         fields += "Content-Type: application/json\r\n"
@@ -98,6 +105,8 @@ class Answer:
     def __post_init__(self) -> None:
         if isinstance(kind := self.body.get("type"), str) and kind.startswith(PROBLEM_PREFIX):
             self.problem = kind.removeprefix(PROBLEM_PREFIX)
+        elif self.status == 503 and "older version" in str(self.body.get("detail")):
+            self.problem = "not-upgraded"
 
     def checked(self) -> dict[str, Any]:
         """The body, unless it describes a problem."""
@@ -109,6 +118,8 @@ class Answer:
     def is_verdict_on(self, call: Call) -> bool:
         if self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects):
             return True
+        if self.problem == "not-upgraded":  # An upgrade can help other calls, but not one that has counted before it.
+            return call.target == UNDO
         return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
 
 

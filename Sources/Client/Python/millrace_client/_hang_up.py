@@ -22,14 +22,16 @@ class Listener:
         self._messages: deque[Message] = deque()
         self._listening: asyncio.Task[None] | None = None
 
-    async def unless_gone(self, work: Coroutine[Any, Any, T]) -> T | None:
-        """Cancels the work and returns None if the visitor hangs up first."""
+    async def unless_gone(self, work: Coroutine[Any, Any, T], lost: Callable[[T], None]) -> T | None:
+        """Cancels the work and returns None if the visitor hangs up first. `lost` gets a result that nobody takes."""
         task = asyncio.create_task(work)
         self._listening = asyncio.create_task(self._listen(task))
         try:
             await asyncio.wait([task])
-        finally:
-            task.cancel()
+        except asyncio.CancelledError:
+            if not task.cancel() and not task.cancelled() and task.exception() is None:
+                lost(task.result())
+            raise
         return None if task.cancelled() else task.result()
 
     async def receive(self) -> Message:

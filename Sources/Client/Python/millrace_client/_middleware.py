@@ -2,7 +2,7 @@
 
 import inspect
 import math
-from collections.abc import Awaitable, Callable, Iterable, MutableMapping
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, MutableMapping
 from contextlib import closing
 from dataclasses import KW_ONLY, dataclass
 from http import HTTPStatus
@@ -18,11 +18,13 @@ from ._errors import InvalidCall, Overloaded, Unavailable, log, warn_once
 from ._hang_up import Listener, Message, Receive
 from ._responses import Headers, Rejection, problem, refusal, with_limit
 from ._steps import T, now
+from ._undo import Invocation
 from ._visitors import NO_ADDRESS, address_key, is_preflight, peer_of
 
 Scope: TypeAlias = MutableMapping[str, Any]
 Send: TypeAlias = Callable[[Message], Awaitable[None]]
 FromScope: TypeAlias = Callable[[Scope], T | Awaitable[T]]
+Labels: TypeAlias = Mapping[str, str] | None
 Outcome: TypeAlias = Decision | InvalidCall | Unavailable
 
 WARNING_INTERVAL = 1.0
@@ -35,6 +37,37 @@ def _found_key(key: object) -> str | None:
     raise InvalidCall(f"the function 'key' must return a str or None, and not {type(key).__name__}", "invalid-key")
 
 
+def _undo(outcome: Outcome) -> None:
+    """The visitor does not wait for this."""
+    if isinstance(outcome, Decision) and outcome.allowed:
+        invocation: Invocation | None = getattr(outcome, "_invocation", None)
+        if invocation is not None and not invocation.is_withdrawn:
+            invocation.undo(may_block=False)
+
+
+class LazyBody:
+    """The body of a WSGI application that begins its work, and may fail, only when the server reads it."""
+
+    def __init__(self, body: Iterable[bytes], on_early_failure: Callable[[], None]) -> None:
+        self._body = body
+        self._on_early_failure = on_early_failure
+
+    def __iter__(self) -> Iterator[bytes]:
+        has_begun = False
+        try:
+            for part in self._body:
+                has_begun = has_begun or bool(part)
+                yield part
+        except Exception:
+            if not has_begun:
+                self._on_early_failure()
+            raise
+
+    def close(self) -> None:
+        if hasattr(self._body, "close"):
+            self._body.close()
+
+
 class BaseMiddleware:
     """What the middleware for WSGI and for ASGI share."""
 
@@ -42,7 +75,9 @@ class BaseMiddleware:
     fail_open: bool
     _warned_at = -math.inf
 
-    def _check(self, key: object, proxies: int) -> None:
+    def _check(self, key: object, proxies: int, count_if: object) -> None:
+        if count_if is not None and not callable(count_if):
+            raise InvalidCall("'count_if' must be a function, such as lambda status: status < 500")
         if checked_count("proxies", proxies) and key is not None:
             raise InvalidCall("'proxies' has no effect on your own 'key': call address_key(request, proxies) there")
 
@@ -74,6 +109,9 @@ class WSGIMiddleware(BaseMiddleware):
     functions too. With `fail_open`, requests pass while the cluster is unavailable; otherwise they get 503. `wait`,
     `priority` and `timeout` are those of `acquire`. The application finds the decision in
     `environ["millrace.decision"]`.
+
+    `count_if` gets the response's status, or 500 for an exception. If it returns False, the call is undone. It implies
+    `exactly_once`, as `labels` do, which may be a function too.
     """
 
     app: WSGIApplication
@@ -88,9 +126,11 @@ class WSGIMiddleware(BaseMiddleware):
     priority: Priority | None = None
     fail_open: bool = False
     timeout: float | None = None
+    count_if: Callable[[int], bool] | None = None
+    labels: Labels | Callable[[WSGIEnvironment], Labels] = None
 
     def __post_init__(self) -> None:
-        self._check(self.key, self.proxies)
+        self._check(self.key, self.proxies, self.count_if)
         if isinstance(self.client, AsyncClient):  # Nobody would await its calls, so every request would pass.
             raise InvalidCall("WSGIMiddleware needs a Client, and not an AsyncClient")
 
@@ -99,6 +139,7 @@ class WSGIMiddleware(BaseMiddleware):
             return self.app(environ, start_response)
         cost = self.cost(environ) if callable(self.cost) else self.cost
         plan = self.plan(environ) if callable(self.plan) else self.plan
+        labels = self.labels(environ) if callable(self.labels) else self.labels
         outcome: Outcome
         try:
             outcome = self.client.acquire(
@@ -108,6 +149,8 @@ class WSGIMiddleware(BaseMiddleware):
                 plan=plan,
                 wait=self.wait,
                 priority=self.priority,
+                labels=labels,
+                exactly_once=True if self.count_if else None,
                 timeout=self.timeout,
                 fail_fast=True,
             )
@@ -118,12 +161,30 @@ class WSGIMiddleware(BaseMiddleware):
             return [rejection.body]
         if not isinstance(outcome, Decision):
             return self.app(environ, start_response)
-        environ["millrace.decision"] = outcome
+        return self._serve(outcome, environ, start_response)
+
+    def _serve(self, decision: Decision, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
+        environ["millrace.decision"] = decision
+        has_status = False
+
+        def judge(status: int) -> None:
+            if self.count_if and not self.count_if(status):
+                _undo(decision)
 
         def start_with_fields(status: str, headers: Headers, exc_info: Any = None, /) -> Callable[[bytes], object]:
-            return start_response(status, with_limit(headers, outcome, status.startswith("429")), exc_info)
+            nonlocal has_status
+            write = start_response(status, with_limit(headers, decision, status.startswith("429")), exc_info)
+            if self.count_if:
+                has_status = True
+                judge(int(status[:3]))
+            return write
 
-        return self.app(environ, start_with_fields)
+        try:
+            body = self.app(environ, start_with_fields)
+        except Exception:
+            judge(500)
+            raise
+        return LazyBody(body, lambda: judge(500)) if self.count_if and not has_status else body
 
     def _key_of(self, environ: WSGIEnvironment) -> str | None:
         if is_preflight(environ):
@@ -156,9 +217,11 @@ class ASGIMiddleware(BaseMiddleware):
     priority: Priority | None = None
     fail_open: bool = False
     timeout: float | None = None
+    count_if: Callable[[int], bool | Awaitable[bool]] | None = None
+    labels: Labels | FromScope[Labels] = None
 
     def __post_init__(self) -> None:
-        self._check(self.key, self.proxies)
+        self._check(self.key, self.proxies, self.count_if)
         if isinstance(self.client, Client):
             raise InvalidCall("ASGIMiddleware needs an AsyncClient, and not a Client")
 
@@ -168,7 +231,7 @@ class ASGIMiddleware(BaseMiddleware):
         if not self.wait:  # The call finishes even if the visitor has left, so that what is counted is also served.
             return await self._serve(await self._ask(key, scope), scope, receive, send)
         with closing(Listener(receive)) as listener:
-            if (outcome := await listener.unless_gone(self._ask(key, scope))) is None:
+            if (outcome := await listener.unless_gone(self._ask(key, scope), _undo)) is None:
                 # Nobody reads this, but middleware further out may insist on a response.
                 return await _reject(problem(HTTPStatus.TOO_MANY_REQUESTS, "the request gave up its turn", {}), send)
             return await self._serve(outcome, scope, listener.receive, send)
@@ -187,6 +250,7 @@ class ASGIMiddleware(BaseMiddleware):
 
     async def _ask(self, key: str, scope: Scope) -> Outcome:
         cost, plan = await _resolve(self.cost, scope), await _resolve(self.plan, scope)
+        labels = self.labels and await _resolve(self.labels, scope)
         try:
             return await self.client.acquire(
                 self.rule,
@@ -195,6 +259,8 @@ class ASGIMiddleware(BaseMiddleware):
                 plan=plan,
                 wait=self.wait,
                 priority=self.priority,
+                labels=labels,
+                exactly_once=True if self.count_if else None,
                 timeout=self.timeout,
                 fail_fast=True,
             )
@@ -207,14 +273,24 @@ class ASGIMiddleware(BaseMiddleware):
         if not isinstance(outcome, Decision):
             return await self.app(scope, receive, send)
         scope["millrace.decision"] = outcome
+        has_status = False
 
         async def send_with_fields(message: Message) -> None:
+            nonlocal has_status
             if message["type"] == "http.response.start":
+                has_status = True
+                if self.count_if and not await _resolve(self.count_if, message["status"]):
+                    _undo(outcome)
                 own = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in message.get("headers", ())]
                 message = {**message, "headers": _encoded(with_limit(own, outcome, message["status"] == 429))}
             await send(message)
 
-        return await self.app(scope, receive, send_with_fields)
+        try:
+            return await self.app(scope, receive, send_with_fields)
+        except Exception:
+            if self.count_if and not has_status and not await _resolve(self.count_if, 500):
+                _undo(outcome)
+            raise
 
 
 async def _reject(rejection: Rejection, send: Send) -> None:
@@ -223,8 +299,8 @@ async def _reject(rejection: Rejection, send: Send) -> None:
     await send({"type": "http.response.body", "body": rejection.body})
 
 
-async def _resolve(setting: object, scope: Scope) -> Any:
-    value = setting(scope) if callable(setting) else setting
+async def _resolve(setting: object, argument: object) -> Any:
+    value = setting(argument) if callable(setting) else setting
     return await value if inspect.isawaitable(value) else value
 
 

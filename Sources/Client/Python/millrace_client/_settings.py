@@ -4,6 +4,7 @@ import os
 import ssl
 from collections.abc import Sequence
 
+from ._backlog import Backlog
 from ._calls import Calls
 from ._cluster import DEFAULT_TIMEOUT, Cluster
 from ._encoding import checked_seconds
@@ -14,6 +15,8 @@ from ._http import Endpoint
 
 class BaseClient:
     """The settings that the blocking and the async client share."""
+
+    _blocks: bool
 
     def __init__(
         self,
@@ -32,7 +35,7 @@ class BaseClient:
             nodes: The nodes' HTTP addresses, as HOST:PORT or as URLs. One text may have several, with commas.
             token: The access token, if the nodes ask for one.
             ca: The PEM file of the cluster's own certificate authority. With it, all nodes are called over TLS.
-            exactly_once: Gives each `acquire` an id, so that a repeat counts nothing. Such a call needs the log.
+            exactly_once: Gives each `acquire` an id, so that only allowed calls are billed, once. It needs the log.
             timeout: For how many seconds a call is repeated, beyond its `wait`.
             attempt_timeout: For how many seconds a node may be silent, beyond the call's `wait`. An attempt never
                 gets more than a third of the call's timeout. Lists and `set_keys` always get that third.
@@ -53,12 +56,15 @@ class BaseClient:
         times = checked_seconds("timeout", timeout), checked_seconds("attempt_timeout", attempt_timeout)
         if not isinstance(max_in_flight, int) or isinstance(max_in_flight, bool) or max_in_flight < 1:
             raise InvalidCall(f"'max_in_flight' is {max_in_flight!r}: use an int of 1 or more")
-        self._calls = Calls(Cluster([Node(member) for member in members], token, *times, max_in_flight), exactly_once)
+        tls: ssl.SSLContext | None
         if isinstance(ca, ssl.SSLContext):
-            self._open(ca, max_in_flight)
+            tls = ca
         else:
-            has_tls = any(node.has_tls for node in members)
-            self._open(ssl.create_default_context(cafile=ca) if has_tls else None, max_in_flight)
+            tls = ssl.create_default_context(cafile=ca) if any(node.has_tls for node in members) else None
+        cluster = Cluster([Node(member) for member in members], token, *times, max_in_flight)
+        self._backlog = Backlog(tls)
+        self._calls = Calls(cluster, self._backlog, exactly_once, self._blocks)
+        self._open(tls, max_in_flight)
 
     def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
         """Makes the driver."""

@@ -1,0 +1,148 @@
+"""Undos, commits and cancels that nobody waits for, and that must reach the cluster all the same.
+
+Threads repeat them, for both clients. So they outlive a cancelled task, and its event loop too.
+"""
+
+import atexit
+import os
+import ssl
+import sys
+import threading
+import weakref
+from collections.abc import Callable
+from concurrent.futures import CancelledError, Future
+from contextlib import suppress
+from dataclasses import dataclass
+from queue import Empty, SimpleQueue
+from typing import Any, TypeAlias
+
+from ._blocking_driver import Driver
+from ._errors import Overloaded, Unavailable, log
+from ._steps import Sleep, Steps, T, now
+
+MAXIMUM_ENTRIES = 10_000
+MAXIMUM_THREADS = 8
+IDLE_SECONDS = 5
+TURN_SECONDS = 10
+"""An entry is repeated for this long before the next one has its turn. The client's own timeout may be too short."""
+KEPT_SECONDS = 3600
+"""The cluster takes no older call back."""
+CLOSING_SECONDS = 3
+
+Task: TypeAlias = Callable[[float], Steps[T]]
+"""Gets a timeout. It is called again if it raises `Unavailable`."""
+
+
+@dataclass(eq=False, slots=True)
+class Entry:
+    name: str
+    task: Task[Any]
+    ends_at: float
+    result: Future[Any]
+
+
+class Crew:
+    """The entries and the threads of one process, until the client is closed."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        self.entries: set[Entry] = set()
+        self.closed = threading.Event()
+        self.driver = Driver(tls, MAXIMUM_THREADS)
+        self._queue: SimpleQueue[Entry] = SimpleQueue()
+        self._threads = 0
+        # The garbage collector may end an abandoned call, which adds its undo, while this is held.
+        self._lock = threading.RLock()
+
+    def add(self, entry: Entry) -> None:
+        with self._lock:
+            if len(self.entries) >= MAXIMUM_ENTRIES:
+                return self._fail(entry, Overloaded(f"{MAXIMUM_ENTRIES} others are waiting for the cluster"))
+            self.entries.add(entry)
+            self._queue.put(entry)
+            if self._threads < min(len(self.entries), MAXIMUM_THREADS) and not sys.is_finalizing():
+                with suppress(RuntimeError):  # A program that is exiting gets no more threads.
+                    threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
+                    self._threads += 1
+            return None
+
+    def drain(self, deadline: float) -> Steps[None]:
+        while self.entries and now() < deadline:
+            if self._threads == 0:
+                with suppress(Empty):
+                    self._try(self._queue.get_nowait(), max(0.01, deadline - now()))
+                    continue
+            yield Sleep(0.01)
+
+    def close(self) -> None:
+        self.closed.set()
+        self.driver.close()
+        if names := [entry.name for entry in list(self.entries)]:
+            message = "the client ends, and no node has confirmed %d calls, so the bill may differ: %s"
+            log.warning(message, len(names), "; ".join(names))
+
+    def _work(self) -> None:
+        while True:
+            try:
+                self._try(self._queue.get(timeout=IDLE_SECONDS), TURN_SECONDS)
+            except Empty:
+                with self._lock:
+                    if self._queue.empty():
+                        self._threads -= 1
+                        if self._threads == 0:
+                            self.driver.close()
+                        return
+
+    def _try(self, entry: Entry, timeout: float) -> None:
+        try:
+            if self.closed.is_set():
+                raise CancelledError
+            entry.result.set_result(self.driver.run(entry.task(timeout), self.closed))
+        except CancelledError:
+            entry.result.set_exception(Unavailable("the client was closed before a node had answered"))
+        except Exception as error:
+            if isinstance(error, Unavailable) and now() < entry.ends_at:
+                return self._queue.put(entry)
+            self._fail(entry, error)
+        return self.entries.discard(entry)
+
+    def _fail(self, entry: Entry, error: Exception) -> None:
+        log.warning("%s has failed, so the bill may differ: %s", entry.name, error)
+        entry.result.set_exception(error)
+
+
+class Backlog:
+    """A forked process begins with an empty one."""
+
+    def __init__(self, tls: ssl.SSLContext | None) -> None:
+        self._tls = tls
+        self._crews: dict[int, Crew] = {}
+
+    def add(self, name: str, task: Task[T]) -> Future[T]:
+        """Never blocks. `name` is for the log, so it omits the customer's key, which may be a secret."""
+        result: Future[T] = Future()
+        result.set_running_or_notify_cancel()  # Now a caller that stops waiting cannot cancel it.
+        if (crew := self._crews.get(process := os.getpid())) is None:
+            crew = self._crews.setdefault(process, Crew(self._tls))
+            _crews[crew] = process
+        crew.add(Entry(name, task, now() + KEPT_SECONDS, result))
+        return result
+
+    def close(self) -> Steps[None]:
+        """Waits briefly, and drops what is left."""
+        if crew := self._crews.get(os.getpid()):
+            yield from crew.drain(now() + CLOSING_SECONDS)
+            self._crews.pop(os.getpid(), None)
+            crew.close()
+
+
+_crews: weakref.WeakKeyDictionary[Crew, int] = weakref.WeakKeyDictionary()
+"""Each with its process. A crew that has work is kept alive by its threads, even if its client was dropped."""
+
+
+@atexit.register
+def _close_all() -> None:
+    deadline = now() + CLOSING_SECONDS
+    for crew, process in list(_crews.items()):
+        if process == os.getpid() and not crew.closed.is_set():
+            crew.driver.run(crew.drain(deadline))
+            crew.close()

@@ -1,0 +1,35 @@
+"""How far the work of a reservation has come."""
+
+from collections.abc import Callable, Sequence
+
+from ._errors import InvalidCall, Unavailable
+from ._steps import Sleep, Steps, now
+
+REPORT_SECONDS = 5
+
+
+class Progress:
+    """A number for each permit. One thread may note them while another reports them."""
+
+    def __init__(self, reserved: Sequence[int], ttl: float) -> None:
+        self.used = len(reserved) * [0]
+        self._reserved = reserved
+        self._interval = min(REPORT_SECONDS, ttl / 3)
+        self._ends_at = now() + ttl
+
+    def note(self, used: Sequence[int]) -> None:
+        self.used = list(map(max, self.used, used))
+
+    def report(self, send: Callable[[list[int]], Steps[object]]) -> Steps[None]:
+        """Goes on until the reservation has ended, or the driver stops it."""
+        heard = len(self._reserved) * [0]
+        while now() < self._ends_at:
+            yield Sleep(self._interval)
+            if (used := list(map(min, self.used, self._reserved))) != heard:
+                try:
+                    yield from send(used)
+                    heard = used
+                except Unavailable:
+                    pass
+                except InvalidCall:  # The commit will meet the same problem, and has a caller to tell.
+                    return
