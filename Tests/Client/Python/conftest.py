@@ -5,6 +5,7 @@ import uuid
 
 import pytest
 
+from archives import Postgres
 from millrace_client import AsyncClient, AsyncReservation, Client
 from millrace_client._errors import warn_once
 from mock_nodes import MockNodes
@@ -86,6 +87,18 @@ def cluster(tmp_path_factory):
     with RealNodes(tmp_path_factory.mktemp("cluster"), 3) as nodes:
         nodes.wait_until_ready()
         yield nodes
+
+
+@pytest.fixture(scope="session")
+def postgres():
+    with Postgres() as server:
+        yield server
+
+
+@pytest.fixture
+def database(postgres):
+    """The URL of an empty database."""
+    return postgres.new_database()
 
 
 @pytest.fixture(autouse=True)

@@ -41,11 +41,12 @@ def step_with(text, name):
     return step
 
 
-def follow(steps, addresses, folder):
+def follow(steps, addresses, folder, database=None):
     """Runs the steps in one shell, with these nodes in place of `millrace dev`. All must print what the page says."""
     script = "set -e\n" + "".join(f"printf '\\0'\n{step.command}\n" for step in steps)
     script = re.sub(r"127\.0\.0\.1:808([123])", lambda match: addresses[int(match[1]) - 1], script)
     script = re.sub(r"\b8000\b", str(free_ports(1)[0]), script)
+    script = script.replace("postgresql:///billing", database or "no-database")
     # A minute lasts a day, so that a slow machine gets the same answers.
     script = script.replace("per: 1m", "per: 1d")
     outputs = _run(script, addresses[0], folder).split("\0")[1:]
@@ -55,8 +56,9 @@ def follow(steps, addresses, folder):
 
 
 def _run(script, node, folder):
+    folders = [Path(BINARY).parent, Path(sys.executable).parent, Path(__file__).parent / "bin", os.environ["PATH"]]
     environment = {
-        "PATH": os.pathsep.join([str(Path(BINARY).parent), str(Path(sys.executable).parent), os.environ["PATH"]]),
+        "PATH": os.pathsep.join(map(str, folders)),
         "PYTHONPATH": str(ROOT / "Sources/Client/Python"),
         "PYTHONDONTWRITEBYTECODE": "1",
         "MILLRACE_URL": node,

@@ -65,10 +65,11 @@ class RealNodes:
         ports = free_ports(2 * count)
         self.ports = ports[:count]
         self.addresses = [f"127.0.0.1:{port}" for port in self.ports]
+        self.peers = [f"127.0.0.1:{port}" for port in ports[count:]]
         self.processes = {}
         self._folder, self._tls = folder, tls
         (folder / "rules.yaml").write_text(rules)
-        members = ",".join(f"{i + 1}=127.0.0.1:{port}" for i, port in enumerate(ports[count:]))
+        members = ",".join(f"{i + 1}={peer}" for i, peer in enumerate(self.peers))
         self._flags = ["--cluster", members, "--rules", "rules.yaml", "--key-memory", "64MiB", *flags]
 
     def start(self, node):

@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from archives import Archive
 from millrace_client import AsyncClient, Client, InvalidCall, Permit, Settlement, Unavailable
 from mock_nodes import DROP
 from real_nodes import BINARY, ENVIRONMENT, RealNodes
@@ -235,3 +236,11 @@ def test_the_error_says_if_only_one_side_speaks_tls(connect, secured, cluster, k
         connect(addresses, token=token, timeout=1.5).acquire("api", key)
     with pytest.raises(Unavailable, match="does not speak TLS"):
         connect(cluster.addresses, ca=folder / "authority.pem", timeout=1.5).acquire("api", key)
+
+
+def test_the_archive_takes_the_token_and_the_authority_as_the_command_does(secured, database):
+    addresses, token, folder = secured
+    urls = [f"https://{address}" for address in addresses]
+    variables = {"MILLRACE_TOKEN": token, "MILLRACE_TLS_CA": str(folder / "authority.pem")}
+    assert "'journal'" in Archive(database, urls, **variables).copy(code=78)
+    assert "https://" in Archive(database, addresses, **variables).copy("--timeout", "1.5", code=75)

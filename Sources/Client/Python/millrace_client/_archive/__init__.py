@@ -1,0 +1,1 @@
+"""The program `millrace-archive`, which keeps the journal in PostgreSQL. `command` is its entry."""

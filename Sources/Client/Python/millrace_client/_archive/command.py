@@ -1,0 +1,141 @@
+"""The arguments and the exit codes of `millrace-archive`."""
+
+import argparse
+import logging
+import math
+import os
+import re
+import signal
+import sys
+import traceback
+from datetime import UTC, datetime
+from typing import NoReturn
+
+from .._blocking import Client
+from .._errors import InvalidCall
+from .failure import Exit, Failure
+from .source import Source
+from .text import counted, shown
+
+_NOTES = """\
+MILLRACE_TOKEN has the access token: 'copy' needs the scope 'journal', and 'verify' also 'read'. MILLRACE_TLS_CA names a
+file with the authority of the nodes' certificates. PostgreSQL's variables and files, such as PGPASSWORD, work as usual.
+
+Exit codes: 0 done; 1 'verify' has found a difference; 64 wrong arguments; 70 a bug; 75 the nodes or the database did
+not answer; 78 wrong configuration, or the archive of another cluster."""
+
+
+class _Parser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        raise Failure(Exit.USAGE, f"{message}; see '{self.prog} --help'")
+
+
+class _Formatter(logging.Formatter):
+    def format(self, record: logging.LogRecord) -> str:
+        return shown(("warning: " if record.levelno >= logging.WARNING else "") + record.getMessage())
+
+
+def main() -> int:
+    # The program may be ended at any moment, so no signal needs a clean stop.
+    signal.signal(signal.SIGINT, signal.SIG_DFL)
+    handler = logging.StreamHandler()
+    handler.setFormatter(_Formatter())
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    try:
+        return _run(_parser().parse_args())
+    except (Failure, InvalidCall) as error:
+        print(shown(f"error: {error}"), file=sys.stderr)
+        return error.code if isinstance(error, Failure) else Exit.CONFIGURATION
+    except BrokenPipeError:
+        os._exit(128 + signal.SIGPIPE)
+    except Exception:  # Python's own code for this is that of a difference.
+        traceback.print_exc()
+        return Exit.BUG
+
+
+def _run(options: argparse.Namespace) -> Exit:
+    try:
+        from .copier import Copier
+        from .database import Database
+        from .verifier import Verifier
+    except ImportError as error:
+        raise Failure(
+            Exit.CONFIGURATION,
+            "this program needs psycopg 3: install the package with its extra, as 'millrace-client[postgres]' "
+            f"({str(error).splitlines()[0]})",
+        ) from None
+    database = Database(options.database)
+    with _client(options.nodes, options.timeout) as client:
+        source = Source(client)
+        if options.command == "verify":
+            return database.run(lambda connection: Verifier(source, connection, options.since).run(), options.timeout)
+        copier = Copier(source, database, once=options.once, adopt=options.adopt)
+        database.run(copier.run, options.timeout if options.once else math.inf)
+        print(f"copied {counted(copier.copied, 'line')}")
+        return Exit.DONE
+
+
+def _parser() -> argparse.ArgumentParser:
+    parser = _Parser(prog="millrace-archive", description="Keeps Millrace's journal in PostgreSQL.", epilog=_NOTES)
+    commands = parser.add_subparsers(dest="command", required=True)
+
+    def command(name: str, purpose: str) -> argparse.ArgumentParser:
+        own = commands.add_parser(name, help=purpose, description=f"This command {purpose}.", epilog=_NOTES)
+        own.add_argument("database", help="such as postgresql://USER@HOST/NAME")
+        own.add_argument(
+            "--nodes",
+            "--http",
+            help="the nodes, as HOST:PORT or as URLs, with commas between them. "
+            "The default is MILLRACE_URL, then MILLRACE_HTTP, then 127.0.0.1:8081",
+        )
+        own.add_argument(
+            "--timeout",
+            type=_seconds,
+            default=30,
+            metavar="SECONDS",
+            help="for how long the nodes or the database may fail (default: 30). 'copy' without --once never gives up",
+        )
+        return own
+
+    copy = command("copy", "copies each line of the journal into the table millrace_journal, and then acknowledges it")
+    copy.add_argument("--once", action="store_true", help="stop once the lines that wait now are copied")
+    copy.add_argument(
+        "--adopt",
+        action="store_true",
+        help="go on with a cluster that does not know the archive's cursor, and mark the lines that it lacks as lost",
+    )
+    verify = command("verify", "checks that the archive is unchanged, that its lines add up, and end at the export")
+    verify.add_argument(
+        "--since", type=_time, metavar="TIME", help="only windows that end after 2027-01-01, or 2027-01-01T09:30:00Z"
+    )
+    return parser
+
+
+def _seconds(text: str) -> float:
+    if not re.fullmatch(r"[0-9]{1,5}(\.[0-9]+)?", text) or float(text) == 0:
+        raise argparse.ArgumentTypeError("write a number of seconds above 0 and below 100000")
+    return float(text)
+
+
+def _time(text: str) -> datetime:
+    try:
+        time = datetime.fromisoformat(text + "T00:00Z" if re.fullmatch(r"[\d-]{10}", text) else text)
+        if time.tzinfo is not None and 1970 < time.year < 2200:
+            return time.astimezone(UTC)
+    except ValueError:
+        pass
+    raise argparse.ArgumentTypeError("write a date such as 2027-01-01, or a time with a zone: 2027-01-01T09:30:00Z")
+
+
+def _client(given: str | None, timeout: float) -> Client:
+    """Reads the nodes and the variables as `millrace` does."""
+    variable = os.environ.get
+    text = given if given is not None else variable("MILLRACE_URL") or variable("MILLRACE_HTTP") or "127.0.0.1"
+    nodes = [node if re.search(r"://|:\d+/?$", node) else f"{node}:8081" for node in text.replace(",", " ").split()]
+    # With an authority, the client calls all nodes over TLS. The command ignores it for nodes without https://.
+    ca = variable("MILLRACE_TLS_CA") if any(node.lower().startswith("https://") for node in nodes) else None
+    try:
+        token = variable("MILLRACE_TOKEN") or None
+        return Client(nodes, token=token, ca=ca or None, timeout=timeout, attempt_timeout=timeout / 3)
+    except OSError as error:
+        raise Failure(Exit.CONFIGURATION, f"MILLRACE_TLS_CA: cannot read certificates from '{ca}': {error}") from None

@@ -1,0 +1,92 @@
+"""What the archive asks of the cluster."""
+
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from .._blocking import Client
+from .._encoding import target
+from .._errors import InvalidCall
+from .._exchange import Call
+from .failure import Exit, Failure
+from .text import utc
+
+PAGE_SIZE = 10_000
+MANY_LINES = 1000
+
+Line = dict[str, Any]
+"""As the node has sent it. A `JournalLine` would undo the escapes, and cost time."""
+
+
+@dataclass(frozen=True, slots=True)
+class Page:
+    lines: list[Line]
+    next: str
+    missed: bool
+
+
+class ForeignCursor(Failure):
+    def __init__(self) -> None:
+        super().__init__(
+            Exit.CONFIGURATION,
+            "the archive holds the journal of another cluster. Check --nodes and the database. If this cluster "
+            "replaces that one (it is new, or was restored a second time), run 'copy --adopt' once: that marks the "
+            "lines as lost which this cluster does not have",
+        )
+
+
+class Source:
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._reader = ThreadPoolExecutor(1)
+        self._ahead: dict[str | None, Future[Page]] = {}
+
+    def page_of_many(self, after: str | None, *, wait: float) -> Page:
+        """After a large page, it reads the next one while the caller is busy with this one."""
+        ahead, self._ahead = self._ahead.get(after), {}
+        page = ahead.result() if ahead else self.page(after, wait=wait)
+        if len(page.lines) >= MANY_LINES:
+            self._ahead[page.next] = self._reader.submit(self.page, page.next)
+        return page
+
+    def page(self, after: str | None, *, wait: float = 0, size: int = PAGE_SIZE) -> Page:
+        """Raises `ForeignCursor`."""
+        try:
+            body = self._ask(Call("GET", target("journal", after=after, top=size), ("lines",), wait=wait))
+        except InvalidCall as error:
+            raise ForeignCursor() if error.code == "foreign-cursor" else error from None
+        return Page(body["lines"], body["next"], body.get("missed", False))
+
+    def end(self) -> str:
+        """The cursor behind the newest line."""
+        return self.page("now", size=1).next
+
+    def knows(self, cursor: str) -> bool:
+        try:
+            self.page(cursor, size=1)
+        except ForeignCursor:
+            return False
+        return True
+
+    def acknowledge(self, cursor: str) -> int:
+        """Returns how many lines wait."""
+        return self._client.acknowledge_journal(cursor)
+
+    def periods(self) -> dict[str, str]:
+        """For each rule with a journal, the period that its lines explain."""
+        rules = self._ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"]
+        return {rule["name"]: rule["journal"] for rule in rules if rule.get("journal")}
+
+    def export(self, rule: str, per: str, since: datetime) -> Iterator[dict[str, Any]]:
+        """The pages of the rule's usage."""
+        after: str | None = None
+        while True:
+            path = target("rules", rule, "usage", per=per, since=utc(since), after=after)
+            yield (body := self._ask(Call("GET", path, ("usage",), is_large=True)))
+            if (after := body["next"]) is None:
+                return
+
+    def _ask(self, call: Call) -> dict[str, Any]:
+        return self._client._driver.run(self._client._calls._cluster.ask(call)).checked()

@@ -1,0 +1,28 @@
+"""Keeps keys, ids and labels from acting on a terminal."""
+
+import re
+from datetime import UTC, datetime
+
+_CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
+
+
+def stored(text: str) -> str:
+    r"""A node's text with `\xNN` for control characters too, which stands for the same bytes."""
+    return text if text.isprintable() else _CONTROL.sub(lambda match: _escaped(match[0]), text)
+
+
+def shown(text: str) -> str:
+    """One line for a terminal, with nothing invisible in it."""
+    return "".join(character if character.isprintable() else _escaped(character) for character in text)
+
+
+def utc(time: datetime) -> str:
+    return time.astimezone(UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
+
+
+def counted(count: int, noun: str) -> str:
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def _escaped(character: str) -> str:
+    return "".join(f"\\x{byte:02x}" for byte in character.encode(errors="surrogatepass"))

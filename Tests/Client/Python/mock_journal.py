@@ -1,0 +1,110 @@
+"""A cluster's journal and export in a few lines, for stories that need exact timing."""
+
+import copy
+import itertools
+import threading
+import uuid
+from datetime import UTC, datetime, timedelta
+from urllib.parse import parse_qsl, urlsplit
+
+from mock_nodes import problem
+
+JANUARY, FEBRUARY, MARCH = (f"2027-0{month}-01T00:00:00Z" for month in (1, 2, 3))
+_ticks = itertools.count()
+_lock = threading.Lock()
+
+
+class MockJournal:
+    """It is an answer of `MockNodes`. It has one rule, `api`."""
+
+    def __init__(self):
+        self.name = uuid.uuid4().hex[:8]
+        self.parent = None
+        self.lines = []
+        self.freed = 0
+        self.acknowledged = 0
+        self.used, self.credits = {}, {}
+        self.window = JANUARY
+        self.page_size = 10000
+        self.export_fields = {}
+        self.before, self.after = {}, {}
+        """For a path's last segment, what happens once before its answer is made, or before it is sent."""
+
+    def write(self, kind, **fields):
+        at = datetime.fromisoformat(self.window).astimezone(UTC) + timedelta(days=9, microseconds=next(_ticks))
+        self.lines.append({"number": len(self.lines) + 1, "at": at.isoformat(), "kind": kind, **fields})
+
+    def start(self):
+        self.write("break", rule="api", reason="started")
+        return self
+
+    def call(self, key, tokens=1, credits=0, *, kind="call", window=None, silently=False, **fields):
+        window = window or self.window
+        used = self.used[key, window] = self.used.get((key, window), 0) + tokens
+        balance = self.credits[key] = self.credits.get(key, 0) + credits
+        if not silently:
+            figures = {"tokens": tokens, "usedAfter": used, "credits": credits, "creditsAfter": balance}
+            self.write(kind, rule="api", key=key, window=window, **figures, **fields)
+
+    def erase(self, key):
+        self.used = {place: used for place, used in self.used.items() if place[0] != key}
+        self.credits.pop(key, None)
+        for index, line in enumerate(self.lines):
+            if line.get("key") == key:
+                self.lines[index] = {n: v for n, v in line.items() if n not in ("key", "id", "labels")} | {
+                    "erased": True
+                }
+        self.write("erase", rule="api", key=key, by="support")
+
+    def backup(self):
+        return copy.deepcopy(self)
+
+    def restored(self):
+        new = self.backup()
+        new.name, new.parent = uuid.uuid4().hex[:8], (self.name, len(self.lines))
+        new.write("break", reason="restore")
+        return new
+
+    def __call__(self, request):
+        url = urlsplit(request.path)
+        name, query = url.path.rsplit("/", 1)[1], dict(parse_qsl(url.query))
+        self.before.pop(name, lambda: None)()
+        with _lock:
+            answer = getattr(self, f"_{name}")(query or request.body)
+        self.after.pop(name, lambda: None)()
+        return answer
+
+    def _rules(self, _):
+        return 200, {"rules": [{"name": "api", "journal": "month"}, {"name": "other"}]}
+
+    def _usage(self, query):
+        since = max(query["since"], self.export_fields.get("missingUntil", ""))
+        ends = {JANUARY: FEBRUARY, FEBRUARY: MARCH}
+        rows = [
+            {"key": key.replace("\\x00", "\0"), "start": start, "used": used}
+            for (key, start), used in self.used.items()
+            if used and ends[start] > since
+        ]
+        return 200, {"usage": rows, "next": None, **self.export_fields}
+
+    def _journal(self, query):
+        name, _, count = query.get("after", f"{self.name}-{self.acknowledged}").partition("-")
+        if name == "now":
+            count = len(self.lines)
+        elif self.parent and name == self.parent[0]:
+            count = min(int(count), self.parent[1])
+        elif name != self.name:
+            return problem(422, "foreign-cursor")
+        start = max(int(count), self.freed)
+        lines = self.lines[start : start + min(int(query["top"]), self.page_size)]
+        page = {"lines": [line | {"cursor": f"{self.name}-{line['number']}"} for line in lines]}
+        missed = {"missed": True} if start > int(count) else {}
+        return 200, {**page, "next": f"{self.name}-{start + len(lines)}", **missed}
+
+    def _acknowledge(self, body):
+        name, count = body["through"].split("-")
+        if name != self.name:
+            return problem(422, "foreign-cursor")
+        self.acknowledged = max(self.acknowledged, int(count))
+        self.freed = max(self.freed, self.acknowledged)
+        return 200, {"waiting": len(self.lines) - self.freed}

@@ -1,0 +1,142 @@
+"""`millrace-archive` and its guide, with real nodes. FourMonthsTests.swift kills nodes, the copier and the database."""
+
+import os
+import random
+import subprocess
+import threading
+
+import pytest
+
+from archives import Archive
+from guide import Step, follow, step_with, steps_of
+from millrace_client import Client, testing
+from real_nodes import BINARY, ENVIRONMENT, RealNodes
+
+pytestmark = pytest.mark.system
+
+RULES = "rules: [{name: api, quota: 1000000/720h, journal: 720h}]"
+
+
+def dev(*rules):
+    return testing.cluster({"rules": list(rules)} if rules else None, date="2027-01-14", program=BINARY)
+
+
+def test_the_guide_prints_what_it_shows(database, tmp_path):
+    install, start, *steps = steps_of("journal")
+    assert "[postgres]" in install.command
+    assert start.command.startswith("millrace dev --date 2027-01-14")
+    with dev() as nodes:
+        follow(steps, nodes.addresses, tmp_path, database)
+
+
+def test_every_kind_of_change_adds_up_while_calls_go_on(database):
+    quotas = {"quota": ["300/day", "400/month"], "plans": {"pro": {"quota": "2000/month"}}}
+    rules = [
+        {"name": "month", "journal": "month", **quotas},
+        {"name": "day", "journal": "day", **quotas},
+        {"name": "hour", "journal": "1h", "quota": "400/1h", "plans": {"pro": {"quota": "2000/1h"}}},
+        {"name": "busy", "journal": "month", "quota": "1000000000/month"},
+    ]
+    chance, stop, held = random.Random(os.environ.get("SEED", "1")), threading.Event(), []
+
+    def change():
+        rule, key = chance.choice(["month", "day", "hour"]), chance.choice(["ann", "bob", "cy"])
+        cost, per = chance.randrange(1, 200), rule.replace("hour", "1h")
+        rare = [
+            lambda: limiter.reset(rule, key),
+            lambda: limiter.delete_key(rule, key),
+            lambda: limiter.set_key(rule, key, new_window=True),
+            lambda: limiter.set_key(rule, key, plan=chance.choice(["pro", None])),
+            lambda: limiter.set_key(rule, key, credits=7, used={per: 9}, plan=None),
+            lambda: held and held.pop().cancel(),
+        ]
+        usual = [
+            lambda: limiter.acquire(rule, key, cost),
+            lambda: limiter.acquire(rule, key, cost).undo(),
+            lambda: limiter.charge(rule, key, cost),
+            lambda: held.extend(filter(None, [limiter.reserve(rule, key, cost, ttl=3600)])),
+            lambda: len(held) > 5 and held.pop(chance.randrange(len(held))).commit(cost),
+            lambda: limiter.refund(rule, key, cost),
+            lambda: limiter.grant(rule, key, cost, lasting=True),
+        ]
+        chance.choice([*usual, chance.choice(rare)])()
+
+    def call_on():
+        while not stop.wait(0.005):
+            limiter.acquire("busy", "dan", exactly_once=False)
+
+    with dev(*rules) as nodes:
+        limiter, archive = nodes.client(exactly_once=True, timeout=90), Archive(database, nodes.addresses)
+        (caller := threading.Thread(target=call_on)).start()
+        try:
+            archive.copy()
+            with archive.running("copy"):
+                for skip in ("2h", "1d", "17d", "1m"):
+                    for _ in range(150):
+                        change()
+                    assert "the line" not in archive.verify()
+                    nodes.skip(skip)
+        finally:
+            stop.set()
+            caller.join()
+        archive.copy()
+        assert "the line" not in archive.verify("--since", "2027-02-01")
+    kinds = {"call", "charge", "reserve", "commit", "cancel", "undo", "refund", "credits", "set", "erase"}
+    assert kinds <= set(archive.select("kind"))
+
+
+def test_odd_bytes_stay_text(database):
+    with dev({"name": "api", "quota": "100/month", "journal": "month"}) as nodes:
+        limiter, archive = nodes.client(timeout=90), Archive(database, nodes.addresses)
+        limiter.acquire("api", "a\0\x1b[2J'\"\\x41", labels={"\0\n": "\x1b'\\"}, idempotency_key="it's \\x41")
+        change = ["curl", "-sSf", f"{nodes.addresses[0]}/v1/rules/api/keys/b%FF%00", "-XPUT", "-d", '{"used":5}']
+        subprocess.run(change, check=True, capture_output=True, timeout=120)
+        archive.copy()
+        assert archive.select("key, id, labels", "key IS NOT NULL") == [
+            ("a\\x00\\x1b[2J'\"\\x5cx41", "it's \\x5cx41", {"\\x00\\x0a": "\\x1b'\\"}),
+            ("b\\xff\\x00", None, None),
+        ]
+        assert archive.verify() == "checked 3 lines and 2 rows of the export: no difference\n"
+
+
+def test_after_a_restore_the_guide_finds_the_purchases_to_repeat(database, tmp_path):
+    def millrace(*arguments):
+        subprocess.run([BINARY, *arguments], cwd=tmp_path, env=ENVIRONMENT, check=True, timeout=120)
+
+    def cluster(name):
+        (folder := tmp_path / name).mkdir()
+        nodes = RealNodes(folder, 1, rules=RULES)
+        if name != "old":
+            millrace("restore", "backup", "--node", "1", "--address", nodes.peers[0], "--data", folder / "data-0")
+        archive.addresses = nodes.addresses
+        return nodes
+
+    def expect_lost_purchases(*rows):
+        query = step_with("AS lost", "journal").command
+        follow([Step(query, ["rule,key,id,credits", *rows])], ["unused"], tmp_path, database)
+
+    archive = Archive(database, [])
+    with cluster("old") as nodes, Client(nodes.addresses, timeout=90) as limiter:
+        nodes.wait_until_ready()
+        limiter.grant("api", "ann", 100, lasting=True, idempotency_key="order-1")
+        limiter.acquire("api", "bob", 5, exactly_once=True)
+        archive.copy()
+        millrace("backup", "backup", "--http", nodes.addresses[0])
+        limiter.grant("api", "ann", 200, lasting=True, idempotency_key="order-2")
+        limiter.delete_key("api", "bob")
+        archive.copy()
+    for name in ("restored", "restored again"):
+        with cluster(name) as nodes, Client(nodes.addresses, timeout=90) as limiter:
+            nodes.wait_until_ready()
+            if name == "restored":
+                assert "undone 1 erasure" in archive.copy()
+            else:
+                assert "--adopt" in archive.copy(code=78)
+                archive.copy("--adopt")
+            expect_lost_purchases("api,ann,order-2,200")
+            assert "key 'bob'" in archive.verify()
+            limiter.grant("api", "ann", 200, lasting=True, idempotency_key="order-2")
+            limiter.delete_key("api", "bob")
+            archive.copy()
+            expect_lost_purchases()
+            assert "note" not in archive.verify()

@@ -1,0 +1,194 @@
+"""`millrace-archive verify`, against PostgreSQL and a mock of the journal."""
+
+import pytest
+
+from archives import Archive
+from millrace_client._archive.tables import COLUMNS
+from mock_journal import FEBRUARY, JANUARY, MockJournal
+
+pytestmark = pytest.mark.system
+
+
+@pytest.fixture
+def journal(mock):
+    mock.answers = [MockJournal()]
+    return mock.answers[0]
+
+
+@pytest.fixture
+def archive(mock, database):
+    return Archive(database, mock.addresses)
+
+
+@pytest.fixture
+def february(journal, archive):
+    """The journal has begun in January, so that its start excuses nothing in February."""
+    journal.start().call("ann", 10, 100)
+    journal.window = FEBRUARY
+    journal.call("ann", 20, -5)
+    journal.call("ann", -4, kind="commit", window=JANUARY)
+    journal.call("bob", 30)
+    archive.copy()
+    return journal
+
+
+def test_lines_that_add_up_pass(february, archive):
+    assert archive.verify() == "checked 5 lines and 3 rows of the export: no difference\n"
+
+
+def test_it_names_each_key_and_window_that_differs(february, archive):
+    february.call("ann", 1, silently=True, window=JANUARY)
+    february.call("ann", 2, 7, silently=True)
+    february.call("ann", 3)
+    february.call("bob", -30, silently=True)
+    february.call("cy", 4, silently=True)
+    archive.copy()
+    assert archive.verify(code=1).splitlines() == [
+        f"differs: rule api, key 'ann', window {FEBRUARY}: the line at position 6 begins at 22, after a usage of 20",
+        "differs: rule api, key 'ann': the line at position 6 begins at 102, after a balance of 95",
+        f"differs: rule api, key 'ann', window {JANUARY}: the export has 7, and the lines end at 6",
+        f"differs: rule api, key 'bob', window {FEBRUARY}: the export has 0, and the lines end at 30",
+        f"differs: rule api, key 'cy', window {FEBRUARY}: the export has 4, and the lines end at 0",
+        "checked 6 lines and 3 rows of the export: 5 differences",
+    ]
+
+
+def test_a_change_of_any_column_fails(journal, archive):
+    values = {"position": "99", "labels": "'{}'", "erased": "true"}
+    values |= dict.fromkeys(("at", "window_start", "lost_at"), "'2027-01-02Z'")
+    for _ in COLUMNS:
+        journal.call("ann", id="a", labels={"model": "large"})
+    archive.copy()
+    for position, column in enumerate(COLUMNS, 1):
+        archive.sql(f"UPDATE millrace_journal SET {column} = {values.get(column, '77')} WHERE position = {position}")
+    changed = [f"position {position} was changed" for position in (99, *range(2, len(COLUMNS) + 1))]
+    output = archive.verify(code=1)
+    assert [text for text in changed if text not in output] == []
+    # An erasure rewrites the checksums, and must not hide the changes.
+    journal.erase("ann")
+    archive.copy()
+    output = archive.verify(code=1)
+    assert [text for text in changed if text not in output] == []
+
+
+def test_a_deleted_line_fails_although_no_sum_needs_it(journal, archive):
+    journal.start()
+    for _ in range(5):
+        journal.call("ann", 0, kind="expire")
+    archive.copy()
+    archive.sql("DELETE FROM millrace_journal WHERE position IN (1, 3, 4, 6)")
+    assert archive.verify(code=1).splitlines()[:3] == [
+        "differs: the line at position 1 was deleted",
+        "differs: the lines at positions 3 to 4 were deleted",
+        "differs: the line at position 6 was deleted",
+    ]
+
+
+@pytest.mark.parametrize("copies", [True, False], ids=["a copier runs", "the copier is behind"])
+def test_calls_and_erasures_during_the_check_are_no_difference(february, archive, copies):
+    def go_on(erased):
+        for key in ("ann", erased, "new"):
+            february.call(key, 3, 1)
+        february.erase(erased)
+        february.call(erased, 1)
+        if copies:
+            archive.copy()
+
+    february.page_size = 2
+    february.before["usage"] = lambda: go_on("cy")
+    february.after["usage"] = lambda: go_on("bob")
+    february.after["journal"] = lambda: go_on("cy")
+    output = archive.verify("--timeout", "600")
+    assert ("behind the cluster" in output) != copies
+    assert "gap" not in output
+
+
+def test_it_checks_the_lines_that_wait_and_leaves_them_waiting(february, archive):
+    february.call("ann", 1, silently=True)
+    february.call("ann", 1)
+    assert "begins at 21, after a usage of 20" in archive.verify(code=1)
+    assert february.acknowledged == 5
+
+
+def test_it_ends_although_lines_keep_coming(february, archive, mock):
+    mock.answers = [lambda request: (february.call("ann"), february(request))[1]]
+    archive.verify()
+
+
+def test_usage_from_before_the_journal_is_a_note(journal, archive):
+    for key in ("ann", "bob", "cy"):
+        journal.call(key, 100, 50, silently=True)
+    journal.start().call("ann", 1)
+    archive.copy()
+    journal.after["usage"] = lambda: journal.call("bob", 1)
+    assert archive.verify().splitlines()[1:3] == [
+        "note: rule api: 2 balances changed while the journal was off, or had another period",
+        "note: rule api: 3 windows changed while the journal was off, or had another period",
+    ]
+
+
+@pytest.mark.parametrize("follows", ["nothing", "a waiting line", "a stored line"])
+def test_a_gap_is_a_note(february, archive, follows):
+    february.call("ann", 1, 1)
+    february.call("cy", 1)
+    february.freed = len(february.lines)
+    if follows != "nothing":
+        february.call("ann", 1)
+    if follows == "a stored line":
+        archive.copy()
+    output = archive.verify()
+    assert (
+        f"note: rule api, key 'cy', window {FEBRUARY}: the export has 1, and the lines end at 0 (position 6" in output
+    )
+    assert "note: lines are missing in a gap at position 6" in output
+
+
+def test_a_break_excuses_only_what_lies_across_it(february, archive):
+    february.call("ann", 1, silently=True)
+    february.write("break", reason="clock")
+    february.call("ann", 1)
+    february.call("bob", 1)
+    february.write("break", rule="other", reason="stopped")
+    february.call("bob", 1, silently=True)
+    archive.copy()
+    note, difference, _ = archive.verify(code=1).splitlines()
+    assert note.startswith("note: rule api, key 'ann'")
+    assert note.endswith("(position 6: the cluster's clock was set)")
+    assert difference.startswith("differs: rule api, key 'bob'")
+
+
+def test_two_windows_that_began_in_one_second_add_up_together(february, archive):
+    february.write("break", rule="api", key="bob", reason="window")
+    for tokens, used in [(5, 5), (-10, 20), (1, 6)]:
+        february.call("bob", tokens)
+        february.lines[-1]["usedAfter"] = used
+    archive.copy()
+    assert "note" not in archive.verify()
+    february.call("bob", 1, silently=True)
+    assert "the export has 27, and the lines end at 26" in archive.verify(code=1)
+
+
+def test_windows_that_are_no_longer_kept_are_not_compared(february, archive):
+    february.export_fields = {"missingUntil": FEBRUARY}
+    assert archive.verify() == "checked 5 lines and 2 rows of the export: no difference\n"
+    assert f"may lack windows that ended up to {FEBRUARY}" in archive.verify("--since", "2027-01-01")
+
+
+def test_since_reads_whole_windows_and_lets_older_lines_go(journal, archive):
+    journal.start()
+    for _ in range(3):
+        journal.call("ann", 10, 100)
+    journal.window = FEBRUARY
+    journal.call("ann", 20, -5)
+    journal.call("ann", -4, kind="commit", window=JANUARY)
+    archive.copy()
+    archive.sql("DELETE FROM millrace_journal WHERE position < 4")
+    assert archive.verify("--since", "2027-02-20") == "checked 3 lines and 1 row of the export: no difference\n"
+    archive.sql("DELETE FROM millrace_journal WHERE position = 5")
+    assert "position 5 was deleted" in archive.verify("--since", "2027-02-20", code=1)
+
+
+def test_a_cluster_without_a_journal_does_not_pass(journal, archive, mock):
+    archive.copy()
+    mock.answers = [(200, {"rules": []}), journal]
+    assert "no rule has a journal" in archive.verify(code=78)
