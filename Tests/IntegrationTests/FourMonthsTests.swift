@@ -12,26 +12,30 @@ extension SystemTests {
             "03-19", "03-21", "03-31", "04-01", "04-09", "04-16", "04-22", "04-30",
         ]
 
-        @Test("The invoices, the days and the notices equal the shop's own count")
+        @Test("The invoices, the days, the notices and the archive equal the shop's own count")
         func fromTheTrialToTheLastInvoice() throws {
             let clock = try FakeWallClock()
             try clock.set(toNoonOf: days[0])
             try ClusterHarness.run(nodes: 3, prepare: { $0.environment = clock.environment }) { cluster in
                 try cluster.apply(Shop.rules)
                 let shop = Shop(ports: cluster.nodes.map(\.httpPort))
+                let archive = try Archive(ports: cluster.nodes.map(\.httpPort))
                 for day in days {
                     try go(to: day, shop, clock)
                     try changeTerms(on: day, shop)
                     try work(on: day, shop, cluster)
+                    if ["01-11", "02-10", "03-21"].contains(day) { try archive.restartCopier() }
+                    if ["01-19", "02-28", "04-09"].contains(day) { try archive.restartDatabase() }
                     try shop.readNotices()
                     if day == "03-02" { try compareInvoices(of: shop, finalUntil: "02-01") }
-                    if day == "03-19" { try erase("daniela", shop, cluster) }
+                    if day == "03-19" { try erase("daniela", shop, cluster, archive) }
                 }
                 // The last period has ended on 20 May, and is final half a period later at the latest.
                 try go(to: "06-10", shop, clock)
                 try compareInvoices(of: shop, finalUntil: "05-20")
                 try compareTheRest(of: shop)
-                try expectNoTrace(of: "daniela", shop, cluster)
+                try expectNoTrace(of: "daniela", shop, cluster, archive)
+                try compare(archive, with: shop)
             }
         }
 
@@ -87,19 +91,22 @@ extension SystemTests {
             for name in shop.customers.keys { shop.customers[name]!.wake(on: day) }
         }
 
-        private func erase(_ name: String, _ shop: Shop, _ cluster: ClusterHarness) throws {
-            #expect(try traces(shop, cluster).allSatisfy { $0.contains(name) })
+        private func erase(_ name: String, _ shop: Shop, _ cluster: ClusterHarness, _ archive: Archive) throws {
+            #expect(try traces(shop, cluster, archive).allSatisfy { $0.contains(name) })
             try shop.send("DELETE /v1/rules/api/keys/\(name)")
             shop.customers[name] = nil
-            try expectNoTrace(of: name, shop, cluster)
+            try expectNoTrace(of: name, shop, cluster, archive)
         }
 
-        private func expectNoTrace(of name: String, _ shop: Shop, _ cluster: ClusterHarness) throws {
-            #expect(try traces(shop, cluster).map { $0.contains(name) } == [false, false, false, false, false])
+        private func expectNoTrace(of name: String, _ shop: Shop, _ cluster: ClusterHarness, _ archive: Archive) throws
+        {
+            #expect(try traces(shop, cluster, archive).map { $0.contains(name) } == Array(repeating: false, count: 6))
         }
 
-        /// The list of keys, the export, the history, the notices and a new backup.
-        private func traces(_ shop: Shop, _ cluster: ClusterHarness) throws -> [String] {
+        /// The list of keys, the export, the history, the notices, a new backup and the archive.
+        private func traces(_ shop: Shop, _ cluster: ClusterHarness, _ archive: Archive) throws -> [String] {
+            let copy: Binary.Result = try archive.run("copy", "--once")
+            try #require(copy.code == 0, "\(copy)")
             let file: String = cluster.folder.file("backup-\(UUID())")
             let backup: Binary.Result = try Binary.run(
                 "backup", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
@@ -107,6 +114,7 @@ extension SystemTests {
             let paths: [String] = ["rules/api/keys", "rules/api/usage?since=2027-01-01", "keys/history", "notices"]
             return try paths.map { try shop.send("GET /v1/" + $0).body }
                 + [String(decoding: Data(contentsOf: URL(fileURLWithPath: file)), as: UTF8.self)]
+                + [archive.sql("TABLE millrace_journal").joined()]
         }
 
         private func compareInvoices(of shop: Shop, finalUntil last: String) throws {
@@ -144,6 +152,29 @@ extension SystemTests {
             #expect(plans("cy") == ["free", "free", "pro", "pro", "pro"])
             #expect(shop.customers["eve"]!.invoices.contains { $0.fromCredits > 0 })
             #expect(shop.refused > 20 && shop.refunds > 20 && shop.mails.values.joined().count > 20)
+        }
+
+        private func compare(_ archive: Archive, with shop: Shop) throws {
+            let kinds: String = "kind IN ('call', 'reserve')"
+            let ids: [String] = try archive.sql(
+                "SELECT id FROM millrace_journal WHERE rule = 'calls' AND \(kinds) ORDER BY position")
+            #expect(ids == shop.calls.map(\.id))
+            let items: [String] = try archive.sql(
+                """
+                SELECT id, key, sum(tokens), labels->>'cost' FROM millrace_journal
+                WHERE rule = 'api' AND (\(kinds) OR kind = 'commit') AND NOT erased
+                GROUP BY id, key, labels ORDER BY min(position)
+                """)
+            let kept = shop.calls.filter { shop.customers[$0.name] != nil }
+            #expect(items == kept.map { "\($0.id)|\($0.name)|\($0.cost)|\($0.cost)" })
+
+            // A note would mean that a sum adds up only because a break excuses it.
+            let whole: Binary.Result = try archive.run("verify")
+            #expect(whole.code == 0 && !whole.output.contains("note:"), "\(whole)")
+            let id: String = try #require(kept.last { $0.name == "bob" }).id
+            try archive.sql("UPDATE millrace_journal SET tokens = tokens + 1 WHERE rule = 'api' AND id = '\(id)'")
+            let changed: Binary.Result = try archive.run("verify")
+            #expect(changed.code == 1 && changed.output.contains("key 'bob', window 2027-04-01"), "\(changed)")
         }
 
         /// All rows of the year, by key.

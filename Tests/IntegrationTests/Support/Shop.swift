@@ -6,20 +6,23 @@ final class Shop {
     /// `calls` counts the calls of all customers together.
     static let rules: String = """
         {"rules":[
-          {"name":"api","rate":"100000/s","quota":"100/month","keepWindows":12,"usageBy":"day",
+          {"name":"api","rate":"100000/s","quota":"100/month","keepWindows":12,"usageBy":"day","journal":"month",
            "notifyAt":["80%","100%"],"plans":{"free":{},"trial":{"quota":"300/month"},"pro":{"quota":"1000/month"}}},
-          {"name":"calls","quota":"1000000/year"}]}
+          {"name":"calls","quota":"1000000/year","journal":"year"}]}
         """
 
     var customers: [String: ShopCustomer] = [:]
     /// For each customer, the end of the period and the percentage of each notice that the shop has read.
     private(set) var mails: [String: [String]] = [:]
-    private(set) var served: Int = 0
+    /// The idempotency key, the customer and the cost of each call that was served.
+    private(set) var calls: [(id: String, name: String, cost: Int)] = []
     private(set) var refused: Int = 0
     private(set) var refunds: Int = 0
     private let ports: [Int]
     private var requests: Int = 0
     private var cursor: String?
+
+    var served: Int { calls.count }
 
     init(ports: [Int]) { self.ports = ports }
 
@@ -33,12 +36,13 @@ final class Shop {
         for name in customers.keys.sorted() where !customers[name]!.isSilent {
             for number in 0..<3 {
                 let cost: Int = customers[name]!.appetite + (served + number) % 3
+                let id: String = "request-\(requests + 1)"
                 guard try serve(name, cost: cost, reserving: number == 1) else {
                     refused += 1
                     continue
                 }
                 customers[name]!.use(cost, on: day)
-                served += 1
+                calls.append((id, name, cost))
                 guard served.isMultiple(of: 7) else { continue }
                 let answer: HTTPAnswer = try send(
                     "POST /v1/refund", #"{"rule":"api","key":"\#(name)","cost":\#(cost)}"#)
@@ -51,13 +55,14 @@ final class Shop {
 
     /// Returns whether the call has passed. A reservation asks for 5 tokens and one call more than it uses.
     private func serve(_ name: String, cost: Int, reserving: Bool) throws -> Bool {
-        let (asked, calls): (Int, Int) = reserving ? (cost + 5, 2) : (cost, 1)
+        let (asked, count): (Int, Int) = reserving ? (cost + 5, 2) : (cost, 1)
         let permits: String =
-            #"[{"rule":"api","key":"\#(name)","cost":\#(asked)},{"rule":"calls","key":"all","cost":\#(calls)}]"#
+            #"[{"rule":"api","key":"\#(name)","cost":\#(asked)},{"rule":"calls","key":"all","cost":\#(count)}]"#
         let (line, mayUse): (String, Bool) = (
             "POST /v1/" + (reserving ? "reserve" : "acquire"), customers[name]!.mayUse(asked)
         )
-        let answer: HTTPAnswer = try send(line, #"{"permits":\#(permits)}"#, expecting: mayUse ? 200 : 429)
+        let answer: HTTPAnswer = try send(
+            line, #"{"permits":\#(permits),"labels":{"cost":"\#(cost)"}}"#, expecting: mayUse ? 200 : 429)
         if !mayUse {
             #expect(["refusedBy", "per", "rule"].map { answer.json[$0] as? String } == ["quota", "month", "api"])
         } else if reserving {
