@@ -10,6 +10,8 @@ struct KeyColumns {
     private var key: Int = 0
     private(set) var plan: Int? = 1
     private(set) var terms: [(term: KeyTerm, place: Int)] = []
+    /// Nil unless the table has the column `until`.
+    private(set) var ends: EndColumns?
     /// The headings of the columns that it skips.
     private(set) var others: [String] = []
     /// Nil unless `millrace usage` has written the table.
@@ -25,7 +27,9 @@ struct KeyColumns {
     init() {}
 
     /// The first row may name the columns. A column that the caller names must exist.
-    init(_ first: [[UInt8]], line: Int, key keyName: String?, plan planName: String?) throws(CSVReader.Fault) {
+    init(_ first: [[UInt8]], line: Int, key keyName: String?, plan planName: String?, dates: EndColumns.DateOrder?)
+        throws(CSVReader.Fault)
+    {
         func fault(_ message: String) -> CSVReader.Fault { CSVReader.Fault(line: line, message: message) }
         let names: [String] = first.map(CSVReader.heading)
         func place(of name: String, isRequired: Bool = false, among names: [String]) throws(CSVReader.Fault) -> Int? {
@@ -37,26 +41,36 @@ struct KeyColumns {
                     + names.prefix(20).map { "'\($0.visible)'" }.joined(separator: ", "))
         }
         let keyAt: Int? = try place(of: keyName ?? "key", isRequired: keyName != nil, among: names)
-        let termNames: [String] = names.enumerated().map {
-            $0 == keyAt || $1 == planName?.lowercased() ? "" : KeyTerm(heading: $1)?.rawValue ?? ""
+        let words: [String] = names.enumerated().map {
+            keyAt == nil || $0 == keyAt || $1 == planName?.lowercased() ? "" : KeyTerm.word($1)
         }
-        for term in KeyTerm.allCases where keyAt != nil {
-            if let place = try place(of: term.rawValue, among: termNames) { terms.append((term, place)) }
+        for term in KeyTerm.allCases {
+            if let place = try place(of: term.rawValue, among: words) { terms.append((term, place)) }
+        }
+        let (then, window): (Int?, Int?) = try (
+            place(of: "then", among: words), place(of: "thenNewWindow", among: words)
+        )
+        if let until = try place(of: "until", among: words) {
+            ends = EndColumns(until: until, then: then, thenNewWindow: window, order: dates)
+        } else if then != nil || window != nil {
+            throw fault("the columns 'then' and 'thenNewWindow' need a column 'until', which says when the plan ends")
         }
         let planAt: Int? = try place(
-            of: planName ?? "plan", isRequired: planName != nil || keyName != nil && terms.isEmpty, among: names)
-        haveHeadings = planAt != nil || !terms.isEmpty
+            of: planName ?? "plan", isRequired: planName != nil || keyName != nil && hasOnlyPlans, among: names)
+        haveHeadings = planAt != nil || !hasOnlyPlans
         guard first.count == 2 || haveHeadings && keyAt != nil, keyAt == nil || keyAt != planAt else {
             throw fault(
                 "expected two columns, or the headings '\(keyName ?? "key")' and '\(planName ?? "plan")', 'startDay', "
-                    + "'timeZone', 'quota', 'used' or 'credits': --key-column and --plan-column name others")
+                    + "'timeZone', 'quota', 'used', 'credits' or 'until': --key-column and --plan-column name others")
         }
         guard haveHeadings else { return }
         (key, plan) = (keyAt ?? (planAt == 0 ? 1 : 0), planAt)
         export = ExportColumns(headings: names.indices.map { $0 == key || $0 == plan ? "" : names[$0] })
-        let known: [Int] = [key, plan ?? key] + terms.map(\.place) + (export?.places ?? [])
+        let known: [Int] = [key, plan ?? key] + terms.map(\.place) + (ends?.places ?? []) + (export?.places ?? [])
         others = names.indices.filter { !known.contains($0) }.map { names[$0] }.filter { !$0.isEmpty }
     }
+
+    var hasOnlyPlans: Bool { terms.isEmpty && ends == nil }
 
     /// Whether it is an export with usage, but without the ends of its windows.
     var lacksEnds: Bool { export?.hasEnds == false && terms.contains { $0.term == .used } }
@@ -89,6 +103,7 @@ struct KeyColumns {
             }
             row.actions += actions
         }
+        row.actions += try ends?.actions(of: cells, line: line) ?? []
         return row
     }
 

@@ -65,6 +65,9 @@ extension KeyCommand {
             help: ArgumentHelp("The heading of the column with the plans; by default 'plan'.", valueName: "heading"))
         var planColumn: String?
 
+        @Option(help: ArgumentHelp("How to read a date such as 2/1/2027 in the column 'until'.", valueName: "order"))
+        var dateOrder: EndColumns.DateOrder?
+
         @Flag(help: "End each key's open windows now, and begin whole ones. Their usage stays in the export.")
         var newWindow: Bool = false
 
@@ -85,7 +88,7 @@ extension KeyCommand {
                 await warnOfEnds(in: table, of: name, with: client)
                 if !dryRun { try await store(table, with: client) }
                 await warnOfWindows(in: table, of: name, with: client)
-                let summary: String = table.columns.terms.isEmpty ? summary(ofPlans: table) : summary(ofTerms: table)
+                let summary: String = table.columns.hasOnlyPlans ? summary(ofPlans: table) : summary(ofTerms: table)
                 print(summary + (newWindow ? ", with new windows" : ""))
             }
         }
@@ -100,7 +103,9 @@ extension KeyCommand {
         }
 
         private func summary(ofTerms table: KeyTable) -> String {
-            let names: [String] = (table.columns.plan == nil ? [] : ["plan"]) + table.columns.terms.map(\.term.rawValue)
+            let names: [String] =
+                (table.columns.plan == nil ? [] : ["plan"]) + table.columns.terms.map(\.term.rawValue)
+                + (table.columns.ends == nil ? [] : ["until"])
             return "\(rule): \(dryRun ? "would store" : "stored") \(names.joined(separator: ", ")) for "
                 + KeyStatusText.count(table.rows.count, "key")
         }
@@ -111,7 +116,8 @@ extension KeyCommand {
                 throw StartFailure(.failed, "\(error)")
             }
             let table: KeyTable
-            do { table = try KeyTable(text.text, keyColumn: keyColumn, planColumn: planColumn) } catch {
+            do { table = try KeyTable(text.text, keyColumn: keyColumn, planColumn: planColumn, dates: dateOrder) } catch
+            {
                 throw StartFailure(.failed, "\(text.name):\(error.line): \(error.message)")
             }
             // An export that has failed leaves an empty file.
@@ -126,6 +132,7 @@ extension KeyCommand {
             }
             table.columns.escapedKeys.print(file: text.name)
             table.columns.paidRows.print(file: text.name)
+            table.columns.ends?.timesWithoutZone.print(file: text.name)
             table.repeatedRows.print(file: text.name)
             if let row = table.rowOfSums {
                 warn("\(text.name):\(row.line): this looks like a row of sums, but counts as a key")
@@ -147,7 +154,12 @@ extension KeyCommand {
 
         /// Looks at a key under each plan, since a token for keys may not be allowed to read the rule.
         private func check(_ table: KeyTable, of name: String, with client: HTTPClient) async throws {
-            _ = try await client.get("GET", KeyCommand.path(rule: rule, key: table.rows[0].key, plan: nil))
+            let first: Data = try await client.get(
+                "GET", KeyCommand.path(rule: rule, key: table.rows[0].key, plan: nil))
+            let now: Date? = (try? JSONDecoder().decode(KeyStatus.self, from: first)).flatMap(KeyStatusText.clusterTime)
+            if let row = table.firstRow(endingBy: now ?? Date()) {
+                throw StartFailure(.failed, "\(name):\(row.line): \(KeyRequest.endInThePast)")
+            }
             for row in table.firstOfPlans {
                 do { _ = try await client.get("GET", KeyCommand.path(rule: rule, key: row.key, plan: row.plan)) } catch
                 {
@@ -155,7 +167,7 @@ extension KeyCommand {
                     throw StartFailure(.failed, "\(name):\(row.line): \(error)\(hint)")
                 }
             }
-            guard !table.columns.terms.isEmpty || newWindow else { return }
+            guard !table.columns.hasOnlyPlans || newWindow else { return }
             guard let list = try await client.planList(ofRule: rule) else {
                 throw StartFailure(
                     .failed, "this node's release stores only plans: upgrade it, or omit the other columns")
@@ -174,11 +186,12 @@ extension KeyCommand {
 
         /// Names every planned end that the table cancels, since nothing else will remember it.
         private func warnOfEnds(in table: KeyTable, of name: String, with client: HTTPClient) async {
-            guard table.columns.plan != nil else { return }
+            let lasting: [KeyTable.Row] = table.rows.filter { $0.end == nil }
+            guard table.columns.plan != nil || table.columns.ends != nil, !lasting.isEmpty else { return }
             var ends: [(line: Int, text: String)] = []
             do {
                 guard let plans = try await client.planList(ofRule: rule), plans.plannedEnds != 0 else { return }
-                try await client.look(at: table.rows, of: rule) { row, status in
+                try await client.look(at: lasting, of: rule) { row, status in
                     guard let end = KeyWarnings.plannedEnd(of: status) else { return }
                     ends.append((row.line, "'\(KeyText.text(of: row.key).visible)' has a planned end: \(end)"))
                 }
@@ -203,7 +216,7 @@ extension KeyCommand {
         private func store(_ table: KeyTable, with client: HTTPClient) async throws {
             let progress = CommandProgress("key load", total: table.rows.count)
             defer { progress.end() }
-            let whole: String? = id.value(isNeeded: newWindow)
+            let whole: String? = id.value(isNeeded: newWindow || table.hasRelativeEnds)
             for batch in table.batches {
                 // An idempotency key belongs to a request's first key, so all batches can have the same.
                 do {

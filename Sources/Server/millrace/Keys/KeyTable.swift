@@ -16,9 +16,16 @@ struct KeyTable {
         /// Nil unless it stores one.
         var plan: String? { if case .plan(let name) = actions.first { name } else { nil } }
 
+        /// Nil unless it plans one.
+        var end: PlanEnd.Time? {
+            for case .until(let end, _) in actions { return end }
+            return nil
+        }
+
         /// Takes the usage of further periods, and credits, from another row of its key, as an export has one row for
         /// each period. Returns false if the rows disagree.
         fileprivate mutating func join(_ other: Row) -> Bool {
+            guard actions.contains(.thenNewWindow) == other.actions.contains(.thenNewWindow) else { return false }
             let further: [KeyRequest.Action] = other.actions.filter { !actions.contains($0) }
             let periods: [Period?] = actions.compactMap { if case .used(_, let per) = $0 { .some(per) } else { nil } }
             let hasCredits: Bool = actions.contains { if case .setCredits = $0 { true } else { false } }
@@ -58,12 +65,15 @@ struct KeyTable {
     /// The maximum number of changes in one request. All other changes of the cluster wait while it is applied.
     static let batchSize: Int = KeyRequest.maximumItems / 2
 
-    init(_ text: String, keyColumn: String? = nil, planColumn: String? = nil, now: Date = Date())
+    init(
+        _ text: String, keyColumn: String? = nil, planColumn: String? = nil, dates: EndColumns.DateOrder? = nil,
+        now: Date = Date()
+    )
         throws(CSVReader.Fault)
     {
         var reader = CSVReader(text, headings: [planColumn ?? "plan", keyColumn ?? "key"])
         guard let first = try reader.next() else { return }
-        columns = try KeyColumns(first, line: reader.line, key: keyColumn, plan: planColumn)
+        columns = try KeyColumns(first, line: reader.line, key: keyColumn, plan: planColumn, dates: dates)
         var places: [[UInt8]: Int] = [:]
         var next: [[UInt8]]? = columns.haveHeadings ? try reader.next() : first
         while let cells = next {
@@ -111,6 +121,20 @@ struct KeyTable {
     /// Lets each key begin new windows.
     mutating func beginNewWindows() {
         for i in rows.indices { rows[i].actions.append(.newWindow) }
+    }
+
+    /// Whether loading it again later would plan other ends.
+    var hasRelativeEnds: Bool { rows.contains { if case .after = $0.end { true } else { $0.end == .windowEnd } } }
+
+    /// The first row whose plan would certainly have ended by `now`. A date begins up to 12 hours later than in UTC.
+    func firstRow(endingBy now: Date) -> Row? {
+        rows.first { row in
+            switch row.end {
+            case .at(let time): Double(time) / 1e9 <= now.timeIntervalSince1970
+            case .date(let time): Double(time) / 1e9 + 12 * 3_600 <= now.timeIntervalSince1970
+            default: false
+            }
+        }
     }
 
     /// Quotes keep the blanks around a key, and many programs quote every cell.

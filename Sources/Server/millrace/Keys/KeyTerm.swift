@@ -1,19 +1,13 @@
 import MillraceAdminAPI
 import MillraceLimiterCore
 import MillraceRuleFiles
+import MillraceTerminalOutput
 
 /// What a key can have beside its plan: a column of `millrace key load`, and an option of `millrace key set`.
 enum KeyTerm: String, CaseIterable {
     case startDay, timeZone, quota, used, credits
 
-    /// The term with a heading such as `startday`, `start_day` or `start day`.
-    init?(heading: String) {
-        let word: String = KeyTerm.word(heading)
-        guard let term = KeyTerm.allCases.first(where: { $0.rawValue.lowercased() == word }) else { return nil }
-        self = term
-    }
-
-    /// A heading without what separates its words.
+    /// A heading without what separates its words, so that `start_day` and `start day` are `startday`.
     static func word(_ heading: String) -> String { heading.filter { !" _-".contains($0) } }
 
     /// An empty text removes a term, and leaves a usage or credits as they are.
@@ -94,6 +88,10 @@ enum KeyTerm: String, CaseIterable {
                 return "the rule has no quota with windows for credits to follow: omit the credits"
             case .newWindow where plans.allSatisfy(\.periods.isEmpty):
                 return "the rule has no quota with windows: omit --new-window"
+            case .thenNewWindow where plans.allSatisfy(\.periods.isEmpty):
+                return "the rule has no quota with windows: omit 'thenNewWindow'"
+            case .until(_, let next?) where !plans.contains { $0.name == next }:
+                return "the rule has no plan '\(next.visible)' to follow: correct 'then', or the rule"
             case .used(_, let period?) where QuotaText.render(period) != usageBy:
                 if let fault = lack(period) { return fault }
             case .used(let tokens, nil) where possible.isEmpty || possible.contains { $0.count != 1 }:

@@ -18,6 +18,9 @@ struct PlanChange: ParsableArguments {
     @Option(help: ArgumentHelp("The plan that follows at --until. By default, none is stored.", valueName: "plan"))
     var then: String?
 
+    @Flag(help: "Begin new windows at --until, so that a trial's usage stays apart from the next plan's.")
+    var thenNewWindow: Bool = false
+
     @Option(help: ArgumentHelp("The day on which its months begin: 1 to 31.", valueName: "day"))
     var startDay: String?
 
@@ -30,8 +33,9 @@ struct PlanChange: ParsableArguments {
     var needsID: Bool { newWindow || until != nil }
 
     func actions() throws -> [KeyRequest.Action] {
-        if then != nil, until == nil || until == "none" {
-            throw ValidationError("--then needs the time of the change: add --until 14d, or --until windowEnd")
+        if then != nil || thenNewWindow, until == nil || until == "none" {
+            let option: String = then == nil ? "--then-new-window" : "--then"
+            throw ValidationError("\(option) needs the time of the change: add --until 14d, or --until windowEnd")
         }
         var actions: [KeyRequest.Action] = newWindow ? [.newWindow] : []
         do { if let startDay { actions += try KeyTerm.startDay.actions(startDay) } } catch {
@@ -40,6 +44,7 @@ struct PlanChange: ParsableArguments {
         guard let until else { return actions }
         do {
             return actions + [.until(until == "none" ? nil : try TermsText.planEnd(until), then: then?.lowercased())]
+                + (thenNewWindow ? [.thenNewWindow] : [])
         } catch { throw ValidationError("--until: " + error.message.visible) }
     }
 }

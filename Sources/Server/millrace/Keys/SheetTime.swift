@@ -1,6 +1,6 @@
 import Foundation
 
-/// Reads a time of an export in the forms in which spreadsheets save it again. A time without a zone is in UTC.
+/// Reads a time in the forms in which spreadsheets and databases save it. A time without a zone is in UTC.
 enum SheetTime {
     /// One way to read a text.
     struct Reading: Equatable {
@@ -9,7 +9,11 @@ enum SheetTime {
         var time: Date
         /// How much later the original may have been, in seconds. Spreadsheets drop the seconds, or the time of day.
         var precision: TimeInterval
+        var form: Form = .time
     }
+
+    /// How much of a time its text has.
+    enum Form { case date, timeWithoutZone, time }
 
     private static let day: TimeInterval = 86_400
     /// The number that spreadsheets give to 1 January 1970.
@@ -25,27 +29,28 @@ enum SheetTime {
         if let serial = Double(text.replacing(",", with: ".")) {
             guard (serialOf1970..<100_000).contains(serial) else { return [] }
             let seconds: TimeInterval = ((serial - serialOf1970) * day / 60).rounded() * 60
-            return [Reading(time: Date(timeIntervalSince1970: seconds), precision: day)]
+            let form: Form = serial == serial.rounded() ? .date : .timeWithoutZone
+            return [Reading(time: Date(timeIntervalSince1970: seconds), precision: day, form: form)]
         }
         var date: Substring = text.lowercased()[...]
-        let clock: TimeInterval? = takeTimeOfDay(from: &date)
+        let (clock, form): (TimeInterval, Form) = takeTimeOfDay(from: &date) ?? (0, .date)
         return days(of: date).map { isDayFirst, midnight in
-            Reading(isDayFirst: isDayFirst, time: midnight + (clock ?? 0), precision: clock == nil ? day : 60)
+            Reading(isDayFirst: isDayFirst, time: midnight + clock, precision: form == .date ? day : 60, form: form)
         }
     }
 
     /// Removes a time such as `3:00 pm` or `t15:00:00+09:00` from the end. Returns its distance from midnight in UTC.
-    private static func takeTimeOfDay(from text: inout Substring) -> TimeInterval? {
-        let clock = /t?(\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?)?\s*([ap]m)?\s*(?:z|utc|([+-]\d\d):?(\d\d)?)?$/
+    private static func takeTimeOfDay(from text: inout Substring) -> (TimeInterval, Form)? {
+        let clock = /t?(\d\d?):(\d\d)(?::(\d\d)(?:[.,]\d+)?)?\s*([ap]m)?\s*(z|utc|([+-]\d\d):?(\d\d)?)?$/
         guard let match = text.firstMatch(of: clock), var hour = Int(match.1), let minute = Int(match.2), hour < 24,
             minute < 60
         else { return nil }
         if let half = match.4 { hour = hour % 12 + (half == "pm" ? 12 : 0) }
-        let (zoneHours, zoneMinutes): (Int, Int) = (Int(match.5 ?? "") ?? 0, Int(match.6 ?? "") ?? 0)
-        let offset: Int = 60 * zoneHours + (match.5?.first == "-" ? -zoneMinutes : zoneMinutes)
+        let (zoneHours, zoneMinutes): (Int, Int) = (Int(match.6 ?? "") ?? 0, Int(match.7 ?? "") ?? 0)
+        let offset: Int = 60 * zoneHours + (match.6?.first == "-" ? -zoneMinutes : zoneMinutes)
         let second: Int = Int(match.3 ?? "") ?? 0
         text = text[..<match.range.lowerBound]
-        return TimeInterval(60 * (60 * hour + minute - offset) + second)
+        return (TimeInterval(60 * (60 * hour + minute - offset) + second), match.5 == nil ? .timeWithoutZone : .time)
     }
 
     private static func days(of text: Substring) -> [(isDayFirst: Bool?, midnight: Date)] {

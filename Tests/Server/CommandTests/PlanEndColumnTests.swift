@@ -1,0 +1,73 @@
+import Foundation
+import MillraceAdminAPI
+import Testing
+
+@testable import millrace
+
+/// The columns `until`, `then` and `thenNewWindow` of `key load`.
+struct PlanEndColumnTests {
+    private func json(_ text: String, dates: EndColumns.DateOrder? = nil) throws -> [String] {
+        try KeyTable(text, dates: dates).rows.map { KeyTerm.json($0.actions) }
+    }
+
+    @Test(arguments: [
+        ("2027-02-01 09:30:00+00", "2027-02-01T09:30:00Z"), ("2027-02-01 09:30:07.123456-08", "2027-02-01T17:30:07Z"),
+        ("2027-02-01 09:30:00+05:30", "2027-02-01T04:00:00Z"), ("2027-02-01T09:30:00Z", "2027-02-01T09:30:00Z"),
+        ("2027-02-01 09:30:00 UTC", "2027-02-01T09:30:00Z"), ("2027-02-01 09:30:00 -0330", "2027-02-01T13:00:00Z"),
+        ("2027-02-01", "2027-02-01"), ("01.02.2027", "2027-02-01"), ("1-Feb-27", "2027-02-01"), ("46419", "2027-02-01"),
+        ("13/2/2027", "2027-02-13"), ("2/13/27", "2027-02-13"), ("2/2/2027", "2027-02-02"), ("14d", "14d"),
+        ("windowEnd", "windowEnd"),
+    ])
+    func anEndMeansOneTime(text: String, end: String) throws {
+        let table = try KeyTable("key,until,then\na,\(text),Free")
+        #expect(table.rows.map { KeyTerm.json($0.actions) } == [#"{"until":"\#(end)","then":"free"}"#])
+        #expect(table.columns.ends?.timesWithoutZone.count == 0)
+        #expect(table.hasRelativeEnds == !end.hasPrefix("2027"))
+    }
+
+    @Test(arguments: ["2027-02-13 18:00:00", "2/13/27 6:00 PM", "13.02.2027 18:00", "46431.75"])
+    func aTimeWithoutAZoneIsUTCWithAWarning(text: String) throws {
+        let table = try KeyTable("key,until\na,\(text)")
+        #expect(table.rows.map { KeyTerm.json($0.actions) } == [#"{"until":"2027-02-13T18:00:00Z"}"#])
+        #expect(table.columns.ends?.timesWithoutZone.first?.line == 2)
+    }
+
+    @Test func aDateWithTwoMeaningsNeedsItsOrder() throws {
+        let text = "key,until\na,2/1/2027"
+        let fault = #expect(throws: CSVReader.Fault.self) { try json(text) }
+        #expect(fault?.message.contains("--date-order") == true)
+        #expect(try json(text, dates: .dayFirst) == [#"{"until":"2027-01-02"}"#])
+        #expect(try json(text, dates: .monthFirst) == [#"{"until":"2027-02-01"}"#])
+        #expect(throws: CSVReader.Fault.self) { try json("key,until\na,13/1/2027", dates: .monthFirst) }
+    }
+
+    @Test(arguments: ["", "none", "infinity", "NULL", #"\N"#]) func noEndRemovesOne(text: String) throws {
+        #expect(try json("key,plan,until,then\na,pro,\(text),") == [#"{"plan":"pro","until":null}"#])
+    }
+
+    @Test func aNewWindowFollowsItsEnd() throws {
+        let rows: [String] = try json("Key;then_new_window;Until\na;t;14d\nb;FALSE;14d\nc;f;")
+        #expect(rows == [#"{"until":"14d","thenNewWindow":true}"#, #"{"until":"14d"}"#, #"{"until":null}"#])
+    }
+
+    @Test(arguments: [
+        ("key,plan,then\na,pro,free", 1), ("key,until,then\na,,free", 2), ("key,until,thenNewWindow\na,,true", 2),
+        ("key,until,thenNewWindow\na,1d,maybe", 2), ("key,until\na,14", 2), ("key,until\na,2027-02-30", 2),
+        ("key,until\na,2027-02-01 09:30:00 CET", 2), ("key,until\na,1d\na,2d", 3),
+        ("key,until,thenNewWindow\na,1d,t\na,1d,f", 3),
+    ])
+    func aMistakeNamesItsLine(text: String, line: Int) {
+        let fault = #expect(throws: CSVReader.Fault.self) { try KeyTable(text) }
+        #expect(fault?.line == line)
+    }
+
+    @Test func pastEndsAndUnknownPlansAreFoundBeforeAnythingIsStored() throws {
+        let table = try KeyTable("key,until,then\na,1970-01-02,free\nb,1970-01-02T06:00:00Z,gold")
+        func line(afterHours hours: Double) -> Int? {
+            table.firstRow(endingBy: Date(timeIntervalSince1970: 3_600 * hours))?.line
+        }
+        #expect(line(afterHours: 29) == nil && line(afterHours: 30) == 3 && line(afterHours: 36) == 2)
+        let plans: [PlanList.Entry] = [.init(name: "free", periods: ["month"])]
+        #expect(table.rows.map { KeyTerm.fault(of: $0.actions, under: plans)?.contains("'gold'") } == [nil, true])
+    }
+}
