@@ -6,6 +6,10 @@ enum BenchLoad: String, CaseIterable {
     case both
     /// The same, each call with an idempotency key.
     case ids
+    /// With ids and attempts, so that each call can be undone.
+    case attempts
+    /// The same with labels, under a rule with a journal, which a reader acknowledges.
+    case journal
     /// Redis's `INCREX`.
     case increx
     /// A rule with rates by plan.
@@ -17,6 +21,9 @@ enum BenchLoad: String, CaseIterable {
 
     private static let second: Int64 = 1_000_000_000
     private static let name: [UInt8] = Array("bench".utf8)
+    /// With a call's number, it is as long as a UUID.
+    private static let idPrefix: [UInt8] = Array("123e4567-e89b-12d3-a456-4266".utf8)
+    private static let labels: [CallNote.Label] = [(Array("model".utf8), Array("large".utf8))]
     private static let window: CallerWindow = try! CallerWindow(
         tokens: 1_000_000, end: .after(900 * second), options: .isBounded)
 
@@ -26,6 +33,9 @@ enum BenchLoad: String, CaseIterable {
         if self == .customers {
             return try rule.with(quotas: quotas, plans: [Plan(name: "pro", quotas: quotas)])
                 .keeping(Bookkeeping(usageBy: .day, notifyAt: [80, 100]))
+        }
+        if self == .journal {
+            return try rule.with(quotas: quotas).keeping(Bookkeeping().journaling(.calendar(.month)))
         }
         guard self == .plans else { return try rule.with(quotas: quotas) }
         return try rule.with(plans: [
@@ -56,7 +66,12 @@ enum BenchLoad: String, CaseIterable {
             let ofTeam: RequestedBucket = directory.bucket(rule: BenchLoad.name.span.bytes, key: team.span.bytes)!
             call = Call(taking: [.init(bucket: bucket, key: key, cost: 1), .init(bucket: ofTeam, key: team, cost: 1)])
         }
-        guard self == .ids || self == .customers || self == .teams else { return call }
-        return call.idempotent(by: withUnsafeBytes(of: number) { IdempotencyKey($0.bytes) })
+        guard self != .both, self != .increx, self != .plans else { return call }
+        call = call.idempotent(by: withUnsafeBytes(of: number) { IdempotencyKey($0.bytes) })
+        guard self == .attempts || self == .journal else { return call }
+        call = call.attempted(as: Attempt(random: number + 1))
+        guard self == .journal else { return call }
+        return call.noted(
+            try! CallNote(id: BenchLoad.idPrefix + withUnsafeBytes(of: number, Array.init), labels: BenchLoad.labels))
     }
 }

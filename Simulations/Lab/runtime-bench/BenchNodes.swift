@@ -52,6 +52,14 @@ final class BenchNodes {
         try wait(2 * BenchNodes.tick)
     }
 
+    /// Reads the journal at one node and acknowledges it, like a reader. Returns the number of lines.
+    func readJournal() -> Int {
+        guard case .page(let page) = nodes[0].runtime.journal(after: nil, top: JournalPage.maximumTop) else { return 0 }
+        nodes[0].runtime.acknowledgeJournal(through: page.next, number: 0, now: now)
+        nodes[0].hasNews = true
+        return page.count
+    }
+
     /// Makes a call at one of the nodes, as the Redis port does. The runtime gets it with the next ``wait(_:)``.
     func call(at index: Int, _ make: (RuleDirectory) -> Call) {
         let node: Node = nodes[index % nodes.count]

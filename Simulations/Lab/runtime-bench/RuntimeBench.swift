@@ -11,10 +11,12 @@ struct RuntimeBench {
     private let depth: Int
     private let nodes: BenchNodes
     private var made: UInt64 = 0
+    private var linesRead: Int = 0
 
     /// The cluster gets 100,000 calls a second.
     private static let timePerCall: Int64 = 10_000
     private static let measuredCalls: Int = 20_000
+    private static let callsPerPage: Int = 1_000
 
     static func main() throws {
         let words: [String] = Array(CommandLine.arguments.dropFirst())
@@ -33,6 +35,7 @@ struct RuntimeBench {
         try bench.nodes.wait(1_000_000_000)
         print("\(measuredCalls) calls, each \(Int(time / measuredCalls / .nanoseconds(1))) ns")
         print("with the first call of each key: \(bench.nodes.answers.allowed) of \(bench.made) allowed")
+        if load == .journal { print("lines of the journal: \(bench.linesRead + bench.nodes.readJournal())") }
     }
 
     /// A profiler finds it by its name.
@@ -46,6 +49,7 @@ struct RuntimeBench {
             nodes.call(at: i) { load.call(number, key: key, in: $0) }
             made += 1
             if i % depth == 0 { try nodes.wait(Int64(depth) * RuntimeBench.timePerCall) }
+            if load == .journal, i % RuntimeBench.callsPerPage == 0 { linesRead += nodes.readJournal() }
         }
         try nodes.wait(0)
     }

@@ -9,7 +9,8 @@ import NIOPosix
 import Synchronization
 
 extension Bench {
-    /// `millrace bench billing`: what idempotency keys, a customer's terms, a second permit and exports cost.
+    /// `millrace bench billing`: what idempotency keys, a customer's terms, a second permit, a journal and
+    /// exports cost.
     struct Billing: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Calls of real customers and teams against plain ones, and a large export against a small one.",
@@ -47,6 +48,7 @@ extension Bench.Billing {
     private static let rules: String = """
         rules:
           - {name: plain, rate: 1000/s, quota: 1000000/month}
+          - {name: journaled, rate: 1000/s, quota: 1000000/month, journal: month}
           - name: billed
             rate: 10/s
             quota: 1000/month
@@ -62,26 +64,36 @@ extension Bench.Billing {
         try command(["rules", "apply"], file: Self.rules, at: nodes)
         let customers: String = (0..<count).map { "user:\($0),pro,\(1 + $0 % 28)\n" }.joined()
         try command(["key", "load", "billed"], file: "key,plan,startDay\n" + customers, at: nodes)
-        func rate(of rule: String = "plain", hasIDs: Bool = true, hasTeam: Bool = false) async throws -> Double {
-            try await LoadGenerator(
+        func rate(of rule: String = "plain", hasIDs: Bool = true, hasAttempts: Bool = false, hasTeam: Bool = false)
+            async throws -> Double
+        {
+            let labels: String = rule == "journaled" ? #","labels":{"model":"large","region":"eu"}"# : ""
+            return try await LoadGenerator(
                 port: nodes.httpPort(of: 1), connections: load.connections, pipeline: 1, framing: .http
             ) { _ in
                 let number: UInt64 = Self.sent.add(1, ordering: .relaxed).newValue
                 let user: UInt64 = SplitMix64.mix(number) % UInt64(count)
-                let permit: String = #"{"rule":"\#(rule)","key":"user:\#(user)"}"#
+                let permit: String = #"{"rule":"\#(rule)","key":"user:\#(user)"\#(labels)}"#
                 let body: String =
                     hasTeam ? #"{"permits":[\#(permit),{"rule":"\#(rule)","key":"team:\#(user / 10)"}]}"# : permit
                 let id: String =
                     hasIDs ? "Idempotency-Key: 123e4567-e89b-12d3-a456-\(100_000_000_000 + number)\r\n" : ""
-                let head: String = "POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\n\(id)"
+                let attempt: String = hasAttempts ? "Millrace-Attempt: \(1_000_000_000_000_000 + number)\r\n" : ""
+                let head: String = "POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\n\(id)\(attempt)"
                 return Array("\(head)Content-Length: \(body.utf8.count)\r\n\r\n\(body)".utf8)
             }.rate(seconds: load.seconds, group: MultiThreadedEventLoopGroup.singleton.next())
         }
         var (bare, plain, billed, teams): ([Double], [Double], [Double], [Double]) = ([], [], [], [])
+        var (attempted, journaled): ([Double], [Double]) = ([], [])
         for round in 0..<load.rounds {
             Bench.tell("calls", round: round, of: load.rounds)
             bare.append(try await rate(hasIDs: false))
             plain.append(try await rate())
+            attempted.append(try await rate(hasAttempts: true))
+            journaled.append(
+                try await JournalReader.beside(port: nodes.httpPort(of: 2)) {
+                    try await rate(of: "journaled", hasAttempts: true)
+                })
             billed.append(try await rate(of: "billed"))
             teams.append(try await rate(hasTeam: true))
         }
@@ -92,6 +104,8 @@ extension Bench.Billing {
                 ratio: median(zip(figures, others).map { $0 / $1 }), target: target)
         }
         row("calls with ids", plain, beside: "without", bare, target: "0.7x")
+        row("with ids and attempts", attempted, beside: "ids alone", plain, target: "none")
+        row("with a journal and labels", journaled, beside: "without", attempted, target: "0.8x")
         row("with a plan, days, notices", billed, beside: "plain", plain, target: "0.85x")
         row("for a user and a team", teams, beside: "for one", plain, target: "0.6x")
     }
