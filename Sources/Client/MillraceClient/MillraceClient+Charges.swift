@@ -36,8 +36,7 @@ extension MillraceClient {
         try await charge(rule, key: key, plan: plan, cost: cost, id: nil)
     }
 
-    func charge(_ rule: String, key: String, plan: String?, cost: Int, id: IdempotencyKey?) async throws -> ChargeResult
-    {
+    func charge(_ rule: String, key: String, plan: String?, cost: Int, id: CallIdentity?) async throws -> ChargeResult {
         let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical, id: cost > 0 ? id : nil)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
@@ -61,7 +60,10 @@ extension MillraceClient {
     /// The client repeats a charge of several permits that gets no answer, and it counts once. With an
     /// `idempotencyKey`, your own repeats count once too. All else is as in ``charge(_:key:cost:)``.
     public func chargeAll(_ permits: [Permit], idempotencyKey: String? = nil) async throws -> ChargeResult {
-        let id: IdempotencyKey? = try idempotencyKey.map(Self.id)
+        try await chargeAll(permits, id: CallIdentity.given(idempotencyKey))
+    }
+
+    func chargeAll(_ permits: [Permit], id: CallIdentity?) async throws -> ChargeResult {
         if let cost: Int = permits.map(\.cost).max(), Int64(cost) > Quota.maximumTokens {
             throw MillraceClientError(.invalidCost, "the cost is \(cost), but must be \(Quota.maximumTokens) at most")
         }
@@ -86,9 +88,9 @@ extension MillraceClient {
         bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
     }
 
-    private func submit(charge call: Call, id: IdempotencyKey?, makesID: Bool) async throws -> Call.Answer {
+    private func submit(charge call: Call, id: CallIdentity?, makesID: Bool) async throws -> Call.Answer {
         try await once(by: id, makesID: makesID) { id in
-            let answer: Call.Answer = try await submit(call.idempotent(by: id))
+            let answer: Call.Answer = try await submit(call.identified(by: id))
             guard answer.decision.outcome == .unavailable else { return .answered(answer) }
             return [.notUpgraded, .overloaded].contains(answer.decision.cause) ? .notTaken(answer) : .unknown(answer)
         }

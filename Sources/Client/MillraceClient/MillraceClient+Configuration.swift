@@ -25,9 +25,9 @@ extension MillraceClient {
         public var startTimeout: Duration = .seconds(5)
         /// The maximum number of open reservations.
         public var maximumReservations = 65_536
-        /// How long a client tries to report its last usage when it shuts down.
+        /// How long a client that shuts down waits for its calls, commits and undos, and tries to report its last usage.
         public var shutdownTimeout: Duration = .seconds(1)
-        /// Called first for each new connection to a node, for example to add TLS (see `docs/guides/client.md`).
+        /// Called first for each new connection to a node, for example to add TLS (see <doc:Settings>).
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?
         /// The client does its own work on one event loop of this group.
         public var eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton

@@ -46,7 +46,7 @@ extension MillraceClient {
         if let startDay { actions.append(.startDay(startDay)) }
         if newWindow { actions.append(.newWindow) }
         if until != nil || then != nil { actions.append(.until(until?.core, then: then)) }
-        try await send(actions, rule, key: key, id: idempotencyKey.map(Self.id))
+        try await send(actions, rule, key: key, id: CallIdentity.given(idempotencyKey))
     }
 
     /// Lets the plan that a key has now end by itself; nil cancels a planned end. See ``reset(_:key:)``.
@@ -62,7 +62,8 @@ extension MillraceClient {
         _ rule: String, key: String, plan: String? = nil, until: PlanEnd?, then: String? = nil,
         idempotencyKey: String? = nil
     ) async throws {
-        try await send([.until(until?.core, then: then)], rule, key: key, plan: plan, id: idempotencyKey.map(Self.id))
+        try await send(
+            [.until(until?.core, then: then)], rule, key: key, plan: plan, id: CallIdentity.given(idempotencyKey))
     }
 
     /// Ends a key's open windows now, and begins whole ones. Its plan stays. See ``reset(_:key:)``.
@@ -74,7 +75,7 @@ extension MillraceClient {
     ) async throws {
         var actions: [KeyRequest.Action] = [.newWindow]
         if let startDay { actions.insert(.startDay(startDay), at: 0) }
-        try await send(actions, rule, key: key, plan: plan, id: idempotencyKey.map(Self.id))
+        try await send(actions, rule, key: key, plan: plan, id: CallIdentity.given(idempotencyKey))
     }
 
     /// Takes `cost` tokens off a key's current windows, as for a call that your service has failed. Returns how many
@@ -91,7 +92,7 @@ extension MillraceClient {
         async throws -> Int
     {
         let answer: KeyAnswer = try await send(
-            [.refund(Int64(cost))], rule, key: key, plan: plan, id: idempotencyKey.map(Self.id))
+            [.refund(Int64(cost))], rule, key: key, plan: plan, id: CallIdentity.given(idempotencyKey))
         guard case .refunded(let tokens, _) = answer else { throw MillraceClientError.outcomeUnknown }
         return Int(tokens)
     }
@@ -101,6 +102,6 @@ extension MillraceClient {
     ///
     /// A later request for the key makes a new one.
     public func deleteKey(_ rule: String, key: String, idempotencyKey: String? = nil) async throws {
-        try await send([.erase], rule, key: key, id: idempotencyKey.map(Self.id))
+        try await send([.erase], rule, key: key, id: CallIdentity.given(idempotencyKey))
     }
 }

@@ -26,7 +26,7 @@ extension MillraceClient {
         public enum Reason: Sendable, Equatable {
             /// The cluster, or the part of it that owns the key, cannot be reached.
             case isolated
-            /// No answer came in time. The tokens may have been spent.
+            /// No answer came in time. The tokens may have been spent. With an idempotency key, they come back.
             case timeout
             /// Too many requests are waiting, in this process or at the node, or an idempotency key finds no room.
             case overloaded
@@ -47,14 +47,15 @@ extension MillraceClient {
         public let rule: String
         let core: MillraceLimiterCore.Decision
         private let admission: AccountAdmission?
-        private var list: PermitList?
+        private var extras: Extras?
 
-        /// What a call for several permits was told. It is an object, so that other decisions stay small.
-        private final class PermitList: Sendable {
-            let permits: [Permit]
-            let answer: JointAnswer
+        /// What only some calls have. It is an object, so that other decisions stay small.
+        private final class Extras: Sendable {
+            /// What a call for a list of permits was told.
+            let list: (permits: [Permit], answer: JointAnswer)?
+            let undo: Undo?
 
-            init(_ permits: [Permit], _ answer: JointAnswer) { (self.permits, self.answer) = (permits, answer) }
+            init(list: ([Permit], JointAnswer)?, undo: Undo?) { (self.list, self.undo) = (list, undo) }
         }
 
         init(rule: String, core: MillraceLimiterCore.Decision, admission: AccountAdmission? = nil) {
@@ -63,12 +64,18 @@ extension MillraceClient {
             self.admission = admission
         }
 
-        /// The decision about a list of permits.
-        init(_ answer: Call.Answer, about permits: [Permit]) {
-            self.init(rule: permits[answer.deciding].rule, core: answer.decision)
-            list = PermitList(permits, answer.joint ?? JointAnswer())
+        init(rule: String, core: MillraceLimiterCore.Decision, undo: Undo?) {
+            self.init(rule: rule, core: core)
+            if let undo { extras = Extras(list: nil, undo: undo) }
         }
 
+        /// The decision about a list of permits.
+        init(_ answer: Call.Answer, about permits: [Permit], undo: Undo? = nil) {
+            self.init(rule: permits[answer.deciding].rule, core: answer.decision)
+            extras = Extras(list: (permits, answer.joint ?? JointAnswer()), undo: undo)
+        }
+
+        var undoing: Undo? { extras?.undo }
         private var account: AccountDetails? { core.account ?? admission?.details }
 
         /// What was decided.
@@ -141,13 +148,13 @@ extension MillraceClient {
             }
         }
         /// For a list of permits, the place of the one that this decision describes, from 0. Otherwise nil.
-        public var permit: Int? { list?.answer.deciding }
+        public var permit: Int? { extras?.list?.answer.deciding }
         /// For a list of permits, the decision about each, in their order. Otherwise nil.
         ///
         /// If the call is refused, a permit that is allowed would have fitted, and has taken nothing. Unless the call
         /// has asked for `details`, such a permit may show a full bucket in place of its real figures.
         public var permits: [Decision]? {
-            list.map { zip($0.permits, $0.answer.decisions).map { Decision(rule: $0.rule, core: $1) } }
+            extras?.list.map { zip($0.permits, $0.answer.decisions).map { Decision(rule: $0.rule, core: $1) } }
         }
 
         public static func == (a: Decision, b: Decision) -> Bool {

@@ -10,8 +10,9 @@ extension MillraceClient {
     /// let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
     /// ```
     ///
-    /// It always asks the cluster. After an outcome of `unavailable`, repeat it unchanged, from any process. The id has
-    /// 1 to 255 bytes. Never take it from a visitor: one id would buy endless requests. Throws
+    /// It always asks the cluster, and is billed only if it is allowed: see <doc:Billing>. After an outcome of
+    /// `unavailable`, you can repeat it unchanged, from any process. The id has 1 to 255 bytes. Never take it from a
+    /// visitor: one id would buy endless requests. Throws
     /// ``MillraceClientError/Code/idempotencyKeyReused`` if another call or cost has succeeded under it.
     public func tryAcquire(
         _ rule: String, key: String, plan: String? = nil, cost: Int = 1, priority: Priority = .normal,
@@ -19,7 +20,7 @@ extension MillraceClient {
     ) async throws -> Decision {
         try await ask(
             rule, key: key, plan: plan, cost: Int64(cost), priority: priority, maximumWait: nil,
-            id: Self.id(idempotencyKey))
+            id: CallIdentity(idempotencyKey))
     }
 
     /// Does the same as ``acquire(_:key:cost:priority:within:)``, but counts once however often it is repeated.
@@ -29,39 +30,40 @@ extension MillraceClient {
     ) async throws -> Decision {
         try await acquire(
             rule, key: key, plan: plan, cost: cost, priority: priority,
-            wait: min(max(0, time.nanoseconds), Rule.maximumDelay), id: Self.id(idempotencyKey))
+            wait: min(max(0, time.nanoseconds), Rule.maximumDelay), id: CallIdentity(idempotencyKey))
     }
 
     /// Does the same as ``acquireAll(_:priority:)``, but counts once however often it is repeated.
     public func acquireAll(_ permits: [Permit], priority: Priority = .normal, idempotencyKey: String) async throws
         -> Decision
     {
-        try await acquireAll(permits, priority: priority, details: true, id: Self.id(idempotencyKey))
+        try await acquireAll(permits, priority: priority, details: true, id: CallIdentity(idempotencyKey))
     }
 
     /// Does the same as ``reserve(_:key:cost:priority:for:)``, but a repeat gets the first call's reservation.
     ///
     /// That keeps its first time limit, and ends as soon as any of its handles is committed, cancelled or dropped.
-    /// If it has ended, the repeat holds no tokens, and its commit throws. So give new work a new id.
+    /// After a cancel, a repeat reserves anew. After any other end, it holds no tokens:
+    /// ``Reservation/isOpen`` is false, and its commit throws. So give new work a new id.
     public func reserve(
         _ rule: String, key: String, plan: String? = nil, cost: Int, priority: Priority = .normal, for time: Duration,
         idempotencyKey: String
     ) async throws -> ReserveResult {
         try await reserve(
             [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time,
-            once: Self.id(idempotencyKey))
+            once: CallIdentity(idempotencyKey))
     }
 
     /// Does the same as ``charge(_:key:cost:)``, but counts once however often it is repeated.
     public func charge(_ rule: String, key: String, plan: String? = nil, cost: Int, idempotencyKey: String) async throws
         -> ChargeResult
     {
-        try await charge(rule, key: key, plan: plan, cost: cost, id: Self.id(idempotencyKey))
+        try await charge(rule, key: key, plan: plan, cost: cost, id: CallIdentity(idempotencyKey))
     }
 
     /// Finds the bucket of a call that may repeat one which has passed before its rule changed.
     func permit(
-        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority, id: IdempotencyKey?
+        _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority, id: CallIdentity?
     ) async throws -> JointCall.Permit {
         do {
             return try await permit(rule, key: key, plan: plan, cost: cost, priority: priority)
@@ -97,18 +99,12 @@ extension MillraceClient {
     ) async throws {
         try await send(
             [lasting ? .credit(Int64(tokens)) : .grant(Int64(tokens))], rule, key: key, plan: plan,
-            id: idempotencyKey.map(Self.id))
+            id: CallIdentity.given(idempotencyKey))
     }
 
     /// Does the same as ``reset(_:key:)``, but a repeat does not forget what the key has used since.
     public func reset(_ rule: String, key: String, idempotencyKey: String) async throws {
-        try await send([.reset], rule, key: key, id: Self.id(idempotencyKey))
-    }
-
-    static func id(_ text: String) throws -> IdempotencyKey {
-        if let id = IdempotencyKey(text) { return id }
-        throw MillraceClientError(
-            .invalidKey, "an idempotency key must have 1 to \(IdempotencyKey.maximumBytes) bytes: use a UUID")
+        try await send([.reset], rule, key: key, id: CallIdentity(idempotencyKey))
     }
 
     // MARK: The client's own repeats
@@ -134,11 +130,11 @@ extension MillraceClient {
     /// Makes a call, and repeats it while its outcome is unknown, if it has an id. With `makesID`, a call without one
     /// gets one if the cluster takes it.
     func once<Answer>(
-        by given: IdempotencyKey?, makesID: Bool, _ attempt: (IdempotencyKey?) async throws -> Attempt<Answer>
+        by given: CallIdentity?, makesID: Bool, _ attempt: (CallIdentity?) async throws -> Attempt<Answer>
     ) async throws -> Answer {
         let connection: ClientDriver.Connection = driver.connection.withLock { $0 }
         guard given != nil || makesID && connection.takesIDs else { return try await attempt(nil).answer }
-        let id: IdempotencyKey? = given ?? IdempotencyKey(String(UInt128.random(in: 0 ... .max), radix: 32))
+        let id: CallIdentity = try given ?? CallIdentity()
         let first: Attempt<Answer> = try await attempt(id)
         // Over another connection, an earlier copy may have reached the log.
         if given == nil, case .notTaken = first, driver.connection.withLock({ $0 }) == connection {

@@ -83,7 +83,7 @@ extension MillraceClient {
     /// Makes one request with these actions for a key. Throws unless it has succeeded, or only reads.
     @discardableResult
     func send(
-        _ actions: [KeyRequest.Action], _ rule: String, key: String, plan: String? = nil, id: IdempotencyKey? = nil
+        _ actions: [KeyRequest.Action], _ rule: String, key: String, plan: String? = nil, id: CallIdentity? = nil
     ) async throws -> KeyAnswer {
         if lookup.directory == nil { try await waitUntilReady() }
         try validate(rule, key: key, plan: plan)
@@ -106,7 +106,7 @@ extension MillraceClient {
         return answer
     }
 
-    private func submit(_ request: KeyRequest, id: IdempotencyKey?) async throws -> KeyAnswer {
+    private func submit(_ request: KeyRequest, id: CallIdentity?) async throws -> KeyAnswer {
         // These must not happen twice, so the client repeats them only with an id.
         let needsID: Bool = request.items.contains { item in
             switch item.action {
@@ -116,7 +116,7 @@ extension MillraceClient {
         }
         var request: KeyRequest = request
         return try await once(by: id, makesID: needsID) { id in
-            request.idempotencyKey = id
+            (request.idempotencyKey, request.note) = (id?.key, id?.note)
             let answer: KeyAnswer = try await submit(request)
             if case .unavailable = answer { return .notTaken(answer) }
             return answer == .unknown ? .unknown(answer) : .answered(answer)

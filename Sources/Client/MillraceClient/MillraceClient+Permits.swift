@@ -50,18 +50,20 @@ extension MillraceClient {
         try await acquireAll(permits, priority: priority, details: details, id: nil)
     }
 
-    func acquireAll(_ permits: [Permit], priority: Priority, details: Bool, id: IdempotencyKey?) async throws
+    func acquireAll(_ permits: [Permit], priority: Priority, details: Bool, id: CallIdentity?) async throws
         -> Decision
     {
         let wanted: [JointCall.Permit] = try await resolve(permits, priority: priority, id: id)
-        var answer: Call.Answer = try await submit(Call(taking: wanted, describesAll: details).idempotent(by: id))
+        let call: Call = Call(taking: wanted, describesAll: details).invoked(under: id)
+        var answer: Call.Answer = try await submit(call)
         try validate(answer, about: permits, foundAs: wanted)
-        answer.decision = try await waitForTurn(answer.decision)
-        return Decision(answer, about: permits)
+        let undo = Undo(of: call.request, by: self)
+        answer.decision = try await waitForTurn(answer.decision, or: undo)
+        return Decision(answer, about: permits, undo: undo)
     }
 
     /// Finds the buckets of all permits before anything is spent: a request that can never pass must not cost anything.
-    func resolve(_ permits: [Permit], priority: Priority, id: IdempotencyKey?) async throws -> [JointCall.Permit] {
+    func resolve(_ permits: [Permit], priority: Priority, id: CallIdentity?) async throws -> [JointCall.Permit] {
         guard (1...Self.maximumPermits).contains(permits.count) else {
             throw MillraceClientError(
                 .tooManyPermits, "\(permits.count) permits at once: ask for 1 to \(Self.maximumPermits) at a time")

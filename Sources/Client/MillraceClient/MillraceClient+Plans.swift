@@ -39,23 +39,24 @@ extension MillraceClient {
 
     /// Asks the cluster, and waits for at most `wait` nanoseconds.
     func acquire(
-        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority, wait: Int64, id: IdempotencyKey?
+        _ rule: String, key: String, plan: String?, cost: Int, priority: Priority, wait: Int64, id: CallIdentity?
     ) async throws -> Decision {
         let start: ClockTime = path.clock()
         var waited: Int64 = 0
         while true {
-            var decision: MillraceLimiterCore.Decision = try await ask(
+            let answer: Decision = try await ask(
                 rule, key: key, plan: plan, cost: Int64(cost), priority: priority, maximumWait: max(0, wait - waited),
                 id: id
-            ).core
+            )
+            var decision: MillraceLimiterCore.Decision = answer.core
             if let pause: Int64 = decision.pauseForAccount(cost: Int64(cost)), path.clock() - start + pause <= wait {
                 try await Task.sleep(for: .nanoseconds(pause))
                 waited = path.clock() - start
                 continue
             }
-            decision = try await waitForTurn(decision)
+            decision = try await waitForTurn(decision, or: answer.undoing)
             decision.dueIn += waited
-            return Decision(rule: rule, core: decision)
+            return Decision(rule: rule, core: decision, undo: answer.undoing)
         }
     }
 

@@ -266,22 +266,26 @@ public final class MillraceClient: Service {
     /// Asks the cluster for a decision. `maximumWait` replaces that of the rule.
     func ask(
         _ rule: String, key: String, plan: String?, cost: Int64, priority: Priority = .normal, maximumWait: Int64?,
-        id: IdempotencyKey? = nil
+        id: CallIdentity? = nil
     ) async throws -> Decision {
         try Task.checkCancellation()
         let permit = try await permit(rule, key: key, plan: plan, cost: cost, priority: priority, id: id)
         // The caller has tried the table already.
         let call = Call(taking: cost, from: permit.bucket, key: permit.key, within: maximumWait)
-        let request: PendingRequest = call.idempotent(by: id).request
+        let request: PendingRequest = call.invoked(under: id).request
         if id != nil { try validate(movesBy: request) }
         let decision = try await ask(request).decision
         try validate(repeat: decision, about: permit, of: rule, plan: plan)
         try validate(decision, about: permit, of: rule)
-        return Decision(rule: rule, core: maximumWait == nil ? try await waitForTurn(decision) : decision)
+        let undo = Undo(of: request, by: self)
+        return Decision(
+            rule: rule, core: maximumWait == nil ? try await waitForTurn(decision, or: undo) : decision, undo: undo)
     }
 
     /// Waits if a request is admitted but its turn has not come. Returns what it is told then.
-    func waitForTurn(_ decision: MillraceLimiterCore.Decision) async throws -> MillraceLimiterCore.Decision {
+    func waitForTurn(_ decision: MillraceLimiterCore.Decision, or undo: Undo? = nil) async throws
+        -> MillraceLimiterCore.Decision
+    {
         guard decision.isAllowed, decision.dueIn > 0 else { return decision }
         // A task of its own, so that the client's stop can end it.
         let sleeper = Task { try await Task.sleep(for: .nanoseconds(decision.dueIn)) }
@@ -295,6 +299,8 @@ public final class MillraceClient: Service {
         path.watch(decision.turn, number: decision.turnNumber, wake: nil)
         if hasCome, !path.hasGivenUp(decision.turn) { return decision.atItsTurn }
         driver.abandon(turn: decision.turnNumber)
+        // The turn may have come before the cluster hears of this.
+        undo?.start()
         try Task.checkCancellation()
         throw MillraceClientError.stopped
     }
@@ -319,7 +325,7 @@ public final class MillraceClient: Service {
     }
 
     /// Submits a request, with a number of its own, through the event loop, and waits for the answer.
-    private func submit(_ request: PendingRequest) async throws -> Call.Answer {
+    func submit(_ request: PendingRequest) async throws -> Call.Answer {
         try Task.checkCancellation()
         var request = request
         request.number = waiters.makeNumber()

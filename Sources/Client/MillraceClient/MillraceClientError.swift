@@ -12,7 +12,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
                 costAboveBurst
             case tooManyPermits, alreadySettled, reservationExpired, actualAboveReserved, tooManyReservations, queueFull
             case noFreeSlot, slotLost, notAvailable, unknownPlan, refused, outcomeUnknown, idempotencyKeyReused
-            case countedByOwners, actualOfWrongLength
+            case countedByOwners, actualOfWrongLength, invalidLabels, cannotUndo, noProgress
         }
 
         private let kind: Kind
@@ -67,6 +67,12 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         /// The call needs the log, and its rule says `countedBy: owners`. Such a rule takes no idempotency keys, no
         /// reservations and no calls for several permits.
         public static let countedByOwners = Code(kind: .countedByOwners)
+        /// A call can have 8 labels, with 512 bytes in all, and each needs a name.
+        public static let invalidLabels = Code(kind: .invalidLabels)
+        /// The call had no idempotency key, or no cost.
+        public static let cannotUndo = Code(kind: .cannotUndo)
+        /// The reservation was made without `onExpiry: .progress`.
+        public static let noProgress = Code(kind: .noProgress)
 
         public var description: String { kind.rawValue }
     }

@@ -42,9 +42,22 @@ public protocol RateLimiting: Sendable {
     func acquire(
         _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority, within time: Duration
     ) async throws -> MillraceClient.Decision
+
+    /// Asks for tokens in a call that counts once, and can be undone. A stand-in need not implement it.
+    func tryAcquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority, idempotencyKey: String
+    ) async throws -> MillraceClient.Decision
 }
 
 extension RateLimiting {
+    /// Ignores the idempotency key.
+    @_disfavoredOverload
+    public func tryAcquire(
+        _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority, idempotencyKey: String
+    ) async throws -> MillraceClient.Decision {
+        try await tryAcquire(rule, key: key, plan: plan, cost: cost, priority: priority)
+    }
+
     /// Ignores the plan.
     @_disfavoredOverload
     public func tryAcquire(
@@ -122,6 +135,11 @@ extension MillraceClient.Decision {
     ) -> MillraceClient.Decision {
         var decision: MillraceLimiterCore.Decision = core
         decision.account = AccountDetails(plan: plan, limits: limits.map(\.core), blockedUntil: isBlocked ? .max : nil)
-        return MillraceClient.Decision(rule: rule, core: decision)
+        return MillraceClient.Decision(rule: rule, core: decision, undo: undoing)
+    }
+
+    /// The same admission, whose ``undo()`` calls `undo`, for stand-ins.
+    public func with(undo: @escaping @Sendable () -> MillraceClient.UndoResult) -> MillraceClient.Decision {
+        MillraceClient.Decision(rule: rule, core: core, undo: .standIn(undo))
     }
 }

@@ -69,6 +69,8 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     private var slots: (any SlotTaking)?
     /// How long a request waits for a free slot.
     private var maximumWait = Duration.zero
+    /// Which responses stay counted; nil if all do.
+    private var counts: (@Sendable (HTTPResponse.Status) -> Bool)?
 
     /// Limits requests by `key` under `rule`. Each request takes `cost` tokens.
     public init(
@@ -96,6 +98,21 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         self.maximumWait = maximumWait
     }
 
+    /// Bills a request only if `counts` accepts the status of its response. Other requests are undone in the background.
+    ///
+    /// ```swift
+    /// router.add(middleware: RateLimitMiddleware(client, rule: "api", key: key).counting { $0.code < 500 })
+    /// ```
+    ///
+    /// An error that a handler throws has its own status, or 500. A request that is cancelled while its handler runs
+    /// stays counted, and one that gets no slot does not. Each request has an idempotency key, so it takes a round trip
+    /// to the cluster.
+    public func counting(if counts: @escaping @Sendable (HTTPResponse.Status) -> Bool) -> RateLimitMiddleware {
+        var middleware: RateLimitMiddleware = self
+        middleware.counts = counts
+        return middleware
+    }
+
     /// Passes the request on if there are enough tokens, and otherwise answers with a problem document (RFC 9457).
     ///
     /// - Throws: `MillraceClientError` for a mistake such as an unknown rule or plan.
@@ -106,20 +123,38 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         guard let key = key.extract(request, context) else { return try await next(request, context) }
         guard !key.isEmpty else { throw HTTPError(.badRequest, message: "the key for the limit '\(rule)' is empty") }
         let plan: String? = self.key.plan(request, context).flatMap { $0.isEmpty ? nil : $0 }
-        let decision = try await limiter.tryAcquire(
-            rule, key: key, plan: plan, cost: cost(request, context), priority: .normal)
+        let decision: MillraceClient.Decision = try await acquire(key, plan: plan, cost: cost(request, context))
         switch decision.outcome {
         case .limited: return LimitedResponse.tooManyRequests(decision)
         case .unavailable:
             guard whenUnavailable == .pass else { return LimitedResponse.unavailable(decision.rule) }
             return try await next(request, context)
         case .allowed:
+            var isCounted: Bool = false
+            defer { if counts != nil, !isCounted { decision.undoInBackground() } }
             var response = try await work(key, for: self.key.client(request, context) ?? "") {
-                try await next(request, context)
+                do {
+                    let response: Response = try await next(request, context)
+                    isCounted = counts?(response.status) ?? true
+                    return response
+                } catch {
+                    let status: HTTPResponse.Status = (error as? any HTTPResponseError)?.status ?? .internalServerError
+                    isCounted = Task.isCancelled || counts?(status) ?? true
+                    throw error
+                }
             }
             LimitedResponse.addFields(of: decision, to: &response.headers)
             return response
         }
+    }
+
+    private func acquire(_ key: String, plan: String?, cost: Int) async throws -> MillraceClient.Decision {
+        guard counts != nil else {
+            return try await limiter.tryAcquire(rule, key: key, plan: plan, cost: cost, priority: .normal)
+        }
+        let id = String(UInt128.random(in: 0 ... .max), radix: 32)
+        return try await limiter.tryAcquire(
+            rule, key: key, plan: plan, cost: cost, priority: .normal, idempotencyKey: id)
     }
 
     /// Handles the request while holding a slot, if concurrency is limited.

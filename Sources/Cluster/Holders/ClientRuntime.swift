@@ -41,6 +41,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var passesCalls: Bool { holder.passesCalls }
     /// Whether it speaks client protocol 5, and so knows the calls of log format 13.
     private var knowsFormat13: Bool = false
+    /// The same for client protocol 6 and log format 14.
+    private var knowsFormat14: Bool = false
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
 
@@ -70,9 +72,12 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     ///
     /// `entropy` is a random number for this connection. Get it from the operating system and not from a generator in
     /// this process, since a copy of the process must get a different number. Nodes before client protocol 4 take no
-    /// calls, and those before protocol 5 do not know log format 13.
-    public mutating func connected(entropy: UInt64, takesCalls: Bool = true, knowsFormat13: Bool = true) {
+    /// calls, those before protocol 5 do not know log format 13, and those before protocol 6 not format 14.
+    public mutating func connected(
+        entropy: UInt64, takesCalls: Bool = true, knowsFormat13: Bool = true, knowsFormat14: Bool = true
+    ) {
         (holder.passesCalls, self.knowsFormat13) = (takesCalls, takesCalls && knowsFormat13)
+        self.knowsFormat14 = self.knowsFormat13 && knowsFormat14
         isConnected = true
         reachableSince = nil
         self.entropy = entropy
@@ -187,16 +192,25 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
     }
 
-    private mutating func route(_ request: PendingRequest, sink: Int, now: ClockTime) {
+    /// Takes an undo, or the progress or the end of a reservation. `remedy` follows an end that comes after the expiry:
+    /// an undo, or a charge of the used tokens, less those that the expiry has billed.
+    public mutating func submit(_ request: PendingRequest, ifExpired remedy: PendingRequest?, sink: Int, now: ClockTime)
+    {
+        guard let remedy, let directory else { return submit([request], sink: sink, now: now) }
+        route(request, ifExpired: NamedCall(remedy, in: directory), sink: sink, now: now)
+    }
+
+    private mutating func route(
+        _ request: PendingRequest, ifExpired remedy: NamedCall? = nil, sink: Int, now: ClockTime
+    ) {
         // These calls wait until the client has a node that takes calls.
         let waits: Bool =
             request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
-        guard passesCalls || waits, var call = holder.named(request) else {
+        guard passesCalls || waits, let call = holder.named(request) else {
             return holder.submit(request, sink: sink, now: now)
         }
-        call.idempotencyKey = request.idempotencyKey
         holder.makeWay(for: request, store: store, now: now)
-        passed.add(call, for: (request, sink), now: now)
+        passed.add(call, for: (request, sink), ifExpired: remedy, now: now)
         lastPassedAt = now
     }
 
@@ -275,8 +289,12 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
             if !knowsFormat13 { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat12, with: .lacksFormat13) }
             if !passesCalls { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat11, with: .notUpgraded) }
-            outputs.messages += keyRequests.takeUnsent()
-            if passesCalls { outputs.messages += passed.takeUnsent(knowsFormat13: knowsFormat13) }
+            if !knowsFormat14 { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat13, with: .lacksFormat14) }
+            outputs.messages += keyRequests.takeUnsent(withNotes: knowsFormat14)
+            if passesCalls {
+                outputs.messages += passed.takeUnsent(
+                    knowsFormat13: knowsFormat13, knowsFormat14: knowsFormat14, now: now)
+            }
         }
         outputs.decided += passed.decided.takeAll()
         var result = ClientOutputs()

@@ -23,7 +23,7 @@ extension NodeRuntime {
             var request = call.request(in: directory, caller: configuration.incarnation ^ client.rawValue)
         else { return outputs.clientMessages.append((client, .callReply(number: number, .declined))) }
         let isFull: Bool = clientCalls.counts[client, default: 0] >= ClientCalls.maximumPerClient
-        if isFull || call.needsFormat13 && state.format < .rates {
+        if isFull || call.needsFormat13 && state.format < .rates || call.needsFormat14 && state.format < .ledger {
             let cause: Decision.Cause = isFull ? .overloaded : .notUpgraded
             let reply: CallReply = .answered(.unavailable(cause, limit: request.bucket.burst), JointAnswer())
             return outputs.clientMessages.append((client, .callReply(number: number, reply)))

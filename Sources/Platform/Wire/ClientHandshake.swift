@@ -28,7 +28,7 @@ package struct ClientHello: Equatable, Sendable {
     package static let versionWithCalls: UInt16 = 4
     /// The version that added rules whose rates the log counts.
     package static let versionWithHomes: UInt16 = 5
-    /// The version that added reserved tokens to answers, and refusals that need credits.
+    /// The version that added reserved tokens to answers, refusals that need credits, undo, progress and labels.
     package static let versionWithReservedTokens: UInt16 = 6
     /// The oldest version that nodes still speak. They do not send newer features to its clients.
     package static let oldestVersion: UInt16 = 1

@@ -10,7 +10,7 @@ import Testing
 
 @Suite("Embedded clients over TLS", .inRealTime)
 struct ClientTLSTests {
-    /// As docs/guides/client.md shows it.
+    /// As the DocC page Settings.md shows it.
     @Test("A client that trusts the nodes' authority is served, one that does not speak TLS is not")
     func tls() async throws {
         let folder = FileManager.default.temporaryDirectory.appendingPathComponent("millrace-client-tls-\(UUID())")

@@ -11,7 +11,7 @@ extension SystemTests {
                 _ = try await client.charge("api", key: "k", cost: 600)
                 // With a wait of its own, a call returns without waiting.
                 let first = try await client.ask(
-                    "api", key: "k", plan: nil, cost: 1, maximumWait: 900 * second, id: IdempotencyKey("a"))
+                    "api", key: "k", plan: nil, cost: 1, maximumWait: 900 * second, id: CallIdentity("a"))
                 try #require(first.isAllowed)
                 let repeated = Task { try await client.acquireAll([.init("api", key: "k")], idempotencyKey: "a") }
                 try await Task.sleep(for: .milliseconds(500))
@@ -107,7 +107,7 @@ extension SystemTests {
         func ids(_ script: MillraceClient.Attempt<Int>..., moves: Bool = false) async throws -> [IdempotencyKey?] {
             var ids: [IdempotencyKey?] = []
             _ = try await client.once(by: nil, makesID: true) { id in
-                ids.append(id)
+                ids.append(id?.key)
                 if moves { client.driver.connection.withLock { $0.number += 1 } }
                 return script[min(ids.count, script.count) - 1]
             }

@@ -11,7 +11,7 @@ extension MillraceClient.ReserveResult {
     fileprivate var refusal: MillraceClient.Decision? {
         if case .refused(let decision) = self { decision } else { nil }
     }
-    fileprivate var reservation: MillraceClient.Reservation? {
+    var reservation: MillraceClient.Reservation? {
         if case .reserved(let held) = self { held } else { nil }
     }
 }

@@ -216,3 +216,28 @@ private func customers(_ client: MillraceClient, user: String) async throws {
     try await client.deleteKey("api", key: user)
     _ = returned
 }
+
+private struct Chunk { var tokensSoFar: Int }
+
+private func undoing(_ client: MillraceClient, customer: User, job: User, forward: (User) async -> Bool) async throws {
+    let decision = try await client.tryAcquire("api", key: customer.id, idempotencyKey: job.id)
+    if decision.isAllowed, await !forward(job) { try await decision.undo() }
+}
+
+private func labels(_ client: MillraceClient, customer: User) async throws -> MillraceClient.Decision {
+    let decision = try await client.tryAcquire("api", key: customer.id, labels: ["model": "large"])
+    return decision
+}
+
+private func streaming(
+    _ client: MillraceClient, team: String, stream: AsyncThrowingStream<Chunk, any Error>,
+    send: (Chunk) async throws -> Void
+) async throws {
+    let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(300), onExpiry: .progress)
+    guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
+    defer { try? reservation.commit() }
+    for try await chunk in stream {
+        try await send(chunk)
+        try reservation.progress(chunk.tokensSoFar)
+    }
+}

@@ -25,4 +25,5 @@ private func plans(_ client: MillraceClient, router: Router<BasicRequestContext>
     let key = RateLimitMiddleware<BasicRequestContext>.Key.header(.init("x-user")!)
         .withPlan { request, _ in request.headers[.init("x-plan")!] }
     router.add(middleware: RateLimitMiddleware(client, rule: "api", key: key))
+    router.add(middleware: RateLimitMiddleware(client, rule: "api", key: key).counting { $0.code < 500 })
 }

@@ -8,7 +8,7 @@ import Testing
 
 /// The calls that an embedded client passes to its node whole.
 struct PassedCallTests {
-    private final class Client {
+    final class Client {
         var runtime = ClientRuntime(ClientConfiguration(), seed: 1, store: TableStore(capacity: 16))
         var now = ClockTime(ns: second)
         private(set) var calls: [(number: UInt64, call: NamedCall)] = []
@@ -18,9 +18,10 @@ struct PassedCallTests {
 
         init(takesCalls: Bool = true) throws { try connect(takesCalls: takesCalls) }
 
-        func connect(takesCalls: Bool = true, knowsFormat13: Bool = true) throws {
+        func connect(takesCalls: Bool = true, knowsFormat13: Bool = true, knowsFormat14: Bool = true) throws {
             runtime.disconnected()
-            runtime.connected(entropy: 1, takesCalls: takesCalls, knowsFormat13: knowsFormat13)
+            runtime.connected(
+                entropy: 1, takesCalls: takesCalls, knowsFormat13: knowsFormat13, knowsFormat14: knowsFormat14)
             let rate: Limit = try limit(1, burst: 10)
             let rules: [Rule] = [
                 try Rule(name: "api", limit: rate), try Rule(name: "lax", limit: rate, onIsolation: .allow),

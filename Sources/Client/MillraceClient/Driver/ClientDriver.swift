@@ -20,8 +20,8 @@ final class ClientDriver: @unchecked Sendable {
         var requests: [PendingRequest] = []
         /// Requests for trial rules. Nobody waits for the answers.
         var trials: [PendingRequest] = []
-        /// The ends of reservations, one for each. Nobody waits for these answers either.
-        var ends: [PendingRequest] = []
+        /// Undos, and the progress and the ends of reservations. Nobody waits for these answers either.
+        var background: [(request: PendingRequest, ifExpired: PendingRequest?)] = []
         var abandonedTurns: [UInt64] = []
         var slotCommands: [SlotCommand] = []
         var keyRequests: [(request: KeyRequest, number: UInt64)] = []
@@ -54,8 +54,8 @@ final class ClientDriver: @unchecked Sendable {
 
     // Used only on the loop.
     private var runtime: ClientRuntime<SharedAllowances>
-    /// The identifiers of the reservations that wait for a decision, by the numbers of their requests.
-    private var reserving: [UInt64: UInt64] = [:]
+    /// The requests that wait for a decision and can be taken back, by their numbers.
+    private var reversible: [UInt64: PendingRequest] = [:]
     private let recorder: TrafficRecorder
     private var recordedAt = ClockTime(ns: 0)
     private var figures = ClientFigures()
@@ -116,8 +116,8 @@ final class ClientDriver: @unchecked Sendable {
         path.trials.ask { [weak self] request in self?.schedule { $0.trials.append(request) } }
     }
 
-    /// The sinks of callers, of ``Trials``, and of the ends of reservations.
-    private static let (callers, trials, ends) = (0, 1, 2)
+    /// The sinks of callers, of ``Trials``, and of calls in the background.
+    private static let (callers, trials, background) = (0, 1, 2)
 
     // MARK: Lifecycle
 
@@ -169,13 +169,13 @@ final class ClientDriver: @unchecked Sendable {
 
     func submit(_ request: PendingRequest) { schedule { $0.requests.append(request) } }
 
-    /// Returns false if the client has stopped.
+    /// Repeats a call until a node confirms it. Returns false if the client has stopped.
     @discardableResult
-    func submit(end: Call) -> Bool {
+    func submit(inBackground call: Call, ifExpired remedy: Call? = nil) -> Bool {
         var isTaken: Bool = false
         schedule {
             isTaken = !$0.isClosed
-            if isTaken { $0.ends.append(end.request) }
+            if isTaken { $0.background.append((call.request, remedy?.request)) }
         }
         return isTaken
     }
@@ -216,10 +216,11 @@ final class ClientDriver: @unchecked Sendable {
         // The clock is read after the requests have been taken from the inbox.
         let now = SystemClock.now()
         runtime.abandon(turns: taken.abandonedTurns)
-        runtime.submit(taken.ends, sink: Self.ends, now: now)
-        // A reservation with an idempotency key stays, since a repeat may claim it.
-        for request in taken.requests where request.idempotencyKey == nil {
-            if case .reserve(let id, _, _) = request.joint?.kind { reserving[request.number] = id }
+        for (request, remedy) in taken.background {
+            runtime.submit(request, ifExpired: remedy, sink: Self.background, now: now)
+        }
+        for request in taken.requests where request.attempt != nil || request.joint != nil {
+            reversible[request.number] = request
         }
         runtime.submit(taken.requests, sink: Self.callers, now: now)
         runtime.submit(taken.trials, sink: Self.trials, now: now)
@@ -362,10 +363,10 @@ final class ClientDriver: @unchecked Sendable {
         if let pendingMove, pendingMove.isOverdue(now: now) || runtime.canMove(now: now) { completeMove() }
     }
 
-    /// Returns false if it has ends of reservations, which must leave first.
+    /// Returns false if it has calls for the background, which must leave first.
     private func closeInbox() -> Bool {
         inbox.withLock {
-            $0.isClosed = $0.ends.isEmpty
+            $0.isClosed = $0.background.isEmpty
             return $0.isClosed
         }
     }
@@ -374,10 +375,12 @@ final class ClientDriver: @unchecked Sendable {
         metrics.count(decided.decision)
         figures.add(delay: now - decided.arrived)
         let isHeard: Bool = waiters.answer(decided.number, Call.Answer(decided.decision, joint: decided.joint))
-        // A cancelled caller no longer waits. Only reserved tokens and turns can go back.
+        // A cancelled caller no longer waits. Only turns, reservations and calls with an id can go back.
         if !isHeard { abandon(turn: decided.decision.turnNumber) }
-        if let id = reserving.removeValue(forKey: decided.number), !isHeard, decided.decision.isAllowed {
-            submit(end: Call(ending: id, actual: 0))
+        if let request = reversible.removeValue(forKey: decided.number), !isHeard, decided.decision.isAllowed,
+            let reversal = request.reversal
+        {
+            submit(inBackground: reversal)
         }
     }
 
@@ -494,7 +497,9 @@ extension ClientDriver: NodeLink.Delegate {
         connection.withLock { $0 = Connection(number: $0.number + 1, takesIDs: link.takesCalls) }
         logger.info("connected", metadata: ["node": "\(move.welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
-        runtime.connected(entropy: generator.next(), takesCalls: link.takesCalls, knowsFormat13: link.knowsFormat13)
+        runtime.connected(
+            entropy: generator.next(), takesCalls: link.takesCalls, knowsFormat13: link.knowsFormat13,
+            knowsFormat14: link.knowsFormat14)
         emptySlotCache(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
         for message in move.messages where link === self.link { self.link(link, received: message) }

@@ -71,6 +71,7 @@ final class NodeLink: ChannelInboundHandler {
     /// Whether the node decides whole calls.
     var takesCalls: Bool { hello.version >= ClientHello.versionWithCalls }
     var knowsFormat13: Bool { hello.version >= ClientHello.versionWithHomes }
+    var knowsFormat14: Bool { hello.version >= ClientHello.versionWithReservedTokens }
 
     /// Whether the node reads what it is sent.
     var isWritable: Bool { context?.channel.isWritable ?? false }

@@ -25,8 +25,13 @@ struct PendingKeyRequests {
         return true
     }
 
-    mutating func takeUnsent() -> [ClientMessage] {
-        unsent.isEmpty ? [] : unsent.takeAll().map { .keyRequest(number: $0, pending[$0]!.request) }
+    mutating func takeUnsent(withNotes: Bool) -> [ClientMessage] {
+        guard !unsent.isEmpty else { return [] }
+        return unsent.takeAll().map { number in
+            var request: KeyRequest = pending[number]!.request
+            if !withNotes { request.note = nil }
+            return .keyRequest(number: number, request)
+        }
     }
 
     /// Gives up the requests that a node of an earlier release could not read. They get this answer.

@@ -12,11 +12,10 @@ extension Holder {
             return request.idempotencyKey == nil ? nil : NamedCall(request, in: directory)
         }
         switch call.kind {
-        case .end(let id, let actual):
-            return calls.reservations.contains(id) ? nil : NamedCall(ending: id, actual: actual)
-        case _ where request.idempotencyKey != nil: return NamedCall(call, in: directory)
+        case .end(let id, _) where calls.reservations.contains(id): return nil
+        case _ where request.idempotencyKey != nil: return NamedCall(request, in: directory)
         case .acquire where call.permits.count == 1 || call.permits.allSatisfy(\.bucket.isInLog): return nil
-        case .acquire, .charge, .reserve, .progress, .undo: return NamedCall(call, in: directory)
+        case .acquire, .charge, .reserve, .end, .progress, .undo: return NamedCall(request, in: directory)
         }
     }
 

@@ -2,8 +2,10 @@ import MillraceLimiterCore
 
 /// The calls that an embedded client passes to its node whole, until the node has replied.
 ///
-/// A reservation ends only once, so its end is repeated until a node confirms it. A call with an idempotency key
-/// is repeated over a new connection. No other call is sent twice.
+/// A call with an idempotency key is repeated over a new connection. If its caller is not admitted in the end,
+/// although an attempt may have counted, it is undone. A *correction* changes what an earlier call has counted: an
+/// undo, the progress or the end of a reservation, or the charge that follows a late end. It is repeated until a node
+/// confirms it, for up to an hour. No other call is sent twice.
 struct PassedCalls {
     typealias Submitted = (request: PendingRequest, sink: Int)
 
@@ -14,10 +16,28 @@ struct PassedCalls {
         var caller: Submitted?
         /// For the end of a reservation: the requests that wait for the tokens that it returns.
         var followers: [Submitted] = []
+        /// For the end of a reservation: the correction that follows if the reservation has expired.
+        var remedy: NamedCall?
+        var isRemedy: Bool = false
+        /// Whether an attempt may have counted without a reply that says so.
+        var isInDoubt: Bool = false
 
-        var isEnd: Bool { if case .end = call.kind { true } else { false } }
+        var isCorrection: Bool {
+            switch call.kind {
+            case .end, .progress, .undo: true
+            case .acquire, .reserve: false
+            case .charge: isRemedy
+            }
+        }
+
         /// The buckets whose later requests wait for it.
         var refilled: [BucketID] { caller?.request.joint?.refilled.map(\.id) ?? [] }
+
+        /// Whether this reply ends a correction. A cluster that is not upgraded has nothing to undo.
+        func isConfirmed(by decision: Decision, _ joint: JointAnswer) -> Bool {
+            if case .end = call.kind { return joint.end != nil || decision.isConflict }
+            return decision.outcome != .unavailable && !decision.isIsolated || decision.cause == .notUpgraded
+        }
     }
 
     private var pending: [UInt64: Pending] = [:]
@@ -26,6 +46,8 @@ struct PassedCalls {
     private var deadlines = Deadlines()
     /// For each bucket, the number of the last pending end of a reservation. Later requests for the bucket wait for it.
     private var lastEnds: [BucketID: UInt64] = [:]
+    /// For each reservation, the number of its pending progress.
+    private var lastProgress: [UInt64: UInt64] = [:]
     private var followerCount: Int = 0
     private var lastNumber: UInt64 = 0
     /// How long a caller waits, in nanoseconds.
@@ -40,7 +62,7 @@ struct PassedCalls {
     /// Requests that have waited for an end, and must be submitted again.
     var released: [Submitted] = []
 
-    /// The maximum number of calls and their followers. Ends have as much room again.
+    /// The maximum number of calls and their followers. Corrections have as much room again.
     static let maximumCount: Int = 65_536
 
     init(timeout: Int64) { self.timeout = timeout }
@@ -50,14 +72,27 @@ struct PassedCalls {
     /// Whether any call was ever passed, so that the cluster may have a reservation of this client.
     var isInUse: Bool { lastNumber > 0 }
 
-    mutating func add(_ call: NamedCall, for caller: Submitted?, now: ClockTime) {
-        var new = Pending(call: call, since: now, caller: caller)
-        guard count < PassedCalls.maximumCount * (new.isEnd ? 2 : 1) else { return fail(&new, .overloaded) }
+    mutating func add(_ call: NamedCall, for caller: Submitted?, ifExpired remedy: NamedCall? = nil, now: ClockTime) {
+        add(Pending(call: call, since: now, caller: caller, remedy: remedy), now: now)
+    }
+
+    private mutating func add(_ call: Pending, now: ClockTime) {
+        var new: Pending = call
+        switch new.call.kind {
+        case .progress(let id, _), .end(let id, _):
+            // It replaces the earlier progress, so an outage piles none up.
+            if let earlier = lastProgress[id] { _ = remove(earlier) }
+        default: break
+        }
+        guard count < PassedCalls.maximumCount * (new.isCorrection ? 2 : 1) else {
+            return fail(&new, .overloaded, now: now)
+        }
         lastNumber += 1
         pending[lastNumber] = new
         unsent.insert(lastNumber)
         deadlines.insert(lastNumber, at: now + timeout)
         for id in new.refilled { lastEnds[id] = lastNumber }
+        if case .progress(let id, _) = new.call.kind { lastProgress[id] = lastNumber }
     }
 
     /// Lets a request wait for the end of a reservation of its key. Returns false if there is none.
@@ -70,17 +105,21 @@ struct PassedCalls {
         return true
     }
 
-    /// The messages for a node. If it does not know log format 13, the calls that need that fail instead.
-    mutating func takeUnsent(knowsFormat13: Bool) -> [ClientMessage] {
-        guard !unsent.isEmpty else { return [] }
-        for number in unsent.sorted() where !knowsFormat13 && pending[number]!.call.needsFormat13 {
-            var call: Pending = remove(number)
-            fail(&call, .notUpgraded)
+    /// The messages for a node. The calls that need a log format which it does not know fail instead.
+    mutating func takeUnsent(knowsFormat13: Bool, knowsFormat14: Bool, now: ClockTime) -> [ClientMessage] {
+        var messages: [ClientMessage] = []
+        for number in unsent.sorted() {
+            let call: NamedCall = pending[number]!.call
+            if call.needsFormat13 && !knowsFormat13 || call.needsFormat14 && !knowsFormat14 {
+                var refused: Pending = remove(number)
+                fail(&refused, .notUpgraded, now: now)
+                continue
+            }
+            unsent.remove(number)
+            sent.insert(number)
+            messages.append(.call(number: number, knowsFormat14 ? call : call.inProtocol5))
         }
-        let due: [UInt64] = unsent.sorted()
-        unsent = []
-        sent.formUnion(due)
-        return due.map { .call(number: $0, pending[$0]!.call) }
+        return messages
     }
 
     /// Takes the node's reply, and returns the call that it answers; nil if no caller waits for it.
@@ -96,15 +135,26 @@ struct PassedCalls {
         }
         var call: Pending = remove(number)
         guard case .answered(let decision, let joint) = reply else {
-            if call.isEnd { pending[number] = call } else if let caller = call.caller { returned.append(caller) }
+            if call.isCorrection {
+                keep(call, as: number)
+            } else if let caller = call.caller {
+                // The client's own holder admits no call that has an idempotency key.
+                undoIfInDoubt(call, now: now)
+                returned.append(caller)
+            }
             return nil
         }
         // A reservation that has timed out may be in the log all the same.
         if decision.cause == .timeout || call.caller == nil && decision.isAllowed { cancel(call, now: now) }
         // With an idempotency key, a turn stays for the repeat.
         if decision.turnNumber != 0, call.caller == nil, call.call.idempotencyKey == nil { lateTurns.append(number) }
-        answer(&call, decision, joint)
-        if call.isEnd, joint.end == nil, !decision.isConflict { pending[number] = call }
+        let isUndecided: Bool = decision.outcome == .unavailable
+        if isUndecided, decision.cause != .overloaded, decision.cause != .notUpgraded { call.isInDoubt = true }
+        answer(&call, decision, joint, now: now)
+        if call.isCorrection, !call.isConfirmed(by: decision, joint) { keep(call, as: number) }
+        if joint.earlierEnd == .expired, let remedy = call.remedy?.rest(after: joint.billed) {
+            add(Pending(call: remedy, since: now, isRemedy: true), now: now)
+        }
         return request
     }
 
@@ -112,9 +162,10 @@ struct PassedCalls {
     mutating func disconnected(now: ClockTime) {
         for number in pending.keys.sorted() {
             let wasSent: Bool = sent.contains(number)
-            let call: Pending = remove(number)
-            if call.isEnd || call.call.idempotencyKey != nil && call.caller != nil {
-                pending[number] = call
+            var call: Pending = remove(number)
+            if wasSent { call.isInDoubt = true }
+            if call.isCorrection || call.call.idempotencyKey != nil && call.caller != nil {
+                keep(call, as: number)
                 unsent.insert(number)
                 continue
             }
@@ -123,15 +174,18 @@ struct PassedCalls {
         }
     }
 
-    /// Answers the callers that have waited too long, and repeats the ends that have failed.
+    /// Answers the callers that have waited too long, and repeats the corrections that have failed.
     mutating func tick(now: ClockTime) {
         while let number = deadlines.takeDue(at: now) {
             guard pending[number] != nil else { continue }
             let wasSent: Bool = sent.contains(number)
             var call: Pending = remove(number)
-            fail(&call, .timeout)
-            guard wasSent || call.isEnd, now - call.since < JointCall.maximumLife else { continue }
-            pending[number] = call
+            if wasSent { call.isInDoubt = true }
+            fail(&call, .timeout, now: now)
+            // A late reply to a call with an idempotency key would change nothing.
+            let awaitsReply: Bool = wasSent && call.call.idempotencyKey == nil
+            guard awaitsReply || call.isCorrection, now - call.since < JointCall.maximumLife else { continue }
+            keep(call, as: number)
             if wasSent { sent.insert(number) } else { unsent.insert(number) }
             deadlines.insert(number, at: now + max(timeout, 100_000_000))
         }
@@ -143,19 +197,30 @@ struct PassedCalls {
         unsent.remove(number)
         sent.remove(number)
         for id in call.refilled where lastEnds[id] == number { lastEnds[id] = nil }
+        if case .progress(let id, _) = call.call.kind { lastProgress[id] = nil }
         followerCount -= call.followers.count
         released += call.followers.takeAll()
         return call
     }
 
+    /// Puts a call back after ``remove(_:)``.
+    private mutating func keep(_ call: Pending, as number: UInt64) {
+        pending[number] = call
+        if case .progress(let id, _) = call.call.kind { lastProgress[id] = number }
+    }
+
+    private mutating func undoIfInDoubt(_ call: Pending, now: ClockTime) {
+        if call.isInDoubt, let undo = call.call.undo { add(undo, for: nil, now: now) }
+    }
+
     private mutating func cancel(_ call: Pending, now: ClockTime) {
-        // With an idempotency key, it stays for the repeat.
+        // With an idempotency key, another invocation may have it too. Only an undo can tell.
         if case .reserve(let id, _, _) = call.call.kind, call.call.idempotencyKey == nil {
             add(NamedCall(ending: id, actual: .all(0)), for: nil, now: now)
         }
     }
 
-    private mutating func fail(_ call: inout Pending, _ cause: Decision.Cause) {
+    private mutating func fail(_ call: inout Pending, _ cause: Decision.Cause, now: ClockTime) {
         let decisions: [Decision] = (call.caller?.request.joint?.permits ?? []).map { permit in
             guard cause == .timeout, permit.bucket.onIsolation == .allow, call.call.kind != .charge else {
                 return .unavailable(cause, limit: permit.bucket.burst)
@@ -165,11 +230,12 @@ struct PassedCalls {
             return decision
         }
         let joint = JointAnswer(decisions, refusing: decisions.indices.filter { !decisions[$0].isAllowed })
-        answer(&call, decisions.isEmpty ? .unavailable(cause, limit: 0) : decisions[joint.deciding], joint)
+        answer(&call, decisions.isEmpty ? .unavailable(cause, limit: 0) : decisions[joint.deciding], joint, now: now)
     }
 
-    private mutating func answer(_ call: inout Pending, _ decision: Decision, _ joint: JointAnswer) {
+    private mutating func answer(_ call: inout Pending, _ decision: Decision, _ joint: JointAnswer, now: ClockTime) {
         guard let (request, sink) = call.caller.take() else { return }
+        if !decision.isAllowed { undoIfInDoubt(call, now: now) }
         decided.append(
             Holder.Decided(
                 sink: sink, number: request.number, decision: decision, joint: request.joint == nil ? nil : joint,

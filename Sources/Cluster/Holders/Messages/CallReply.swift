@@ -40,6 +40,7 @@ public enum CallReply: Hashable, Sendable {
         guard case .answered(var decision, var joint) = self else { return self }
         decision.retryAfter = decision.finiteWait
         for i in joint.decisions.indices { joint.decisions[i].retryAfter = joint.decisions[i].finiteWait }
+        joint.billed = []
         return .answered(decision, joint)
     }
 
@@ -54,8 +55,16 @@ public enum CallReply: Hashable, Sendable {
 }
 
 extension ByteWriter {
-    /// The kinds from 4 on are new in client protocol 5.
+    /// The kinds from 4 on are new in client protocol 5, and those from 7 on in protocol 6.
     fileprivate mutating func write(endOf joint: JointAnswer) {
+        if let undo = joint.undo {
+            write(UInt8(7))
+            return write(undo.rawValue)
+        }
+        if !joint.billed.isEmpty {
+            write(UInt8(8))
+            return write(each: joint.billed) { $0.write(varying: $1) }
+        }
         if !joint.returned.isEmpty {
             write(UInt8(6))
             write(each: joint.returned) { $0.write($1) }
@@ -120,6 +129,14 @@ extension ByteReader {
             (joint.end, joint.earlierEnd) = (.notOpen, ReservationEnd(rawValue: try read()))
             guard joint.earlierEnd != nil else { throw DecodingFailure("an unknown earlier end of a reservation") }
         case 5: joint.end = .wrongLength(permits: Int(try readVarying(upTo: Int64(JointCall.maximumPermits))))
+        case 7:
+            joint.undo = UndoOutcome(rawValue: try read())
+            guard joint.undo != nil else { throw DecodingFailure("an unknown outcome of an undo") }
+        case 8:
+            (joint.end, joint.earlierEnd) = (.notOpen, .expired)
+            for _ in 0..<(try readCount(limit: JointCall.maximumPermits, bytesEach: 1)) {
+                joint.billed.append(try readVarying())
+            }
         default: throw DecodingFailure("an unknown end \(kind) of a reservation")
         }
     }

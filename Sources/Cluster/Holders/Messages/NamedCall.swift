@@ -13,9 +13,13 @@ public struct NamedCall: Hashable, Sendable {
         var isForRepeats: Bool
     }
 
-    package let kind: JointCall.Kind
+    package private(set) var kind: JointCall.Kind
     private var permits: [Permit] = []
-    package var idempotencyKey: IdempotencyKey?
+    package private(set) var idempotencyKey: IdempotencyKey?
+    /// These three come only with an idempotency key, and only in client protocol 6.
+    package private(set) var attempt: Attempt?
+    package private(set) var note: CallNote?
+    private var billsProgress: Bool = false
     /// Set if it is no joint call: how long it may wait, or -1 for a charge.
     private var wait: Int64?
 
@@ -41,15 +45,48 @@ public struct NamedCall: Hashable, Sendable {
     }
 
     /// The same for any request.
-    init?(_ request: PendingRequest, in directory: RuleDirectory) {
-        if let joint = request.joint {
-            self.init(joint, in: directory)
-            return
+    package init?(_ request: PendingRequest, in directory: RuleDirectory) {
+        let call: JointCall =
+            request.joint
+            ?? JointCall(.acquire, permits: [.init(bucket: request.bucket, key: request.key, cost: request.cost)])
+        self.init(call, in: directory)
+        if request.joint == nil {
+            wait = request.purpose == .charge ? -1 : min(max(0, request.maximumWait), Rule.maximumDelay)
         }
-        self.init(
-            JointCall(.acquire, permits: [.init(bucket: request.bucket, key: request.key, cost: request.cost)]),
-            in: directory)
-        wait = request.purpose == .charge ? -1 : min(max(0, request.maximumWait), Rule.maximumDelay)
+        guard let key = request.idempotencyKey else { return }
+        (idempotencyKey, attempt, note, billsProgress) = (key, request.attempt, request.note, request.billsProgress)
+    }
+
+    /// The call that takes this invocation back; nil if it is none that can be undone.
+    var undo: NamedCall? {
+        guard attempt != nil, kind != .undo else { return nil }
+        var undo: NamedCall = self
+        (undo.kind, undo.wait, undo.billsProgress) = (.undo, nil, false)
+        return undo
+    }
+
+    /// What is left of this charge when an expiry has billed so much; nil if nothing is. Other calls stay as they are.
+    func rest(after billed: [Int64]) -> NamedCall? {
+        guard kind == .charge else { return self }
+        guard billed.count == permits.count else { return nil }
+        var rest: NamedCall = self
+        for i in permits.indices { rest.permits[i].cost = max(0, permits[i].cost - billed[i]) }
+        return rest.permits.contains { $0.cost > 0 } ? rest : nil
+    }
+
+    /// The same without what client protocol 5 lacks. It must not ``needsFormat14``.
+    var inProtocol5: NamedCall {
+        var call: NamedCall = self
+        (call.attempt, call.note) = (nil, nil)
+        return call
+    }
+
+    /// Whether only a cluster with log format 14 takes it.
+    package var needsFormat14: Bool {
+        switch kind {
+        case .progress, .undo: true
+        case .acquire, .charge, .reserve, .end: billsProgress
+        }
     }
 
     /// Whether only a cluster with log format 13 takes it. A reservation with several permits is among those calls,
@@ -66,6 +103,9 @@ public struct NamedCall: Hashable, Sendable {
     /// The call under the node's rules; nil if they lack one of its rules or plans. `caller` stands for the client.
     package func request(in directory: RuleDirectory, caller: UInt64) -> PendingRequest? {
         guard let joint = resolved(in: directory, caller: caller) else { return nil }
+        if kind == .undo, let idempotencyKey, let attempt {
+            return Call(undoing: joint.permits, key: idempotencyKey, attempt: attempt).noted(note).request
+        }
         var call = Call(joint)
         if let wait, let one = joint.permits.first {
             call =
@@ -73,7 +113,8 @@ public struct NamedCall: Hashable, Sendable {
                 ? Call(charging: one.cost, to: one.bucket, key: one.key)
                 : Call(taking: one.cost, from: one.bucket, key: one.key, within: one.bucket.mayWait ? wait : 0)
         }
-        return call.idempotent(by: idempotencyKey).request
+        return call.idempotent(by: idempotencyKey).attempted(as: attempt).noted(note).billingProgress(billsProgress)
+            .request
     }
 
     package func resolved(in directory: RuleDirectory, caller: UInt64) -> JointCall? {
@@ -81,7 +122,8 @@ public struct NamedCall: Hashable, Sendable {
         for permit in permits {
             let (rule, key) = (permit.rule, permit.key)
             guard var bucket = directory.bucket(rule: rule.span.bytes, key: key.span.bytes) else { return nil }
-            if permit.plan != .none {
+            // An undo must work although the plan is gone.
+            if permit.plan != .none, kind != .undo {
                 guard bucket.isAccount, directory.policy(of: bucket)?.index(of: permit.plan) != nil else { return nil }
                 bucket.plan = permit.plan
             }
@@ -98,7 +140,6 @@ public struct NamedCall: Hashable, Sendable {
         switch kind {
         case .acquire: writer.write(UInt8(0))
         case .charge: writer.write(UInt8(3))
-        case .progress, .undo: preconditionFailure("no embedded client makes such a call")
         case .reserve(let id, let life, _):
             writer.write(UInt8(1))
             writer.write(id)
@@ -107,6 +148,11 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(UInt8(actual.list == nil ? 2 : 4))
             writer.write(id)
             actual.encode(into: &writer)
+        case .progress(let id, let used):
+            writer.write(UInt8(used.list == nil ? 5 : 6))
+            writer.write(id)
+            used.encode(into: &writer)
+        case .undo: writer.write(UInt8(7))
         }
         writer.write(each: permits) { writer, permit in
             writer.write(counted: permit.rule)
@@ -116,14 +162,20 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(varying: permit.cost)
             writer.write(permit.isForRepeats)
         }
-        writer.write(idempotencyKey != nil)
+        let hasMore: Bool = attempt != nil || note != nil || billsProgress
+        writer.write(UInt8(idempotencyKey == nil ? 0 : hasMore ? 2 : 1))
         idempotencyKey?.encode(into: &writer)
+        if hasMore {
+            writer.write(attempt?.bits ?? 0)
+            CallNote.write(note, into: &writer)
+            writer.write(billsProgress)
+        }
         if kind == .acquire, permits.count == 1 { writer.write(varying: (wait ?? -2) + 2) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingFailure) {
         let tag: UInt8 = try reader.read()
-        let id: UInt64 = tag == 0 || tag == 3 ? 0 : try reader.read()
+        let id: UInt64 = [0, 3, 7].contains(tag) ? 0 : try reader.read()
         switch tag {
         case 0: kind = .acquire
         case 1 where id != 0:
@@ -131,6 +183,9 @@ public struct NamedCall: Hashable, Sendable {
         case 2 where id != 0, 4 where id != 0:
             kind = .end(id: id, actual: try ActualCosts(from: &reader, isList: tag == 4))
         case 3: kind = .charge
+        case 5 where id != 0, 6 where id != 0:
+            kind = .progress(id: id, used: try ActualCosts(from: &reader, isList: tag == 6))
+        case 7: kind = .undo
         default: throw DecodingFailure("a call of kind \(tag) for the reservation \(id)")
         }
         for _ in 0..<(try reader.readCount(limit: NamedCall.maximumPermits, bytesEach: 18)) {
@@ -141,17 +196,26 @@ public struct NamedCall: Hashable, Sendable {
                     plan: PlanID(rawValue: try reader.read()), priority: try reader.readBool() ? .critical : .normal,
                     cost: try reader.readVarying(), isForRepeats: try reader.readBool()))
         }
-        if try reader.readBool() { idempotencyKey = try IdempotencyKey(from: &reader) }
+        try readIdentity(from: &reader)
         if tag == 0, permits.count == 1, case let number = try reader.readVarying(upTo: Rule.maximumDelay + 2),
             number > 0
         {
             wait = number - 2
         }
-        guard idempotencyKey != nil || !permits.contains(where: \.isForRepeats) else {
-            throw DecodingFailure("a repeat without an idempotency key")
+        guard idempotencyKey != nil || !permits.contains(where: \.isForRepeats), attempt != nil || kind != .undo else {
+            throw DecodingFailure("a repeat without an idempotency key, or an undo without an attempt")
         }
-        guard permits.isEmpty == (tag == 2 || tag == 4), !permits.contains(where: \.key.isEmpty) else {
+        guard permits.isEmpty == [2, 4, 5, 6].contains(tag), !permits.contains(where: \.key.isEmpty) else {
             throw DecodingFailure("a call of kind \(tag) with \(permits.count) permits, or with an empty key")
         }
+    }
+
+    private mutating func readIdentity(from reader: inout ByteReader) throws(DecodingFailure) {
+        let form: UInt8 = try reader.read()
+        guard form <= 2 else { throw DecodingFailure("an idempotency key of the form \(form)") }
+        if form > 0 { idempotencyKey = try IdempotencyKey(from: &reader) }
+        guard form == 2 else { return }
+        if case let bits = try reader.read(UInt32.self), bits != 0 { attempt = Attempt(random: UInt64(bits)) }
+        (note, billsProgress) = try (CallNote.read(from: &reader), reader.readBool())
     }
 }
