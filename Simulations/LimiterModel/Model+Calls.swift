@@ -25,7 +25,7 @@ extension Model {
         case timeZone(String?)
         case quota(Quota?)
         case used(Int, per: Period?)
-        case until(End?, then: String?)
+        case until(End?, then: String?, newWindow: Bool = false)
         case refund(Int)
         /// Several fields of one request, which acts whole or not at all.
         case all([Change])
@@ -45,9 +45,11 @@ extension Model {
         case delete(rule: String)
         /// One permit with a cost below 0 gives tokens back to a rate, as Envoy's negative hits do.
         case acquire([Permit], isCritical: Bool = false)
-        case reserve(id: Int, [Permit], life: Double)
+        /// With `billsProgress`, its expiry bills only what its caller has reported.
+        case reserve(id: Int, [Permit], life: Double, billsProgress: Bool = false)
         /// It has one number for all permits, or one for each.
         case commit(id: Int, actual: [Int])
+        case progress(id: Int, used: [Int])
         case charge([Permit])
         case key(rule: String, key: String, plan: String? = nil, Change)
         /// A rate and a counter that the caller brings.
@@ -59,8 +61,12 @@ extension Model {
         case pastUsage(rule: String, key: String, per: Period, seconds: Double)
         /// All notices of a rule.
         case notices(rule: String)
-        /// A call with an idempotency key.
-        indirect case once(id: String, Call)
+        /// The lines of a rule's journal that explain calls with an idempotency key.
+        case journal(rule: String)
+        /// A call with an idempotency key. `attempt` names its invocation, and is also its only label.
+        indirect case once(id: String, Call, attempt: String? = nil)
+        /// Takes such a call back.
+        indirect case undo(id: String, Call, attempt: String)
 
         package static func reserve(id: Int, _ permit: Permit, life: Double = 3_600) -> Call {
             .reserve(id: id, [permit], life: life)
@@ -71,13 +77,43 @@ extension Model {
         package static func charge(_ permit: Permit) -> Call { .charge([permit]) }
 
         /// The same without its idempotency key.
-        package var plain: Call { if case .once(_, let call) = self { call } else { self } }
+        package var plain: Call { if case .once(_, let call, _) = self { call } else { self } }
+
+        package var idempotencyKey: String? {
+            switch self {
+            case .once(let id, _, _), .undo(let id, _, _): id
+            default: nil
+            }
+        }
+
+        /// The labels of a call for tokens, or of its undo.
+        package var labels: [String: String] {
+            switch self {
+            case .once(_, _, let attempt?) where !permits.isEmpty, .undo(_, _, let attempt): ["try": attempt]
+            default: [:]
+            }
+        }
+
+        /// The number of the reservation that it needs.
+        package var reservation: Int? {
+            switch plain {
+            case .commit(let id, _), .progress(let id, _): id
+            default: nil
+            }
+        }
+
+        var canBeUndone: Bool {
+            switch self {
+            case .acquire, .reserve: true
+            default: false
+            }
+        }
 
         /// What it takes of rules.
         package var permits: [Permit] {
             switch plain {
-            case .acquire(let permits, _), .reserve(_, let permits, _), .charge(let permits): permits
-            case .put, .delete, .commit, .key, .throttle, .count, .usage, .pastUsage, .notices, .once: []
+            case .acquire(let permits, _), .reserve(_, let permits, _, _), .charge(let permits): permits
+            default: []
             }
         }
     }
@@ -103,6 +139,14 @@ extension Model {
         package var settled: Settled?
         package var state: State?
         package var isReplayed: Bool = false
+        /// For the replay of a reservation that has ended.
+        package var ended: Ending?
+        package var undo: Undo?
+        /// The highest progress so far, in the form of the report. After an expiry, what that has billed for each permit.
+        package var progress: [Int]?
+        package var journal: [Line] = []
+        /// What the model has counted for each permit.
+        var counted: [Reservation] = []
         /// For an export, `used` and `fromCredits` of each line that has any usage.
         package var lines: Set<[Int]> = []
         package var past: PastUsage?
@@ -118,6 +162,36 @@ extension Model {
 
         package init(_ status: Status, retryAfter: Double = 0, state: State? = nil) {
             (self.status, self.retryAfter, self.state) = (status, retryAfter, state)
+        }
+    }
+
+    /// The outcome of an undo, or the reason why the call is kept.
+    package enum Undo: String, Sendable {
+        case undone, unknown, replayed, committed, reset, final
+        case tooLate = "too-late"
+    }
+
+    /// A reservation that has ended with 0 for every permit is cancelled, whatever has ended it.
+    package enum Ending: String, Sendable { case cancelled, committed, expired }
+
+    /// A line of the journal by which a call with an idempotency key, or its undo, has changed a key's usage.
+    package struct Line: Comparable, Sendable {
+        var key: String
+        var kind: String
+        var id: String
+        var labels: [String: String]
+        var tokens: Int
+
+        package static let kinds: [String] = ["call", "charge", "reserve", "undo"]
+
+        package init(key: String, kind: String, id: String, labels: [String: String], tokens: Int) {
+            (self.key, self.kind, self.id, self.labels, self.tokens) = (key, kind, id, labels, tokens)
+        }
+
+        package static func < (a: Line, b: Line) -> Bool {
+            (a.key, a.id, a.kind, a.labels["try"] ?? "", a.tokens) < (
+                b.key, b.id, b.kind, b.labels["try"] ?? "", b.tokens
+            )
         }
     }
 
@@ -165,19 +239,23 @@ extension Model {
         package init(rows: [Row], missingUntil: Double?) { (self.rows, self.missingUntil) = (rows, missingUntil) }
     }
 
-    /// Tells that a key has spent a share of a quota, in the window with this end.
+    /// Tells that a key has spent a share of a quota, or its credits down to a level, in the window with this end.
     package struct Notice: Equatable, Sendable {
         package var key: String
         package var per: String
         package var end: Double
         package var percent: Int
+        package var credits: Int?
+        /// The window's limit at that time.
+        var limit: Int = 0
         /// False if it came due without a call, and its window or its plan had ended by the next call.
         var isCertain: Bool = true
-        /// Whether a change of the rule has made it due, and the key has had no counted call or change since.
+        /// Whether it may still come with the key's next counted call or change. A change of the rule has made it due,
+        /// or a refusal that the cluster could not be certain of.
         var isOptional: Bool = false
 
-        package init(key: String, per: String, end: Double, percent: Int) {
-            (self.key, self.per, self.end, self.percent) = (key, per, end, percent)
+        package init(key: String, per: String, end: Double, percent: Int, credits: Int? = nil) {
+            (self.key, self.per, self.end, self.percent, self.credits) = (key, per, end, percent, credits)
         }
     }
 
@@ -185,8 +263,12 @@ extension Model {
     package struct PlanEnd: Equatable, Sendable {
         package var until: Double
         package var then: String?
+        /// Nil if the protocol does not say.
+        package var newWindow: Bool?
 
-        package init(until: Double, then: String?) { (self.until, self.then) = (until, then) }
+        package init(until: Double, then: String?, newWindow: Bool? = nil) {
+            (self.until, self.then, self.newWindow) = (until, then, newWindow)
+        }
     }
 
     /// What a look at a key shows.
@@ -197,9 +279,12 @@ extension Model {
             package var previousUsed: Int
             /// Nil if only a request will open a window.
             package var end: Double?
+            /// The part of `used` that open reservations hold. Nil if the protocol does not say.
+            package var reserved: Int?
 
-            package init(limit: Int, used: Int, previousUsed: Int, end: Double?) {
+            package init(limit: Int, used: Int, previousUsed: Int, end: Double?, reserved: Int? = nil) {
                 (self.limit, self.used, self.previousUsed, self.end) = (limit, used, previousUsed, end)
+                self.reserved = reserved
             }
         }
 

@@ -16,12 +16,18 @@ extension Model.PastUsage {
 }
 
 extension [Model.Notice] {
-    /// Each key has the model's notices for each period, once and in their order.
+    /// Each key has the model's notices for each period and for its credits, once and in their order. A notice of
+    /// credits that is not certain may come in a later window.
     func agree(with expected: [Model.Notice], within seconds: Double) -> Bool {
-        Set((self + expected).map { [$0.key, $0.per] }).allSatisfy { quota in
-            filter { [$0.key, $0.per] == quota }.isSubsequence(
-                of: expected.filter { [$0.key, $0.per] == quota },
-                by: { $0.percent == $1.percent && abs($0.end - $1.end) <= seconds }, mayLack: { !$0.isCertain })
+        func subject(of notice: Model.Notice) -> [String] { [notice.key, notice.credits == nil ? notice.per : ""] }
+        func isSame(_ notice: Model.Notice, _ other: Model.Notice) -> Bool {
+            (notice.percent, notice.credits) == (other.percent, other.credits)
+                && (notice.per == other.per && abs(notice.end - other.end) <= seconds
+                    || other.credits != nil && !other.isCertain)
+        }
+        return Set((self + expected).map(subject)).allSatisfy { one in
+            filter { subject(of: $0) == one }.isSubsequence(
+                of: expected.filter { subject(of: $0) == one }, by: isSame, mayLack: { !$0.isCertain })
         }
     }
 }

@@ -286,8 +286,18 @@ struct Doubts {
             // After a crash, nobody knows which part of a key's usage is spent, and which is with holders or in turns.
             if hadTurns || isSoonAfterCrash(permit.name, at: model.now) { mayLoseTokens(of: call) }
         }
-        guard case .commit(let id, _) = call.plain else { return }
-        for part in before.parts(of: id) { followEnd(of: part, from: before, to: model) }
+        for id in before.reservations.keys.sorted() where model.reservations[id] == nil {
+            followEnd(of: id, from: before, to: model)
+        }
+    }
+
+    /// A reservation that bills its progress gives the rest back at its expiry. The cluster may do so later.
+    mutating func followExpiries(from before: Model, to model: Model, lateBy seconds: Double) {
+        for (id, held) in before.reservations.sorted(by: { $0.key < $1.key })
+        where held.progress != nil && model.reservations[id] == nil {
+            followEnd(of: id, from: before, to: model)
+            add(more: seconds * fastest[id]!, to: held.permit.name)
+        }
     }
 
     /// Adds the doubts about what a reservation has given back.

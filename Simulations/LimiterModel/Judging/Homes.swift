@@ -69,7 +69,7 @@ extension Model.Call {
         case .put(let rule): rule.needsLog
         case .acquire(let permits, _), .charge(let permits): permits.count > 1
         case .reserve, .once: !permits.isEmpty
-        case .delete, .commit, .key, .throttle, .count, .usage, .pastUsage, .notices: false
+        case .delete, .commit, .progress, .undo, .key, .throttle, .count, .usage, .pastUsage, .notices, .journal: false
         }
     }
 }

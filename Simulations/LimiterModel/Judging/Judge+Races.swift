@@ -31,6 +31,7 @@ extension Judge {
                 var done: Judge = moved
                 done.model = reading.apply(call, to: moved.model).model
                 done.doubts.follow(call, from: moved.model, to: done.model)
+                if case .undo = call { return [done] }
                 // With an id, its tokens stay for its repeat.
                 return call == call.plain ? done.afterLateCount(since: moved.model) : [done]
             }
@@ -79,7 +80,7 @@ extension Judge {
 
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
-        guard model.reservations == other.model.reservations,
+        guard model.reservations == other.model.reservations, model.pastReservations == other.model.pastReservations,
             lateReturns == other.lateReturns, doubts.homes.hasSameRules(as: other.doubts.homes),
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }

@@ -41,12 +41,18 @@ package struct Judge {
         ends += model.keys.values.compactMap(\.planEnd?.until)
         ends += model.reservations.values.filter { $0.dueAt > $0.takenAt }.map(\.dueAt)
         ends += model.reservations.flatMap { $0 > 0 ? Array($1.finalAt.values) : [] }
+        ends += model.keys.values.flatMap { $0.ids.values.flatMap { $0.counted.flatMap(\.finalAt.values) } }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
             || lateBlocks.contains { (0..<1 + margin).contains(time - $0) }
             || model.reservations.contains { $0 > 0 && (-margin..<30).contains(time - $1.deadline) }
             || model.reservations.values.contains { $0.isErased && mayHaveName($0.permit.name, at: time) }
-            || model.keys.values.contains { $0.ids.values.contains { (-margin..<90).contains(time - $0.until) } }
+            || model.keys.values.contains { $0.ids.values.contains { $0.mayJustEnd(at: time, margin: margin) } }
+    }
+
+    /// The times at which the cluster may bill the progress of a reservation: its deadline, or later by the restarts.
+    var expiries: [Double] {
+        model.reservations.values.filter { $0.progress != nil }.flatMap { [$0.deadline, $0.deadline + pause] }
     }
 
     /// The log keeps a name in steps of about two seconds, so it outlasts its block by up to one step.
@@ -79,7 +85,9 @@ package struct Judge {
     package mutating func restarted(at time: Double, afterCrash: Bool) {
         doubts.restarted(at: time, afterCrash: afterCrash, since: model)
         pause = model.reservations.isEmpty ? 0 : pause + max(0, time - model.now)
+        let before: Model = model
         if time > model.now { model.advance(to: time) }
+        doubts.followExpiries(from: before, to: model, lateBy: pause + Doubts.shortLife)
     }
 
     /// Notes the rules that a call moves to the log. The turns that their owners have given count as spent there.
@@ -120,6 +128,7 @@ package struct Judge {
         }
         let wasBusy: Bool = names(of: call).contains(where: doubts.isBusy)
         let isLent: Bool = names(of: call).contains { doubts.mayBeLent($0, toOtherThan: node) }
+        model.mayHaveLoans = wasBusy || answers.count > 1
         if lends, isAlone, answers.count == 1 { doubts.noteCall(for: names(of: call), from: node, at: time) }
         // Calls at once have no order, so the judge takes the one that is easiest to explain.
         let ordered: [Model.Answer] = answers.sorted {
@@ -258,16 +267,25 @@ package struct Judge {
 
     mutating func advance(to time: Double) {
         // The end of a plan raises the same doubts as a change of the plan.
-        for next in model.keys.values.compactMap(\.planEnd?.until).filter({ $0 < time }).sorted() + [time]
-        where next > model.now {
+        let events: [Double] = model.keys.values.compactMap(\.planEnd?.until) + expiries
+        for next in events.filter({ $0 < time }).sorted() + [time] where next > model.now {
             var before: Model = model
             doubts.advance(to: next, since: model)
             model.advance(to: next, nextCall: time)
+            doubts.followExpiries(from: before, to: model, lateBy: pause + (lends ? Doubts.shortLife : 0))
             guard before.keys.contains(where: { $1.planEnd != model[$0].planEnd }) else { continue }
             for name in before.keys.keys { before[name].planEnd = nil }
             before.advance(to: next)
             doubts.follow(.key(rule: "", key: "", .plan(nil)), from: before, to: model)
         }
+    }
+}
+
+extension Model.Remembered {
+    /// Whether the cluster may differ on whether it is forgotten, or too old for an undo.
+    fileprivate func mayJustEnd(at time: Double, margin: Double) -> Bool {
+        (-margin..<90).contains(time - until)
+            || invocations != [nil] && (-margin..<90).contains(time - since - Model.undoTime)
     }
 }
 
@@ -306,17 +324,19 @@ extension Model.Answer {
         if self == .timelessRefusal, expected.retryAfter == Self.untilCredits { return true }
         guard status == expected.status, lines == expected.lines, isReplayed == expected.isReplayed || status != .ok,
             zip(blocked, expected.blocked).allSatisfy({ $0 == $1 }), settled == nil || settled == expected.settled,
+            (ended, undo, progress) == (expected.ended, expected.undo, expected.progress), journal == expected.journal,
             past?.agrees(with: expected.past!, within: seconds) ?? true,
             notices.agree(with: expected.notices, within: seconds)
         else { return false }
         guard let state, let other = expected.state else { return state == expected.state }
         return state.plan == other.plan && state.credits == other.credits
             && state.planEnd?.then == other.planEnd?.then && isNear(state.planEnd?.until, other.planEnd?.until)
+            && state.planEnd?.newWindow ?? other.planEnd?.newWindow == other.planEnd?.newWindow
             && (-seconds...seconds + late).contains((state.blockedUntil ?? 0) - (other.blockedUntil ?? 0))
             && (state.rateRemaining == nil) == (other.rateRemaining == nil)
             && state.quotas.elementsEqual(other.quotas) {
                 ($0.limit, $0.previousUsed) == ($1.limit, $1.previousUsed) && (0...lent).contains($0.used - $1.used)
-                    && isNear($0.end, $1.end)
+                    && isNear($0.end, $1.end) && $0.reserved ?? $1.reserved == $1.reserved
             }
     }
 }

@@ -5,6 +5,9 @@
 struct Passes {
     private struct Pass {
         var ticket: Witness.Ticket?
+        /// Its call's idempotency key, and until when an undo gives its tokens back.
+        var id: String?
+        var heldUntil: Double = 0
         /// Fewer than 0 were given back.
         var tokens: Int
         /// It counts in the intervals that begin by `earliest`, and do not end before `latest`.
@@ -28,7 +31,8 @@ struct Passes {
         guard !rates.isEmpty, rates.count == limits.count else { return }
         // A charge's tokens are used at once, and are paid for when its debt ends.
         let pass = Pass(
-            ticket: taken.ticket, tokens: taken.tokens,
+            ticket: taken.ticket, id: taken.id, heldUntil: moment.upperBound + taken.dueIn + taken.life,
+            tokens: taken.tokens,
             earliest: moment.lowerBound + (taken.isCharge ? 0 : taken.dueIn), latest: moment.upperBound + taken.dueIn,
             askedOwner: taken.isOfLog ? nil : moment.lowerBound, burst: rates.map(\.burst).max()!,
             perSecond: rates.map(\.perSecond).min()!)
@@ -43,6 +47,10 @@ struct Passes {
     mutating func reduce(_ ticket: Witness.Ticket, to tokens: Int) {
         guard let at = passes.lastIndex(where: { $0.ticket == ticket && $0.tokens > tokens }) else { return }
         passes[at].tokens = tokens
+    }
+
+    mutating func undo(_ id: String, at time: Double) {
+        for i in passes.indices where passes[i].id == id && time < passes[i].heldUntil { passes[i].tokens = 0 }
     }
 
     /// Notes rates that may be in force from now on. At the owners, a turn keeps its time although its tokens drain

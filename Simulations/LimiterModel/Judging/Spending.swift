@@ -11,6 +11,7 @@ struct Spending {
 
     private struct Entry {
         var ticket: Witness.Ticket?
+        var id: String?
         var time: Double
         /// Until then, its tokens may come back by themselves.
         var spentAt: Double
@@ -39,7 +40,7 @@ struct Spending {
             .mapValues { $0.map(\.tokens) }
         entries.append(
             Entry(
-                ticket: taken.ticket, time: taken.time,
+                ticket: taken.ticket, id: taken.id, time: taken.time,
                 spentAt: taken.time + (taken.isCharge ? 0 : taken.dueIn + taken.life), tokens: taken.tokens,
                 admitted: taken.isCharge ? 0 : taken.tokens,
                 limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! }))
@@ -63,6 +64,13 @@ struct Spending {
                 left -= part
             }
         }
+    }
+
+    /// Takes a call's tokens off. If a refund has taken them first, other spent ones go.
+    mutating func undo(_ id: String, cost: Int, by time: Double) {
+        let own: Int = entries.filter { $0.id == id }.total(\.admitted)
+        entries.removeAll { $0.id == id }
+        refund(max(0, cost - own), by: time)
     }
 
     mutating func forgetUsage() { (entries, windows) = ([], [:]) }

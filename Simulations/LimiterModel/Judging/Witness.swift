@@ -16,6 +16,8 @@ struct Witness {
 
     private var rules: [String: Model.Rule] = [:]
     private var keys: [Model.Name: Key] = [:]
+    /// The open reservations that bill their progress, with the highest that was confirmed for each permit.
+    private var streams: [Int: (deadline: Double, used: [Int])] = [:]
     /// How far a call's time may be from the one that the witness is told, in seconds.
     private let precision: Double
 
@@ -26,7 +28,12 @@ struct Witness {
         let moment: ClosedRange<Double> = time - precision...time + max(2 * precision, duration)
         // Tokens that came back may have been used by the calls beside them, even if nobody has confirmed the return.
         for call in calls where call.answer?.status != .invalid { noteReturns(of: call.call, at: moment) }
+        for (id, stream) in streams where stream.deadline <= moment.upperBound {
+            noteReturns(of: .commit(id: id, actual: stream.used), at: moment)
+            streams[id] = nil
+        }
         for call in calls { note(call.call, call.answer, at: time, within: moment) }
+        for call in calls where call.answer.map({ $0.undo == .undone }) ?? true { noteUndo(call.call, at: moment) }
         for name in Set(calls.flatMap { Model().names(of: $0.call) }).sorted() {
             guard let key = keys[name],
                 let broken = key.passes.excess ?? key.spending.excess(at: time, margin: 4 * precision)
@@ -65,6 +72,15 @@ struct Witness {
         }
     }
 
+    /// An undo gives a rate only the tokens of a reservation, or of a turn that still waits.
+    private mutating func noteUndo(_ call: Model.Call, at moment: ClosedRange<Double>) {
+        guard case .undo(let id, let undone, _) = call else { return }
+        for (name, permits) in Dictionary(grouping: undone.permits, by: \.name) {
+            keys[name]?.passes.undo(id, at: moment.lowerBound)
+            keys[name]?.spending.undo(id, cost: permits.reduce(0) { $0 + $1.cost }, by: moment.upperBound)
+        }
+    }
+
     /// The most permits that a script's call has.
     private static let maximumPermits: Int = 4
 
@@ -79,8 +95,10 @@ struct Witness {
             if let answer, answer.status == .ok, !answer.isReplayed, rules[permit.rule]?.isShadow != true {
                 var taken = Taken(tokens: permit.cost, time: time, dueIn: answer.dueIn ?? 0)
                 taken.isOfLog = rules[permit.rule]?.needsLog == true
+                if case .once(let id, _, _) = call { taken.id = id }
                 switch call.plain {
-                case .reserve(let id, _, let life): (taken.ticket, taken.life) = (.reservation(id, permit: index), life)
+                case .reserve(let id, _, let life, _):
+                    (taken.ticket, taken.life) = (.reservation(id, permit: index), life)
                 case .charge: taken.isCharge = true
                 default: taken.ticket = .turn(asked: time, dueIn: taken.dueIn, cost: permit.cost)
                 }
@@ -98,6 +116,12 @@ struct Witness {
         switch call.plain {
         case .put(let rule): put(rule)
         case .delete(let rule): rules[rule] = nil
+        case .reserve(let id, let permits, let life, billsProgress: true):
+            streams[id] = (time + life, permits.map { _ in 0 })
+        case .commit(let id, _): streams[id] = nil
+        case .progress(let id, let used):
+            guard let stream = streams[id] else { break }
+            streams[id]!.used = stream.used.indices.map { max(stream.used[$0], used[$0 % used.count]) }
         case .key(let rule, let key, _, let change):
             let name = Model.Name(rule: rule, key: key)
             if keys[name] == nil { keys[name] = Key() }
@@ -134,9 +158,11 @@ struct Witness {
         var key: Key = keys[name]!
         switch change {
         case .all(let changes): return changes.forEach { note($0, of: name, returning: tokens, at: moment) }
-        case .look, .block, .until(nil, _): return
+        case .look, .block, .until(nil, _, _): return
         case .plan(let plan): key.plans = [plan]
-        case .until(_, let then): key.plans.append(then)
+        case .until(_, let then, let newWindow):
+            key.plans.append(then)
+            if newWindow { key.spending.forgetUsage() }
         case .quota(let quota): key.terms.quota = quota
         case .grant(let tokens): key.spending.granted += tokens
         case .credit(let tokens): key.spending.addCredits(tokens)
@@ -159,7 +185,8 @@ struct Witness {
         let shown: [Spending.Shown] = zip(quotas.map(\.period.counter), state.quotas).map { counter, quota in
             // The first call opens a window by the calendar of its own plan.
             let calendars: Set<Model.Period> = Set(rule.allQuotas.map(\.period).filter { $0.counter == counter })
-            return (counter, quota.used, quota.used > 0 || calendars.count == 1 ? quota.end : nil)
+            let end: Double? = quota.end.map { min($0, state.planEnd?.newWindow == true ? state.planEnd!.until : $0) }
+            return (counter, quota.used, quota.used > 0 || calendars.count == 1 ? end : nil)
         }
         keys[name]!.spending.show(shown, credits: state.credits, at: time)
     }
@@ -173,6 +200,8 @@ extension Witness {
         /// How long its call waits for its turn, or its charge leaves the key in debt.
         var dueIn: Double
         var ticket: Ticket?
+        /// Its call's idempotency key.
+        var id: String?
         /// How long its reservation stays open.
         var life: Double = 0
         var isCharge: Bool = false

@@ -67,6 +67,8 @@ extension Model.Rule {
         if rememberIdsFor != 3_600 { fields.append("rememberIdsFor: \(rememberIdsFor.text)") }
         fields += [keepWindows.map { "keepWindows: \($0)" }, countsDays ? "usageBy: day" : nil]
         if !notifyAt.isEmpty { fields.append("notifyAt: [" + notifyAt.map { "\($0)%" }.joined(separator: ", ") + "]") }
+        if !notifyAtCredits.isEmpty { fields.append("notifyAtCredits: \(notifyAtCredits)") }
+        fields.append(journalPeriod.map { "journal: \($0.text)" })
         return "rules: [" + mapping(fields + otherFields) + "]"
     }
 }
@@ -103,8 +105,9 @@ extension Model.Change {
         case .quota(let own): #""quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))"#
         case .used(let tokens, nil): #""used":\#(tokens)"#
         case .used(let tokens, let per?): #""used":{"\#(per.text)":\#(tokens)}"#
-        case .until(nil, _): #""until":null"#
-        case .until(let end?, let then): #""until":"\#(end.text)","then":\#(json(then))"#
+        case .until(nil, _, _): #""until":null"#
+        case .until(let end?, let then, let newWindow):
+            #""until":"\#(end.text)","then":\#(json(then))"# + (newWindow ? #","thenNewWindow":true"# : "")
         case .newWindow: #""newWindow":true"#
         case .all(let changes): changes.map(\.fields).joined(separator: ",")
         case .look, .reset, .grant, .credit, .refund, .erase: preconditionFailure("\(self) has a route of its own")
@@ -131,10 +134,16 @@ extension Model.Call: CustomStringConvertible {
             return "Envoy gives \(-permits[0].cost) hits of \(permits[0].key) back to \(permits[0].rule)"
         case .acquire(let permits, let isCritical):
             return "POST /v1/acquire {\(permits.fields)\(isCritical ? #","priority":"critical""# : "")}"
-        case .reserve(let id, let permits, let life):
-            return #"ID\#(id) = POST /v1/reserve {\#(permits.fields),"ttlMs":\#(Int(life * 1_000))}"#
+        case .reserve(let id, let permits, let life, let billsProgress):
+            let onExpiry: String = billsProgress ? #","onExpiry":"progress""# : ""
+            return #"ID\#(id) = POST /v1/reserve {\#(permits.fields),"ttlMs":\#(Int(life * 1_000))\#(onExpiry)}"#
         case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual.json)}"#
-        case .once(let id, let call): return "\(call) with Idempotency-Key: \(id)"
+        case .progress(let id, let used): return #"POST /v1/reserve/ID\#(id)/progress {"used":\#(used.json)}"#
+        case .once(let id, let call, let attempt):
+            return "\(call) with Idempotency-Key: \(id)" + (attempt.map { ", Millrace-Attempt: \($0)" } ?? "")
+        case .undo(let id, let call, let attempt):
+            return "POST /v1/undo {\(call.permits.fields)} with Idempotency-Key: \(id), Millrace-Attempt: \(attempt)"
+        case .journal(let rule): return #"millrace journal | grep '"rule":"\#(rule)"'"#
         case .usage(let rule, let key): return "millrace usage \(rule) | grep ^\(key),"
         case .pastUsage(let rule, let key, let per, let seconds):
             return "millrace usage \(rule) --key \(key) --per \(per.text) --since $(date -Is -d-\(Int(seconds))sec)"
@@ -170,20 +179,31 @@ extension Model.Answer: CustomStringConvertible {
         if let settled { parts.append("\(settled.returned.json) returned") }
         if settled?.isAfterFinalBill == true { parts.append("after a final bill") }
         if isReplayed { parts.append("replayed") }
+        if let ended { parts.append("ended as \(ended)") }
+        if let undo { parts.append([.undone, .unknown].contains(undo) ? undo.rawValue : "kept as \(undo.rawValue)") }
+        if let progress { parts.append("progress \(progress.json)") }
+        parts += journal.map {
+            "\($0.kind) of \($0.tokens) for \($0.key) with \($0.id) \($0.labels["try"] ?? "and no label")"
+        }
         parts += lines.map { "\($0[0]) used, \($0[1]) from credits" }.sorted()
         parts += (past?.rows ?? []).map {
             "\($0.used) used (\($0.fromCredits) from credits) under \($0.plan ?? "no plan") until @\(Int($0.end))"
         }
         if let time = past?.missingUntil { parts.append("missing until @\(Int(time))") }
-        parts += notices.map { "\($0.key) at \($0.percent)% of the \($0.per) until @\(Int($0.end))" }
+        parts += notices.map { notice in
+            let level: String = notice.credits.map { "\($0) credits" } ?? "\(notice.percent)%"
+            return "\(notice.key) at \(level) of the \(notice.per) until @\(Int(notice.end))"
+        }
         if let credits = state?.credits, credits > 0 { parts.append("\(credits) credits") }
         if let plan = state?.plan { parts.append("plan \(plan)") }
         if let end = state?.planEnd { parts.append("then \(end.then ?? "no plan") from @\(Int(end.until))") }
+        if state?.planEnd?.newWindow == true { parts.append("then a new window") }
         if let end = state?.blockedUntil { parts.append("blocked until @\(Int(end))") }
         if let tokens = state?.rateRemaining { parts.append("\(tokens) left of the rate") }
         for quota in state?.quotas ?? [] {
             let end: String = quota.end.map { " until @\(Int($0))" } ?? ""
             parts.append("\(quota.used) of \(quota.limit) used\(end) (\(quota.previousUsed) before)")
+            if let reserved = quota.reserved, reserved > 0 { parts.append("\(reserved) reserved") }
         }
         return parts.joined(separator: ", ")
     }

@@ -16,6 +16,7 @@ extension ScriptGenerator {
         rule.quotas = tokens.map { [Model.Quota($0, per: .calendar(unit))] } ?? []
         rule.plans = ["a": Model.Plan(rate: slower), "b": Model.Plan(quotas: [])]
         (rule.delay, rule.notifyAt, rule.otherFields) = (3_600, [50, 80, 100], chance(70) ? ["countedBy: log"] : [])
+        (rule.notifyAtCredits, rule.journal) = ([5, 0], .calendar(unit))
         rule.dropWhatNeedsWindows()
         var changed: Model.Rule = rule
         changed.rate = pick([slower, slower, Model.Rate(1, per: 30, burst: 10)])
@@ -26,10 +27,11 @@ extension ScriptGenerator {
         lastReservation += 1
         let (id, node): (Int, Int) = (lastReservation, pick([0, 1, 2]))
         let waiter: Model.Call = .acquire([permit(pick([4, 8, 10]), plan: chance(10) ? "b" : nil)])
+        let undo: Model.Call = .undo(id: "wait", waiter, attempt: "first")
         let start: [Model.Call] = [
             .put(rule), make(tokens == 10 || chance(30) ? .credit(10) : .look),
             pick([.acquire([permit(10)]), .reserve(id: id, permit(10))]),
-            chance(20) ? .once(id: "wait", waiter) : waiter,
+            chance(35) ? .once(id: "wait", waiter, attempt: "first") : waiter,
         ]
         let changes: [Model.Call] = [
             make(.plan("a")), make(.plan("a")), .put(changed), .acquire([permit(1, plan: "a")]),
@@ -37,14 +39,14 @@ extension ScriptGenerator {
         var meanwhile: [ScriptStep] = some([
             (70, pick(changes)), (80, .commit(id: id, actual: pick([0, 0, 3]))), (50, make(.refund(pick([5, 20])))),
             (30, .charge(permit(3))), (50, .acquire([permit(pick([2, 8, 10]))])), (25, make(.reset)),
-            (30, .notices(rule: "wait")),
+            (30, .notices(rule: "wait")), (40, undo),
         ])
         if chance(15) { meanwhile.insert(step(pick([.crash, .restart])), at: meanwhile.count / 2) }
         let end: [ScriptStep] =
             (chance(70) ? [.hangUp(node: node)] : []) + (chance(40) ? [.wait(seconds: pick([300, 700]))] : [])
             + some([
                 (100, make(.look)), (50, .acquire([permit(pick([2, 8, 10]))])), (30, make(.refund(20))),
-                (100, .notices(rule: "wait")), (100, make(.look)),
+                (30, undo), (100, .notices(rule: "wait")), (100, make(.look)), (100, .journal(rule: "wait")),
             ])
         return start.map { .call($0, node: node) } + meanwhile + end
     }
@@ -66,6 +68,7 @@ extension ScriptGenerator {
         let periods: [Model.Period] = [.duration(14 * 86_400), .calendar(.month), .calendar(.day), .sliding(7_200)]
         var rule = Model.Rule("gone", rate: chance(30) ? Model.Rate(1, per: 900, burst: 20) : nil)
         (rule.quotas, rule.notifyAt) = ([Model.Quota(20, per: pick(periods))], [10, 50])
+        rule.journal = chance(50) ? .calendar(.month) : nil
         var other: Model.Rule = rule
         other.quotas[0].period = pick(periods)
         rule.dropWhatNeedsWindows()
@@ -80,12 +83,12 @@ extension ScriptGenerator {
             (100, .put(rule)), (40, .charge(permit(4))), (50, .commit(id: id, actual: pick([0, 10, 14]))),
             (30, make(.refund(5))),
             (100, make(.look)), (100, .acquire([permit(20)])), (100, .usage(rule: "gone", key: "k")),
-            (100, .notices(rule: "gone")),
+            (100, .notices(rule: "gone")), (100, .journal(rule: "gone")),
         ])
     }
 
     /// Makes each call with its chance, at any node.
-    private mutating func some(_ calls: [(percent: Int, call: Model.Call)]) -> [ScriptStep] {
+    mutating func some(_ calls: [(percent: Int, call: Model.Call)]) -> [ScriptStep] {
         calls.filter { chance($0.percent) }.map { .call($0.call, node: pick([0, 1, 2])) }
     }
 }

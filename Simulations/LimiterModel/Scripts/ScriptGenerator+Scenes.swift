@@ -27,6 +27,7 @@ extension ScriptGenerator {
             "a": Model.Plan(quotas: quotas(40)), "b": Model.Plan(rate: chance(30) ? rate() : nil, quotas: quotas(100)),
         ]
         (rule.keepWindows, rule.countsDays, rule.notifyAt) = (pick([nil, 2, 12]), chance(50), [10, 50, 80, 100])
+        (rule.notifyAtCredits, rule.journal) = ([8, 0], pick([nil, .calendar(unit), .calendar(.day)]))
         rules[rule.name] = rule
         func make(_ change: Model.Change) -> Model.Call { .key(rule: "shop", key: "k", change) }
         var steps: [ScriptStep] = [.call(.put(rule))]
@@ -44,6 +45,7 @@ extension ScriptGenerator {
         }
         let reads: [Model.Call] = [
             pastUsage(of: "shop", key: "k"), pastUsage(of: "shop", key: "k"), .notices(rule: "shop"), make(.look),
+            .journal(rule: "shop"),
         ]
         return steps + reads.map { .call($0, node: pick([0, 1, 2])) }
     }

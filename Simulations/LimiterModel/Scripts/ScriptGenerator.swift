@@ -11,6 +11,8 @@ package struct ScriptGenerator {
     var lastReservation: Int = 0
     /// The calls that had an idempotency key.
     var repeatable: [(id: String, call: Model.Call)] = []
+    /// The invocations that have made those calls.
+    private var invocations: [(id: String, call: Model.Call, attempt: String)] = []
     /// Most of a script's quotas have this unit, so that their calendars meet.
     private(set) var unit: Model.Unit = .month
     /// Whether the steps that it draws now leave all rules at their owners.
@@ -38,7 +40,7 @@ package struct ScriptGenerator {
             }
         }
         let books: [ScriptStep] = ["r", "s"].flatMap {
-            [.call(pastUsage(of: $0, key: "k")), .call(.notices(rule: $0))]
+            [.call(pastUsage(of: $0, key: "k")), .call(.notices(rule: $0)), .call(.journal(rule: $0))]
         }
         guard !isInRealTime else { return first + middle + looks + books }
         let start: [ScriptStep] = first + middle + looks + books + (chance(30) ? customer() : [])
@@ -46,13 +48,14 @@ package struct ScriptGenerator {
             chance(50)
             ? (chance(75) ? lastWord() : lastTokens()) + looks
             : chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit()
-        return start + end + returns()
+        return start + end + returns() + (chance(40) ? jobs() : [])
     }
 
     private var looks: [ScriptStep] { ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) } }
 
     private mutating func stepsWithRaces(of kinds: [Kind]) -> [ScriptStep] {
         guard chance(12) else { return [step(pick(kinds))] }
+        if chance(25) { return undoUnderFault() + looks }
         return (chance(20) ? contest() : chance(10) ? lastOfQuota() : chance(12) ? lastTurns() : [race()]) + looks
     }
 
@@ -76,10 +79,10 @@ package struct ScriptGenerator {
         while calls.count < 3 {
             guard
                 case .call(let call, _, _) = step(
-                    pick([.acquire, .acquire, .permits, .reservation, .charge, .callersLimit, .once, .again]))
+                    pick([.acquire, .acquire, .permits, .reservation, .charge, .callersLimit, .once, .again, .undo]))
             else { continue }
             if case .key = call.plain { continue }
-            if case .commit(let id, _) = call.plain, id > confirmed { continue }
+            if let id = call.reservation, id > confirmed { continue }
             if !staysAtOwners || !call.needsLog { calls.append(call) }
         }
         if chance(25), let copied = calls.first(where: \.mayRaceItself) {
@@ -87,24 +90,27 @@ package struct ScriptGenerator {
             calls = Array(repeating: .once(id: repeatable.last!.id, copied), count: 3)
             if chance(70) { calls[pick([0, 1, 2])] = copied }
         }
-        let fault = ScriptStep.Fault(
+        return .race(calls, chance(65) ? fault() : nil)
+    }
+
+    mutating func fault() -> ScriptStep.Fault {
+        ScriptStep.Fault(
             kind: pick(ScriptStep.Fault.Kind.allCases), node: pick([0, 1, 2]),
             microseconds: Int(random.next(below: 8_000)))
-        return .race(calls, chance(65) ? fault : nil)
     }
 
     enum Kind: CaseIterable {
         case acquire, permits, burst, reservation, charge, look, plan, change, rule, callersLimit
-        case once, again, credits, terms, export
-        case planEnd, newWindow, refund, erase, pastUsage, notices
+        case once, again, undo, progress, credits, terms, export
+        case planEnd, newWindow, refund, erase, pastUsage, notices, journal
         case shortWait, longWait, restart, crash, clocks
 
         var weight: Int {
             switch self {
-            case .acquire, .reservation, .look, .once, .again: 10
-            case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait, .credits, .terms: 5
+            case .acquire, .reservation, .look, .once, .again, .undo: 10
+            case .permits, .plan, .change, .rule, .callersLimit, .shortWait, .longWait, .credits, .terms, .progress: 5
             case .burst, .charge, .export, .planEnd, .newWindow, .refund, .pastUsage: 3
-            case .restart, .notices: 2
+            case .restart, .notices, .journal: 2
             case .crash, .clocks, .erase: 1
             }
         }
@@ -141,14 +147,21 @@ package struct ScriptGenerator {
         case .erase: return call(.key(rule: asked.rule, key: asked.key, .erase))
         case .pastUsage: return call(pastUsage(of: asked.rule, key: asked.key))
         case .notices: return call(.notices(rule: asked.rule))
+        case .journal: return call(.journal(rule: asked.rule))
+        case .progress: return call(progress() ?? reservation(of: asked))
         case .terms: return make(terms())
         case .export: return call(.usage(rule: asked.rule, key: asked.key))
         case .again where !repeatable.isEmpty:
             let (id, first) = pick(repeatable.suffix(4))
-            guard case .reserve(_, let permits, let life) = first else { return call(.once(id: id, first)) }
-            lastReservation += 1
-            return call(.once(id: id, .reserve(id: lastReservation, permits, life: life)))
-        case .once, .again:
+            let earlier: String? = chance(35) ? invocations.last { $0.id == id }?.attempt : nil
+            return call(
+                earlier.map { .once(id: id, renumbered(first), attempt: $0) } ?? invoke(renumbered(first), as: id))
+        case .undo where !invocations.isEmpty:
+            let (id, first, attempt) = pick(invocations.suffix(3))
+            let other: [Model.Permit] = first.permits.map { Model.Permit($0.rule, $0.key, cost: $0.cost + 1) }
+            // Some have another cost than their call, or come from an invocation that has never arrived.
+            return call(.undo(id: id, chance(5) ? .acquire(other) : first, attempt: chance(8) ? "lost" : attempt))
+        case .once, .again, .undo:
             let calls: [Model.Call] = [
                 .acquire([asked]), .acquire([asked]), .acquire([permit("r"), permit("s")]),
                 .charge(perhapsMore(than: asked)),
@@ -159,7 +172,7 @@ package struct ScriptGenerator {
             // Some use the id of another call.
             let id: String = "id\(repeatable.count - (chance(15) ? 1 : 0))"
             repeatable.append((id, first))
-            return .call(.once(id: id, first), node: node, times: calls.contains(first) && chance(25) ? 5 : 1)
+            return .call(invoke(first, as: id), node: node, times: calls.contains(first) && chance(25) ? 5 : 1)
         case .rule: return call(chance(7) ? .delete(rule: asked.rule) : .put(rule(asked.rule)))
         case .callersLimit where chance(60):
             return call(.throttle(key: "bucket", rate(), cost: chance(20) ? -asked.cost : asked.cost))
@@ -178,6 +191,32 @@ package struct ScriptGenerator {
         }
     }
 
+    /// A call by a new invocation. Most give their name.
+    private mutating func invoke(_ call: Model.Call, as id: String) -> Model.Call {
+        guard !call.permits.isEmpty, chance(75) else { return .once(id: id, call) }
+        guard call.canBeUndone else { return .once(id: id, call, attempt: "charge") }
+        invocations.append((id, call, "try\(invocations.count)"))
+        return .once(id: id, call, attempt: invocations.last!.attempt)
+    }
+
+    /// The same call. If it reserves anew, its reservation has a number of its own.
+    mutating func renumbered(_ call: Model.Call) -> Model.Call {
+        if case .once(let id, let plain, let attempt) = call {
+            return .once(id: id, renumbered(plain), attempt: attempt)
+        }
+        guard case .reserve(_, let permits, let life, let billsProgress) = call else { return call }
+        lastReservation += 1
+        if chance(50) { reservations.append((lastReservation, permits.map(\.cost))) }
+        return .reserve(id: lastReservation, permits, life: life, billsProgress: billsProgress)
+    }
+
+    private mutating func progress() -> Model.Call? {
+        guard !reservations.isEmpty else { return nil }
+        let (id, costs) = pick(reservations.suffix(2))
+        let used: [Int] = costs.map { pick([0, 1, 1, $0 / 2, $0 / 2, $0, $0 + 1]) }
+        return .progress(id: id, used: chance(5) ? used + [1] : chance(70) ? used : [used[0]])
+    }
+
     private mutating func terms() -> Model.Change {
         let period: Model.Period = chance(80) ? .calendar(unit) : .duration(30)
         return pick([
@@ -190,7 +229,8 @@ package struct ScriptGenerator {
     mutating func planEnd() -> Model.Change {
         let later: Double = Model.Period.calendar(unit).length * pick([1, 5]) / 10
         let ends: [Model.End?] = [.windowEnd, .windowEnd, .after(seconds: pick([5, 30])), .after(seconds: later)]
-        let end: Model.Change = .until(pick(chance(85) ? ends : [nil, .longAgo]), then: pick(["a", "b", nil]))
+        let end: Model.Change = .until(
+            pick(chance(85) ? ends : [nil, .longAgo]), then: pick(["a", "b", nil]), newWindow: chance(30))
         return chance(50) ? end : .all([.plan(pick(["a", "b"])), end])
     }
 
@@ -216,7 +256,7 @@ package struct ScriptGenerator {
             lastReservation += 1
             let permits: [Model.Permit] = perhapsMore(than: permit)
             reservations.append((lastReservation, permits.map(\.cost)))
-            return .reserve(id: lastReservation, permits, life: pick([300, 3_600]))
+            return .reserve(id: lastReservation, permits, life: pick([300, 3_600]), billsProgress: chance(40))
         }
         let (id, costs) = pick(reservations)
         if chance(90) { reservations.removeAll { $0.id == id } }
@@ -252,6 +292,10 @@ package struct ScriptGenerator {
             if chance(anew) { rule.keepWindows = pick([nil, nil, 1, 2, 12, 400]) }
             if chance(anew) { rule.countsDays = chance(25) }
             if chance(anew) { rule.notifyAt = pick([[], [80, 100], [10, 50, 120]]) }
+            if chance(anew) { rule.notifyAtCredits = pick([[], [0], [20, 5, 0]]) }
+            if chance(anew) {
+                rule.journal = pick([nil, .calendar(unit), .calendar(unit), .calendar(.day), .duration(30)])
+            }
             if staysAtOwners { rule.dropWhatNeedsLog() }
             rule.dropWhatNeedsWindows()
         } while !rule.isValid
@@ -301,18 +345,18 @@ package struct ScriptGenerator {
 }
 
 extension Model.Call {
-    /// Whether it takes tokens, and has neither an id nor the number of a reservation.
+    /// Whether an embedded client can make it.
     fileprivate var isOfClients: Bool {
         switch plain {
-        case .acquire, .charge, .reserve, .commit: true
-        case .put, .delete, .key, .throttle, .count, .usage, .pastUsage, .notices, .once: false
+        case .acquire, .charge, .reserve, .commit, .progress, .undo: true
+        case .put, .delete, .key, .throttle, .count, .usage, .pastUsage, .notices, .journal, .once: false
         }
     }
 
     /// An embedded client's reservation may last longer than an hour.
     fileprivate var lengthened: Model.Call {
-        guard case .reserve(let id, let permits, 3_600) = self else { return self }
-        return .reserve(id: id, permits, life: (id.isMultiple(of: 2) ? 2 : 400) * 86_400)
+        guard case .reserve(let id, let permits, 3_600, let billsProgress) = self else { return self }
+        return .reserve(id: id, permits, life: (id.isMultiple(of: 2) ? 2 : 400) * 86_400, billsProgress: billsProgress)
     }
 
     fileprivate var mayRaceItself: Bool {
@@ -333,7 +377,7 @@ extension Model.Rule {
     private var hasWindows: Bool { allQuotas.contains { !$0.period.slides } }
 
     mutating func dropWhatNeedsWindows() {
-        if !hasWindows { (keepWindows, countsDays, notifyAt) = (nil, false, []) }
+        if !hasWindows { (keepWindows, countsDays, notifyAt, notifyAtCredits, journal) = (nil, false, [], [], nil) }
     }
 
     /// Whether a rules file may have it.
@@ -344,7 +388,7 @@ extension Model.Rule {
             !lists.joined().contains(where: \.countsRefused) || !lists.joined().contains(where: \.period.slides),
             plans.values.count(where: { $0.network != nil }) < 2, delay == nil || criticalPercent == 0,
             !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow,
-            hasWindows || keepWindows == nil && !countsDays && notifyAt.isEmpty
+            hasWindows || keepWindows == nil && !countsDays && notifyAt.isEmpty && notifyAtCredits.isEmpty
         else { return false }
         return rate != nil || !quotas.isEmpty && delay == nil && criticalPercent == 0
     }

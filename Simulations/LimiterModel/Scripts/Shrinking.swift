@@ -35,7 +35,10 @@ extension ScriptStep {
             permits.map { .call(.charge($0), node: node) }
         case .call(.key(let rule, let key, let plan, .all(let changes)), let node, _):
             changes.map { .call(.key(rule: rule, key: key, plan: plan, $0), node: node) }
-        case .call(.once(_, let call), let node, 1): [.call(call, node: node)]
+        case .call(.once(let id, let call, let attempt), let node, 1):
+            [.call(call, node: node)] + (attempt == nil ? [] : [.call(.once(id: id, call), node: node)])
+        case .call(.reserve(let id, let permits, let life, billsProgress: true), let node, 1):
+            [.call(.reserve(id: id, permits, life: life), node: node)]
         case .race(let calls, let fault):
             (fault == nil ? [] : [.race(calls, nil)])
                 + calls.indices.filter { _ in calls.count > 1 }.map {
@@ -55,7 +58,8 @@ extension Model.Rule {
         var edits: [(inout Model.Rule) -> Void] = [
             { $0.otherFields = [] }, { $0.overrides = [:] }, { $0.delay = nil }, { $0.isShadow = false },
             { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil }, { $0.rememberIdsFor = 3_600 },
-            { $0.keepWindows = nil }, { $0.countsDays = false }, { $0.notifyAt = [] },
+            { $0.keepWindows = nil }, { $0.countsDays = false }, { $0.notifyAt = [] }, { $0.notifyAtCredits = [] },
+            { $0.journal = nil },
         ]
         edits += quotas.indices.map { i in { $0.quotas.remove(at: i) } }
         for plan in plans.keys.sorted() {

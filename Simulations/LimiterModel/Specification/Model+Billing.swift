@@ -1,4 +1,4 @@
-// Exports and notices. Sliding quotas have neither, since they have no windows.
+// Exports and the journal. Sliding quotas have neither, since they have no windows.
 
 extension Model {
     func export(_ name: Name) -> Answer {
@@ -38,41 +38,28 @@ extension Model {
         }
     }
 
-    func notices(of rule: String) -> Answer {
+    func journal(of rule: String) -> Answer {
         var answer = Answer(.ok)
-        answer.notices = keys.keys.filter { $0.rule == rule }.sorted().flatMap { self[$0].notices }
+        answer.journal = keys.filter { $0.key.rule == rule }.flatMap(\.value.lines).sorted()
         return answer
     }
 
-    /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
-    /// of each share above the last one that the key has spent. Reserved tokens and turns are not spent yet.
-    ///
-    /// A notice that a change of the rule has made due is optional until the key's next review.
-    mutating func review(_ name: Name, nextCall: Double = 0, isOptional: Bool = false) {
-        guard let rule = rules[name.rule] else { return }
-        let asked: String? = self[name].askedPlan ?? rule.plan(ofAddress: name.key)
-        let limits: Limits = rule.limits(
-            of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(asked), terms: self[name].terms)
-        for (period, tokens) in limits.periods where !period.slides {
-            let (per, window): (Period.Counter, Window) = (period.counter, window(of: name, period, tokens: tokens))
-            if !isOptional, self[name].windows[per] == window {
-                self[name].windows[per]!.plan = rule.known(self[name].storedPlan)
+    /// A call with an id has one line for each key whose usage in its journal's period it has changed.
+    mutating func noteLines(of call: Call, id: String, since before: Model) {
+        let kind: String? =
+            switch call.plain {
+            case .acquire: "call"
+            case .charge: "charge"
+            case .reserve: "reserve"
+            case .undo: "undo"
+            default: nil
             }
-            guard let limit = tokens.map(window.limit), limit > 0 else { continue }
-            let spent: Int = held(of: name, in: window, period).values.reduce(window.used) {
-                $0 - ($1.isSpent ? 0 : $1.permit.cost)
-            }
-            let told: Int = self[name].told[per].map { $0.end == window.end ? $0.percent : 0 } ?? 0
-            for percent in rule.notifyAt where percent > told && 100 * spent >= percent * limit {
-                var notice = Notice(key: name.key, per: per.text, end: window.end, percent: percent)
-                notice.isCertain = !isOptional && min(window.end, self[name].planEnd?.until ?? .infinity) > nextCall
-                notice.isOptional = isOptional
-                let same: Int? = self[name].notices.firstIndex {
-                    $0.isOptional && ($0.per, $0.end, $0.percent) == (notice.per, notice.end, percent)
-                }
-                if let same { self[name].notices[same] = notice } else { self[name].notices.append(notice) }
-                if !isOptional { self[name].told[per] = notice }
-            }
+        for name in Set(names(of: call)) {
+            guard let kind, let per = rules[name.rule]?.journalPeriod else { continue }
+            let totals: [Int] = [before, self].map { $0[name].windows[per]?.rows.reduce(0) { $0 + $1.used } ?? 0 }
+            guard totals[1] != totals[0] else { continue }
+            let line = Line(key: name.key, kind: kind, id: id, labels: call.labels, tokens: totals[1] - totals[0])
+            self[name].lines = (self[name].lines + [line]).sorted()
         }
     }
 }

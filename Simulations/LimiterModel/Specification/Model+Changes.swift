@@ -25,19 +25,21 @@ extension Model {
         case .all(let changes): return changes.allSatisfy { perform($0, on: name, plan: plan, &answer) }
         case .block(let seconds): self[name].blockedUntil = seconds.map { now + $0 } ?? 0
         case .plan(let new) where rule.known(new) == new: store(plan: new, for: name)
-        case .until(nil, _): self[name].planEnd = nil
-        case .until(.after(let seconds), let then) where rule.known(then) == then:
-            self[name].planEnd = PlanEnd(until: now + seconds, then: then)
-        case .until(.windowEnd, let then) where rule.known(then) == then:
+        case .until(nil, _, _): self[name].planEnd = nil
+        case .until(_, _, newWindow: true) where !hasWindows: return false
+        case .until(.after(let seconds), let then, let newWindow) where rule.known(then) == then:
+            self[name].planEnd = PlanEnd(until: now + seconds, then: then, newWindow: newWindow)
+        case .until(.windowEnd, let then, let newWindow) where rule.known(then) == then:
             guard let quota = limits.quotas.first(where: { $0.period == limits.longest }) else { return false }
-            self[name].planEnd = PlanEnd(until: window(of: name, quota.period, tokens: quota.tokens).end, then: then)
+            let end: Double = window(of: name, quota.period, tokens: quota.tokens).end
+            self[name].planEnd = PlanEnd(until: end, then: then, newWindow: newWindow)
         case .grant(let tokens) where !limits.fixedQuotas.isEmpty:
             for quota in limits.fixedQuotas {
                 self[name].windows[quota.period.counter] = window(of: name, quota.period, tokens: quota.tokens)
                 self[name].windows[quota.period.counter]!.granted += tokens
             }
-        case .credit(let tokens) where hasWindows: self[name].credits = max(0, self[name].credits + tokens)
-        case .setCredits(let tokens) where hasWindows: self[name].credits = tokens
+        case .credit(let tokens) where hasWindows: setCredits(of: name, to: max(0, self[name].credits + tokens))
+        case .setCredits(let tokens) where hasWindows: setCredits(of: name, to: tokens)
         case .startDay(let day) where day == nil || periods.contains(.calendar(.month)): self[name].terms.startDay = day
         case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
             self[name].terms.zone = zone
@@ -50,6 +52,7 @@ extension Model {
             unbillReservations(of: name, in: window, period)
             window.set(used: used, at: now)
             self[name].windows[period.counter] = window
+            arm(name, replaced: [period.counter])
         case .newWindow where hasWindows: beginWindows(of: name, limits)
         case .refund(let tokens) where hasWindows: answer.settled = Settled(returned: refund(tokens, to: name, limits))
         case .reset: reset(name, rule, limits)
@@ -66,14 +69,20 @@ extension Model {
         self[name].bucket.plan = plan ?? ofAddress
     }
 
+    /// Does what an operator would have done at that moment.
+    mutating func endPlan(of name: Name, as end: PlanEnd) {
+        store(plan: end.then, for: name)
+        if end.newWindow == true, let limits = limits(of: name, plan: nil) { beginWindows(of: name, limits) }
+    }
+
     /// Ends the open windows now, and begins whole ones. Reservations stay with the windows that have counted them.
     private mutating func beginWindows(of name: Name, _ limits: Limits) {
         for (period, tokens) in limits.periods where !period.slides {
             var old: Window = window(of: name, period, tokens: tokens)
             // Only a call opens the window of a period that the key's plan lacks.
             guard tokens != nil || self[name].windows[period.counter] == old else { continue }
-            for id in held(of: name, in: old, period).keys {
-                reservations[id]!.finalAt[period.counter]? -= old.end - now
+            updateCounted(of: name) { [old, now] _, counted in
+                if counted.isIn(old, period) { counted.finalAt[period.counter]? -= old.end - now }
             }
             old.plan = rules[name.rule]!.known(old.plan)
             (self[name].windows[period.counter], self[name].told[period.counter]) = (old.cut(period, at: now), nil)
@@ -83,6 +92,7 @@ extension Model {
     /// Takes spent tokens off the open windows, credits first. Returns the most that any window gave.
     private mutating func refund(_ cost: Int, to name: Name, _ limits: Limits) -> Int {
         var most: (tokens: Int, credits: Int) = (0, 0)
+        arm(name)
         for (period, tokens) in limits.periods where !period.slides {
             var window: Window = window(of: name, period, tokens: tokens)
             let open: [Reservation] = held(of: name, in: window, period).values.filter { !$0.isSpent }
@@ -111,6 +121,7 @@ extension Model {
             unbillReservations(of: name, in: window, period)
             self[name].windows[period.counter] = window.afterReset(at: now)
         }
+        arm(name, replaced: limits.periods.map(\.period.counter))
     }
 
     /// Only the ids of the key's calls stay. Its reservations can still be ended, and bring nothing back.
@@ -118,21 +129,36 @@ extension Model {
         self[name] = Key(ids: self[name].ids, bucket: self[name].bucket)
         self[name].bucket.reset()
         store(plan: nil, for: name)
-        for (id, held) in reservations where held.permit.name == name {
-            (reservations[id]!.windows, reservations[id]!.finalAt, reservations[id]!.credits) = ([:], [:], 0)
-            reservations[id]!.isErased = id > 0
+        updateCounted(of: name) { id, counted in
+            counted.isUnbilled = counted.isUnbilled || !counted.windows.isEmpty
+            (counted.windows, counted.finalAt, counted.credits, counted.isErased) = ([:], [:], 0, id > 0)
         }
     }
 
     /// The reservations and turns that a window has counted.
     func held(of name: Name, in window: Window, _ period: Period) -> [Int: Reservation] {
-        reservations.filter { $1.permit.name == name && (period.slides || $1.windows[period.counter] == window.opened) }
+        reservations.filter { $1.permit.name == name && $1.isIn(window, period) }
     }
 
-    /// Once a window's usage is replaced, no bill has the reservations that it had counted.
+    /// Once a window's usage is replaced, no bill has the reservations and calls that it had counted.
     private mutating func unbillReservations(of name: Name, in window: Window, _ period: Period) {
-        for id in held(of: name, in: window, period).keys where id > 0 {
-            (reservations[id]!.windows[period.counter], reservations[id]!.finalAt[period.counter]) = (nil, nil)
+        updateCounted(of: name) { id, counted in
+            guard id >= 0, counted.isIn(window, period), counted.windows[period.counter] != nil else { return }
+            (counted.windows[period.counter], counted.finalAt[period.counter], counted.isUnbilled) = (nil, nil, true)
         }
+    }
+
+    /// Changes a key's reservations and turns, and the calls that an undo may take back. Those have the number 0.
+    private mutating func updateCounted(of name: Name, _ change: (Int, inout Reservation) -> Void) {
+        for (id, held) in reservations where held.permit.name == name { change(id, &reservations[id]!) }
+        for (id, first) in self[name].ids {
+            for i in first.counted.indices { change(0, &self[name].ids[id]!.counted[i]) }
+        }
+    }
+}
+
+extension Model.Reservation {
+    fileprivate func isIn(_ window: Model.Window, _ period: Model.Period) -> Bool {
+        period.slides || windows[period.counter] == window.opened
     }
 }

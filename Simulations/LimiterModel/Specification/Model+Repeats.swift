@@ -8,27 +8,33 @@ extension Model {
         var settled: Settled?
         var since: Double
         var until: Double
+        /// The invocations that were told "admitted", and have not undone that. Nil stands for those without a name.
+        var invocations: Set<String?> = []
+        /// The number of its reservation or of its turn, and what it has counted for this key if it can be undone.
+        var number: Int?
+        var counted: [Reservation] = []
+        /// For a tombstone, the answer to its undo.
+        var undo: Undo?
     }
 
     /// A call that has succeeded under this id succeeds again, and changes nothing. Any other one gets 422.
-    mutating func apply(_ call: Call, once id: String) -> Answer {
-        var (trial, names, essence) = (self, names(of: call), call)
-        var least: Double = 0
-        func bare(_ permit: Permit) -> Permit { Permit(permit.rule, permit.key, cost: permit.cost) }
-        switch call {
-        case .acquire(let all, _): essence = .acquire(all.map(bare))
-        case .reserve(_, let all, _): essence = .reserve(id: 0, all.map(bare), life: 0)
-        case .charge(let all): essence = .charge(all.map(bare))
-        case .key(let rule, let key, _, let change):
-            (essence, least) = (.key(rule: rule, key: key, change), [.reset, .erase].contains(change) ? 0 : 7 * 86_400)
-        case .commit(let number, _):
+    mutating func apply(_ call: Call, once id: String, by attempt: String?) -> Answer {
+        var (trial, names): (Model, [Name]) = (self, names(of: call))
+        if case .commit(let number, _) = call {
             names = parts(of: number).map { reservations[$0]!.permit.name } + [Name(rule: "", key: "#\(number)")]
-        case .put, .delete, .throttle, .count, .usage, .pastUsage, .notices, .once:
-            preconditionFailure("\(call) takes no id")
         }
-        let known: [Remembered] = names.compactMap { self[$0].ids[id] }
+        let invocation: String? = call.canBeUndone ? attempt : nil
+        var known: [Remembered] = names.compactMap { self[$0].ids[id] }
+        let isSame: Bool =
+            known.allSatisfy { $0.call == call.essence } && tombstone(of: invocation, under: id, in: names) == nil
+        // Another invocation may try a cancelled job again.
+        var former: [String] = []
+        if let first = known.first, ending(of: first) == .cancelled, invocation != nil,
+            !first.invocations.contains(invocation)
+        {
+            (known, former) = ([], first.invocations.compactMap(\.self))
+        }
         let answer: Answer = trial.apply(call, at: now)
-        let isSame: Bool = known.allSatisfy { $0.call == essence }
         if !isValid(call) {
             // A call for tokens is replayed although its rule has since lost its plan, or room for its cost.
             if case .key = call { return answer }
@@ -36,25 +42,42 @@ extension Model {
         }
         guard isSame else { return Answer(.neverPasses) }
         if let first = known.first {
-            var replay = Answer(first.status)
-            if case .key(let rule, let key, let plan, let change) = call, change.showsKey {
-                replay = apply(.key(rule: rule, key: key, plan: plan, .look), at: now)
-            }
-            (replay.isReplayed, replay.settled) = (true, first.settled)
-            return replay
+            for name in names { self[name].ids[id]?.invocations.insert(invocation) }
+            return replay(first, of: call)
         }
         // A commit of too many tokens has ended its reservation all the same.
         let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
-        if trial.lastTurn < lastTurn { trial.reservations[trial.lastTurn]?.hasID = true }
+        var first = Remembered(
+            call: call.essence, status: answer.status, settled: answer.settled, since: now, until: now,
+            invocations: [invocation])
+        if case .reserve(let number, _, _, _) = call { first.number = number }
+        if trial.lastTurn < lastTurn {
+            trial.reservations[trial.lastTurn]?.hasID = true
+            first.number = trial.lastTurn
+        }
+        trial.noteLines(of: .once(id: id, call, attempt: attempt), id: id, since: self)
         self = trial
+        // Late attempts of the cancelled job have no part in the new one.
+        for earlier in former where hasActed { bury(earlier, of: call, under: id, as: .undone) }
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
-            self[name].ids[id] = Remembered(
-                call: essence, status: answer.status, settled: answer.settled, since: now,
-                until: now + max(least, life))
+            first.until = now + max(call.leastMemory, life)
+            first.counted = invocation == nil ? [] : answer.counted.filter { $0.permit.name == name }
+            self[name].ids[id] = first
         }
         return answer
     }
+
+    private mutating func replay(_ first: Remembered, of call: Call) -> Answer {
+        var replay = Answer(first.status)
+        if case .key(let rule, let key, let plan, let change) = call, change.showsKey {
+            replay = apply(.key(rule: rule, key: key, plan: plan, .look), at: now)
+        }
+        (replay.isReplayed, replay.settled, replay.ended) = (true, first.settled, ending(of: first))
+        return replay
+    }
+
+    private func ending(of first: Remembered) -> Ending? { first.number.flatMap { pastReservations[$0]?.ending } }
 
     /// Whether the rules have all that a call names, and room for its cost.
     func isValid(_ call: Call) -> Bool {
@@ -64,7 +87,7 @@ extension Model {
         return switch call {
         case .acquire(let permits, let isCritical):
             permits.allSatisfy { rule(of: $0)?.rejects($0, isCritical: isCritical) == false }
-        case .reserve(_, let permits, _): isValid(.acquire(permits))
+        case .reserve(_, let permits, _, _): isValid(.acquire(permits))
         case .charge(let permits): permits.allSatisfy { rule(of: $0)?.rejects(charge: $0) == false }
         case .key(let rule, _, _, .erase): hasHad(rule)
         case .key(let rule, let key, let plan, _): limits(of: Name(rule: rule, key: key), plan: plan) != nil
@@ -78,8 +101,29 @@ extension Model {
         case .acquire, .reserve, .charge: call.permits.map(\.name)
         case .key(let rule, let key, _, _): [Name(rule: rule, key: key)]
         case .throttle(let key, _, _): [Name(rule: "", key: key)]
-        case .once(_, let call): names(of: call)
-        case .put, .delete, .commit, .count, .usage, .pastUsage, .notices: []
+        case .once(_, let call, _), .undo(_, let call, _): names(of: call)
+        case .put, .delete, .commit, .progress, .count, .usage, .pastUsage, .notices, .journal: []
         }
+    }
+}
+
+extension Model.Call {
+    /// The same without what may differ in a repeat.
+    var essence: Model.Call {
+        let bare: [Model.Permit] = permits.map { Model.Permit($0.rule, $0.key, cost: $0.cost) }
+        return switch self {
+        case .acquire: .acquire(bare)
+        case .reserve: .reserve(id: 0, bare, life: 0)
+        case .charge: .charge(bare)
+        case .key(let rule, let key, _, let change): .key(rule: rule, key: key, change)
+        case .commit: self
+        case .put, .delete, .progress, .throttle, .count, .usage, .pastUsage, .notices, .journal, .once, .undo:
+            preconditionFailure("\(self) takes no id")
+        }
+    }
+
+    /// The id of a change that gives something is remembered for at least a week.
+    fileprivate var leastMemory: Double {
+        if case .key(_, _, _, let change) = self, ![.reset, .erase].contains(change) { 7 * 86_400 } else { 0 }
     }
 }

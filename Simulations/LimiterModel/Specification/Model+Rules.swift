@@ -155,6 +155,10 @@ extension Model {
         package var countsDays: Bool = false
         /// Shares of a quota in percent, in ascending order.
         package var notifyAt: [Int] = []
+        /// Balances, in descending order.
+        package var notifyAtCredits: [Int] = []
+        /// The period of its journal. If it lacks that one, its longest is meant.
+        package var journal: Period?
         /// Fields that must change no answer on a healthy cluster, as a file has them.
         package var otherFields: [String] = []
 
@@ -172,11 +176,17 @@ extension Model {
         /// The longest period that has windows, under any plan.
         private var longest: Period? { allQuotas.map(\.period).filter { !$0.slides }.max { $0.length < $1.length } }
 
+        /// The period that its file names for the journal.
+        package var journalPeriod: Period? {
+            journal.flatMap { keptTime(of: $0.counter) == nil ? longest?.counter : $0.counter }
+        }
+
         /// For how long after its end a window is kept at least. Nil if the rule has no such windows.
         func keptTime(of per: Period.Counter) -> Double? {
             let like: Period? =
                 countsDays && per == .calendar(.day)
-                ? [per, longest!].max { $0.length < $1.length } : allQuotas.first { $0.period.counter == per }?.period
+                ? [per, longest ?? per].max { $0.length < $1.length }
+                : allQuotas.first { $0.period.counter == per }?.period
             return like.map { Double(keepWindows ?? ($0.length < 7 * 86_400 ? 1 : 3)) * $0.length }
         }
 

@@ -45,16 +45,21 @@ extension Model {
         let wait: Double = enforced.map(\.longest).max() ?? 0
         if reserving == nil { countRefusals(of: all, canEverPass: wait < .infinity) }
         guard wait < .infinity else { return Answer(.neverPasses, retryAfter: wait) }
-        guard wait == 0 else { return refuse(permits, enforced, wait: wait) }
+        guard wait == 0 else {
+            for waits in enforced where waits.block == 0 && waits.quota > 0 {
+                noteRefusal(of: waits.quotaCost, for: waits.name, waits.limits)
+            }
+            return refuse(permits, enforced, wait: wait)
+        }
 
         // Until its turn has come, a call that may wait can be undone like a reservation.
         let mayWait: Bool = delay > 0 && !rule.isShadow
         if mayWait { lastTurn -= 1 }
-        for (i, waits) in all.enumerated() {
+        var answer = Answer(.ok)
+        answer.counted = all.enumerated().map { i, waits in
             admit(waits, keepingAs: mayWait ? (lastTurn, delay + 60) : reserving.map { (part(i, of: $0.id), $0.life) })
         }
         for waits in all where waits.longest == 0 && !waits.limits.quotas.isEmpty { review(waits.name) }
-        var answer = Answer(.ok)
         answer.dueIn = enforced.first?.turn ?? 0
         answer.remaining = permits.map { remaining(for: $0, isCritical: isCritical) }
         return answer
@@ -117,8 +122,8 @@ extension Model {
         return (limits.quotas.map { room(of: name, in: $0, limits) } + [ofRate].compactMap(\.self)).min()
     }
 
-    /// Takes a permit's tokens. If they may come back, it keeps a reservation.
-    private mutating func admit(_ waits: Waits, keepingAs kept: (id: Int, life: Double)?) {
+    /// Takes a permit's tokens, and returns where they have gone. If they are not spent yet, it keeps a reservation.
+    private mutating func admit(_ waits: Waits, keepingAs kept: (id: Int, life: Double)?) -> Reservation {
         let (name, cost, credits) = (waits.name, waits.permit.cost, self[waits.name].credits)
         var windows: [Period.Counter: Window] = [:]
         if waits.longest == 0 {
@@ -129,16 +134,18 @@ extension Model {
             }
             windows = count(cost, for: name, waits.limits)
         }
-        guard let (id, life) = kept else { return }
+        let (id, life): (Int, Double) = kept ?? (0, 0)
         // A bill waits for half a period, and for a turn only for the longest wait and a minute.
         let finalAt: [Period.Counter: Double] = windows.filter { !$0.key.slides }.reduce(into: [:]) { all, counted in
             all[counted.key] = counted.value.end + min(id < 0 ? 3_660 : .infinity, counted.key.length / 2)
         }
-        reservations[id] = Reservation(
+        let counted = Reservation(
             permit: waits.permit, isCounted: waits.longest == 0, takenAt: now, deadline: now + life,
             windows: windows.mapValues(\.opened),
             credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, plan: waits.limits.plan,
             dueAt: now + waits.turn, isSpent: id < 0 && waits.turn == 0, finalAt: finalAt)
+        if kept != nil { reservations[id] = counted }
+        return counted
     }
 
     /// Only a key that is over its own limit is blocked, and further calls do not extend its block.
@@ -177,6 +184,7 @@ extension Model {
     @discardableResult
     private mutating func count(_ cost: Int, for name: Name, _ limits: Limits) -> [Period.Counter: Window] {
         var counted: [Period.Counter: Window] = [:]
+        if !limits.quotas.isEmpty { arm(name, under: limits) }
         for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
             var window: Window = window(of: name, period, tokens: tokens)
             let credits: Int =
@@ -186,54 +194,6 @@ extension Model {
             (self[name].windows[period.counter], counted[period.counter]) = (window, window)
         }
         return counted
-    }
-
-    /// Each permit of a reservation is kept under a number of its own.
-    private func part(_ index: Int, of id: Int) -> Int { id + index << 40 }
-
-    func parts(of id: Int) -> [Int] { (0..<16).map { part($0, of: id) }.filter { reservations[$0] != nil } }
-
-    /// Ends a reservation, even if a permit has used more than it has reserved. A list of the wrong length does not.
-    mutating func commit(_ id: Int, actual: [Int]) -> Answer {
-        let parts: [Int] = parts(of: id)
-        guard !parts.isEmpty, actual.count == 1 || actual.count == parts.count else { return Answer(.invalid) }
-        let held: [Reservation] = parts.map { reservations[$0]! }
-        let used: [Int] = parts.indices.map { actual[$0 % actual.count] }
-        let all: [Settled] = zip(parts, used).map { settle($0, actual: $1) }
-        for part in held where id > 0 { review(part.permit.name) }
-        // A permit that a shadow rule has not counted has no rest of its own, and cannot use too much. Nor can
-        // that of an erased key.
-        guard zip(held, used).allSatisfy({ !$0.isCounted || $0.isErased || $1 <= $0.permit.cost }),
-            actual.count > 1 || held.contains(where: { $0.isErased || actual[0] <= $0.permit.cost })
-        else { return Answer(.neverPasses) }
-        let returned: [Int] = zip(held, all).map { $0.isCounted || actual.count == 1 ? $1.returned[0] : 0 }
-        var answer = Answer(.ok)
-        answer.settled = Settled(
-            returned: actual.count == 1 ? [returned.max()!] : returned,
-            isAfterFinalBill: all.contains(where: \.isAfterFinalBill))
-        return answer
-    }
-
-    /// A permit's rest goes back to its credits first, to its windows that are not final, and to the rate.
-    private mutating func settle(_ id: Int, actual: Int) -> Settled {
-        let reservation: Reservation = reservations.removeValue(forKey: id)!
-        let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
-        self[name].bucket.giveBack(rest, ofReservation: id)
-        func isFinal(_ counter: Period.Counter) -> Bool { now >= reservation.finalAt[counter] ?? .infinity }
-        // A turn that stays on a final bill stays paid.
-        let credits: Int = id < 0 && reservation.paidIn.map(isFinal) == true ? 0 : min(rest, reservation.credits)
-        self[name].credits += credits
-        for (counter, opened) in reservation.windows where !isFinal(counter) {
-            self[name].windows[counter]?.giveBack(
-                rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
-        }
-        // Its answer speaks of the quotas of the plan that has admitted it.
-        let quotas: [Quota] =
-            rules[name.rule].map { $0.limits(of: name.key, plan: $0.known(reservation.plan), terms: self[name].terms) }?
-            .quotas ?? []
-        let areFinal: [Bool] = quotas.map(\.period.counter).filter { reservation.windows[$0] != nil }
-            .map { rest > 0 && isFinal($0) }
-        return Settled(returned: Set(areFinal) == [true] ? credits : rest, isAfterFinalBill: areFinal.contains(true))
     }
 
     /// Counts tokens that were used without asking, for all permits or for none. It answers with the longest debt.

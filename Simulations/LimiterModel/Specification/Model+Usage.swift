@@ -77,6 +77,12 @@ extension Model {
             ended[time]?.fromCredits -= credits
         }
 
+        /// What it has, or an earlier window, or a sliding quota of that instant. Nil if that is gone.
+        func usage(ofWindowOpened time: Double) -> (used: Int, fromCredits: Int)? {
+            if let taken { return taken[time].map { ($0, 0) } }
+            return time == opened ? (used, fromCredits) : ended[time].map { ($0.used, $0.fromCredits) }
+        }
+
         /// What was reserved before does not come back to it.
         mutating func set(used tokens: Int, at now: Double) {
             (used, fromCredits, opened) = (tokens, max(0, fromCredits - max(0, used - tokens)), now)

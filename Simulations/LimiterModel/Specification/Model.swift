@@ -27,7 +27,11 @@ package struct Model {
         var windows: [Period.Counter: Window] = [:]
         var notices: [Notice] = []
         /// The last notice of each period, unless an operator has begun a new window since.
-        var told: [Period.Counter: Notice] = [:]
+        var told: [Period.Counter: Told] = [:]
+        /// The levels of credits below this have not had their notice yet.
+        var armedBelow: Int = 0
+        /// What its rule's journal must say of its calls, in ascending order.
+        var lines: [Line] = []
 
         /// Whether an export or a list of keys would have to name it.
         func hasName(at now: Double) -> Bool {
@@ -36,7 +40,7 @@ package struct Model {
         }
     }
 
-    /// One permit of a reservation.
+    /// One permit of a reservation, or of another call whose tokens may come back.
     struct Reservation: Equatable {
         var permit: Permit
         /// False if a shadow rule would have refused it.
@@ -61,6 +65,16 @@ package struct Model {
         var hasNewRule: Bool = false
         /// When the bill of each window becomes final. Tokens that come back later stay on it.
         var finalAt: [Period.Counter: Double]
+        /// Whether an operator has replaced the usage of a window that had counted it.
+        var isUnbilled: Bool = false
+        /// What its expiry bills; nil for all of it.
+        var progress: Int?
+    }
+
+    struct PastReservation: Equatable {
+        var ending: Ending
+        /// The progress that its expiry has billed for each permit.
+        var billed: [Int]?
     }
 
     private(set) var rules: [String: Rule] = [:]
@@ -69,7 +83,10 @@ package struct Model {
     var forgottenUntil: [String: [Period.Counter: Double]] = [:]
     /// A call that may wait is here too, under a number below 0. Its caller cancels that by giving up.
     var reservations: [Int: Reservation] = [:]
+    var pastReservations: [Int: PastReservation] = [:]
     var lastTurn: Int = 0
+    /// A judge sets it for a busy key. While tokens are lent, the cluster cannot know that a refusal is certain.
+    var mayHaveLoans: Bool = false
     private(set) var now: Double = 0
 
     package init() {}
@@ -92,9 +109,14 @@ package struct Model {
             self[permits[0].name].bucket.giveBack(-permits[0].cost)
             return Answer(.ok)
         case .acquire(let permits, let isCritical): return take(permits, isCritical: isCritical, reserving: nil)
-        case .reserve(let id, let permits, let life): return take(permits, isCritical: false, reserving: (id, life))
+        case .reserve(let id, let permits, let life, let billsProgress):
+            defer { for part in parts(of: id) where billsProgress { reservations[part]!.progress = 0 } }
+            return take(permits, isCritical: false, reserving: (id, life))
         case .commit(let id, let actual): return commit(id, actual: actual)
-        case .once(let id, let call): return apply(call, once: id)
+        case .progress(let id, let used): return report(used, of: id)
+        case .once(let id, let call, let attempt): return apply(call, once: id, by: attempt)
+        case .undo(let id, let call, let attempt): return undo(call, id: id, by: attempt)
+        case .journal(let rule): return journal(of: rule)
         case .usage(let rule, let key): return export(Name(rule: rule, key: key))
         case .pastUsage(let rule, let key, let per, let seconds):
             return export(Name(rule: rule, key: key), per: per, since: now - seconds)
@@ -117,17 +139,18 @@ package struct Model {
             let spent: [Int: Reservation] = reservations.filter {
                 !$1.isSpent && ($0 < 0 ? $1.dueAt : $1.deadline) <= time
             }
-            for id in spent.keys { reservations[id]!.isSpent = true }
             for i in Array(keys.indices) {
                 keys.values[i].bucket.drain(for: time - now)
                 guard keys.values[i].ids.values.contains(where: { $0.until <= time }) else { continue }
                 keys.values[i].ids = keys.values[i].ids.filter { $0.value.until > time }
             }
-            for (id, held) in reservations where held.deadline <= time { reservations[id] = nil }
             now = time
+            for held in spent.values { arm(held.permit.name) }
+            for id in spent.keys { reservations[id]!.isSpent = true }
+            for id in reservations.filter({ $1.deadline <= time }).keys.sorted() { expire(id) }
             for (name, key) in keys {
                 let ended: PlanEnd? = key.planEnd.flatMap { $0.until <= time ? $0 : nil }
-                if let ended { store(plan: ended.then, for: name) }
+                if let ended { endPlan(of: name, as: ended) }
                 let own: [Int: Reservation] = spent.filter { $1.permit.name == name }
                 guard ended != nil || !own.isEmpty else { continue }
                 let isOptional: Bool = ended == nil && own.allSatisfy { $0 < 0 && $1.hasNewRule }
@@ -169,9 +192,12 @@ package struct Model {
                 quota.period.slides
                 ? window.used > 0
                 : quota.period.isFixed || self[name].windows[quota.period.counter] == window
+            let open: [Int: Reservation] = held(of: name, in: window, quota.period).filter {
+                $0 > 0 && $1.windows[quota.period.counter].flatMap(window.usage(ofWindowOpened:)) != nil
+            }
             return State.Quota(
                 limit: window.limit(quota.tokens), used: window.used, previousUsed: window.previousUsed,
-                end: isOpen ? window.end : nil)
+                end: isOpen ? window.end : nil, reserved: open.values.reduce(0) { $0 + $1.permit.cost })
         }
         var state = State(
             plan: limits.plan, blockedUntil: self[name].blockedUntil > now ? self[name].blockedUntil : nil,

@@ -7,7 +7,7 @@ extension Schedule {
         // A log that crawls has no room for an entry for each quiet request.
         guard !conditions.hasQuotas, !conditions.crawls else { return }
         var draws = Draws(seed: seed ^ 0x0007_A5ED)
-        conditions.hasQuotas = true
+        (conditions.hasQuotas, conditions.hasJournal) = (true, draws.chance(permille: 700, .journal))
         conditions.wallStart =
             Schedule.midnight - draws.within(Tariff.second...max(Tariff.second, faultTime), .wallClocks)
         conditions.wallSkew = [0, 0, Tariff.second, conditions.wallSkew][draws.below(4, .wallClocks)]

@@ -112,7 +112,7 @@ package class Invariant {
         [
             Answers(), ElectionSafety(), StateMachineSafety(), DurableCommit(), MemberChanges(), Reads(),
             ReplicaAgreement(), Acknowledged(), Monotonicity(), QueueLimits(), Accounting(), LogRecovery(),
-            QuotaCounts(),
+            QuotaCounts(), JournalLines(),
         ]
     }
 }

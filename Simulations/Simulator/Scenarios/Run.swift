@@ -59,6 +59,9 @@ package struct Run: Sendable {
         }
         cluster.read(perSecond: schedule.conditions.readsPerSecond, until: end)
         if schedule.conditions.hasQuotas { QuotaDriver(cluster: cluster).start(for: schedule.faultTime) }
+        if schedule.conditions.hasQuotas, schedule.conditions.hasJournal {
+            cluster.journalDriver = JournalDriver(cluster, for: schedule.faultTime)
+        }
         let audit = schedule.hasAudit ? Audit(schedule, cluster) : nil
         look(cluster)
         for (number, fault) in schedule.faults.enumerated() {
@@ -94,7 +97,9 @@ package struct Run: Sendable {
         options.rules = try schedule.workload.rules.map { try $0.rule() }
         if schedule.conditions.slotsPerSecond > 0 { options.rules.append(try SlotDriver.rule()) }
         if schedule.hasAudit { options.rules += try Probes.rules(under: schedule.conditions) }
-        if schedule.conditions.hasQuotas { options.rules += try Tariff.rules() }
+        if schedule.conditions.hasQuotas {
+            options.rules += try Tariff.rules(withJournals: schedule.conditions.hasJournal)
+        }
         // Otherwise the promise for buckets would rely on these wall clocks.
         if schedule.hasWallJumps { options.outageRefill = .sameBoot }
         options.conditions = schedule.conditions

@@ -33,7 +33,7 @@ package struct Sweep: Sendable {
 
     /// The rare paths that a long enough sweep of this profile must have taken.
     package static func required(_ profile: Profile) -> [Marks.Mark] {
-        [.memberLeft, .memberJoined, .diskReplaced] + [.quotaAllowance, .keyChanged, .ruleMoved, .loanOfLog]
+        [.memberLeft, .memberJoined, .diskReplaced] + [.quotaAllowance, .keyChanged, .ruleMoved, .loanOfLog, .undone]
             + (profile == .beyond ? [] : [.audited, .cleanStop, .quotaWindow, .quotasAudited])
             + (profile == .calm ? [] : [.majorityJumped])
             + typical(of: profile)

@@ -76,7 +76,15 @@ struct Tariff {
 
     // MARK: What the cluster is told
 
-    static func rules() throws -> [Rule] { try all.filter { !$0.isCallers }.map { try $0.rule() } }
+    /// A journal explains a rule's first window. Rules that change during a run have none.
+    static func rules(withJournals: Bool) throws -> [Rule] {
+        try all.filter { !$0.isCallers }.map { tariff in
+            let rule: Rule = try tariff.rule()
+            guard withJournals, !tariff.isBucket, tariff.changedTokens == nil, tariff.windows[0].length >= second
+            else { return rule }
+            return try rule.keeping(Bookkeeping.standard.journaling(rule.quotas[0].period))
+        }
+    }
 
     /// The rule, with `tokens` in place of those of its windows.
     func rule(tokens: Int64? = nil) throws -> Rule {

@@ -28,6 +28,8 @@ package struct Marks: Sendable {
         case quotaAllowance, quotaWindow, quotasAudited
         /// An operator's change of a key was confirmed.
         case keyChanged
+        /// A call was taken back that its caller had seen pass; one that had counted without a verdict.
+        case undone, undoneAfterFault
         /// A write failed, or a process could not open its log, because the disk was full.
         case diskRefused
         /// A log refused to start on a damaged disk.

@@ -44,6 +44,8 @@ extension Schedule {
         package var wallSkew: Int64 = 3_600_000_000_000
         /// Whether keys with quotas are used and changed until the faults end, and audited afterwards.
         package var hasQuotas = false
+        /// Whether most of their rules have a journal, with a reader and with callers that undo their calls.
+        package var hasJournal = false
         /// Entries after which a node compacts its log.
         package var compactAfterEntries: UInt64 = 50_000
         /// How far any bucket may run ahead in virtual time without a log record, in nanoseconds.

@@ -118,7 +118,7 @@ extension SimulatedCluster {
         }
     }
 
-    private func submit(
+    func submit(
         _ request: PendingRequest, for asked: QuotaLedger.Request, by caller: Caller,
         heard: @escaping (Holder.Decided) -> Void
     ) {

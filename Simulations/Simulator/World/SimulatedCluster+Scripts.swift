@@ -7,6 +7,7 @@ package import MillraceNodeRuntime
 package struct ScriptAnswers {
     package var decided: [Int: Call.Answer] = [:]
     fileprivate var keyAnswers: [KeyAnswer] = []
+    fileprivate var journalAnswers: [JournalAnswer] = []
     fileprivate var completions: [Completion] = []
 
     package init() {}
@@ -18,6 +19,7 @@ package struct ScriptAnswers {
     mutating func take(from outputs: inout Outputs) {
         for answer in outputs.decided.takeAll() { take(answer) }
         keyAnswers += outputs.keyAnswers.takeAll().map(\.answer)
+        journalAnswers += outputs.journalAnswers.takeAll().map(\.1)
         completions += outputs.completions.takeAll()
     }
 }
@@ -71,6 +73,12 @@ extension SimulatedCluster {
         act(i) { runtime, now in runtime.submit(request, number: 0, by: .unknown, now: now) }
         wait { !$0.keyAnswers.isEmpty }
         return scriptAnswers!.keyAnswers.removeLast()
+    }
+
+    package func acknowledgeJournal(through cursor: JournalPage.Cursor, at i: Int) -> JournalAnswer {
+        act(i) { runtime, now in runtime.acknowledgeJournal(through: cursor, number: 0, now: now) }
+        wait { !$0.journalAnswers.isEmpty }
+        return scriptAnswers!.journalAnswers.removeLast()
     }
 
     package func completion(at i: Int, of change: (inout NodeRuntime<TableStore>, ClockTime) -> UInt64)

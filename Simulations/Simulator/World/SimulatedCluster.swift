@@ -116,6 +116,7 @@ package final class SimulatedCluster {
     @exclusivity(unchecked) package internal(set) var slotCallers = SlotCallers()
     /// Callers of keys with quotas.
     @exclusivity(unchecked) var quotaCallers = QuotaCallers()
+    var journalDriver: JournalDriver?
     /// If it is set, it gets all answers of the nodes.
     @exclusivity(unchecked) package var scriptAnswers: ScriptAnswers?
     var nextIncarnation: UInt64 = 1

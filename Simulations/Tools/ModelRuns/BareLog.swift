@@ -30,7 +30,7 @@ final class BareLog {
         holder.setDrift(parameters.drift)
         holder.stopBorrowing(store: store, now: clock)
         renewDirectory()
-        apply(batchOf: [])
+        tick()
     }
 
     /// In nanoseconds since 1970.
@@ -40,6 +40,9 @@ final class BareLog {
 
     /// Lets time pass. The log hears of it with the next batch.
     func skip(_ duration: Int64) { clock = clock + duration }
+
+    /// Applies a batch without operations.
+    func tick() { apply(batchOf: []) }
 
     /// Replaces the state with what its snapshot says.
     func restart() {
@@ -71,10 +74,13 @@ final class BareLog {
         guard let (first, operations) = holder.takeAccountOperations() else { return }
         for (i, var outcome) in apply(batchOf: operations).enumerated() {
             if case .request(let request) = operations[i] { state.accounts.addReservations(to: &outcome, of: request) }
+            if case .undo(let undo) = operations[i] { holder.expectTokens(of: undo, store: store, now: clock) }
             switch outcome {
             case .answer(let answer): holder.receive(answer, to: first + UInt64(i), store: store, now: clock)
             case .ended(let ended): holder.receive(ended, to: first + UInt64(i), store: store, now: clock)
             case .notEnded(let why): holder.receive(why, to: first + UInt64(i), now: clock)
+            case .undone(let undo): holder.receive(undo, to: first + UInt64(i), now: clock)
+            case .progressed(let progress): holder.receive(progress, to: first + UInt64(i), now: clock)
             default: preconditionFailure("\(outcome) is no outcome of \(operations[i])")
             }
         }
@@ -85,11 +91,11 @@ final class BareLog {
 
     /// Returns false if the changes were refused.
     func change(_ changes: [RuleChange]) -> Bool {
-        apply(batchOf: [])
+        tick()
         let request = RequestID(incarnation: 1, number: state.applied)
         let effects: [Effect] = apply(.rules(changes, request))
         renewDirectory()
-        while state.awaitsBatch { apply(batchOf: []) }
+        while state.awaitsBatch { tick() }
         return effects.contains(.done(request, refusal: nil))
     }
 
@@ -128,8 +134,19 @@ final class BareLog {
     }
 
     func notices(after cursor: Notice.Cursor?, top: Int, of rule: String) -> NoticePage {
-        apply(batchOf: [])
+        tick()
         return state.accounts.notices(after: cursor, top: top, in: 1, isWanted: { $0 == rule })
+    }
+
+    func journal(after cursor: JournalPage.Cursor?, top: Int) -> JournalAnswer {
+        tick()
+        return state.accounts.journal.page(after: cursor, top: top, in: 1)
+    }
+
+    func acknowledgeJournal(through cursor: JournalPage.Cursor) -> JournalAnswer {
+        apply(batchOf: [.acknowledge(through: cursor.count)])
+        guard case .page(let page) = journal(after: nil, top: JournalPage.maximumTop) else { return .foreignCursor }
+        return .acknowledged(waiting: UInt64(page.count))
     }
 
     // MARK: Entries

@@ -15,6 +15,7 @@ final class BareRun {
     }
 
     private let log: BareLog
+    let reader = JournalReader()
     private var judge = Histories(precision: BareRun.precision, lends: false)
     /// Whether the judge allows no doubt, not even for the rounding of a rate.
     private let isExact: Bool
@@ -70,7 +71,16 @@ final class BareRun {
         }
     }
 
-    private func wait(_ seconds: Double) { log.skip(Int64(seconds * 1e9)) }
+    /// A leader's batches go on without calls, so a reservation expires on time.
+    private func wait(_ seconds: Double) {
+        let end: Int64 = log.time + Int64(seconds * 1e9)
+        for time in judge.expiries.map({ Int64(($0 + BareRun.precision / 10) * 1e9) })
+        where time > log.time && time < end {
+            log.skip(time - log.time)
+            log.tick()
+        }
+        log.skip(end - log.time)
+    }
 
     private func check(_ asked: Model.Call, from node: Int) {
         var call: Model.Call = asked
@@ -82,6 +92,7 @@ final class BareRun {
         }
         while judge.isNearAnEnd(now) { wait(BareRun.pauses.usual) }
         let answer: Model.Answer = answer(toOperator: call, at: node) ?? answer(toCaller: call, at: node)
+        disagreement = disagreement ?? reader.fault
         if disagreement == nil {
             disagreement = isExact ? judge.check(exactly: call, answer, at: now) : judge.check(call, [answer], at: now)
         }
@@ -126,5 +137,13 @@ extension BareRun: ScriptRun {
 
     func notices(after cursor: Notice.Cursor?, top: Int, of rule: String, at node: Int) -> NoticePage? {
         log.notices(after: cursor, top: top, of: rule)
+    }
+
+    func journalAtAllNodes(after cursor: JournalPage.Cursor?, top: Int) -> [JournalAnswer] {
+        [log.journal(after: cursor, top: top)]
+    }
+
+    func acknowledgeJournal(through cursor: JournalPage.Cursor, at node: Int) -> JournalAnswer {
+        log.acknowledgeJournal(through: cursor)
     }
 }

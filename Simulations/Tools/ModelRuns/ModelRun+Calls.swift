@@ -34,6 +34,18 @@ extension ModelRun: ScriptRun {
         cluster.nodes[node].process!.runtime.notices(after: cursor, top: top, ofRules: { $0 == rule })
     }
 
+    func journalAtAllNodes(after cursor: JournalPage.Cursor?, top: Int) -> [JournalAnswer] {
+        // Followers hear a little later that an entry is committed.
+        _ = cluster.run(atMost: ModelRun.second) { cluster in
+            Set(cluster.living.map { cluster.nodes[$0].process!.runtime.appliedIndex }).count == 1
+        }
+        return cluster.living.map { cluster.nodes[$0].process!.runtime.journal(after: cursor, top: top) }
+    }
+
+    func acknowledgeJournal(through cursor: JournalPage.Cursor, at node: Int) -> JournalAnswer {
+        cluster.acknowledgeJournal(through: cursor, at: node)
+    }
+
     /// The same call without details in its answer; nil unless only its rate can refuse it, which the judge must know.
     private func asOverRESP(_ call: Call, in directory: RuleDirectory) -> Call? {
         let request: PendingRequest = call.request

@@ -57,7 +57,7 @@ extension ModelRun {
             decided.map { self.answer($0, to: begun.call, in: begun.directory) }
             ?? Model.Answer(.unavailable)
         guard mayFail, answer.status == .unavailable else { return answer }
-        if case .reserve(let id, _, _) = begun.call.plain { unconfirmed.insert(id) }
+        if case .reserve(let id, _, _, _) = begun.call.plain { unconfirmed.insert(id) }
         return nil
     }
 

@@ -8,6 +8,7 @@ package import MillraceSimulator
 package final class ModelRun {
     package let cluster: SimulatedCluster
     var judge: Histories
+    let reader = JournalReader()
     /// The reservations whose callers never got an id.
     var unconfirmed: Set<Int> = []
     /// The requests that have had to wait for their turn.
@@ -147,19 +148,21 @@ package final class ModelRun {
         return []
     }
 
-    /// Whether it ends a reservation whose id no caller can know.
-    func endsUnconfirmed(_ call: Model.Call) -> Bool {
-        if case .commit(let id, _) = call.plain { unconfirmed.contains(id) } else { false }
-    }
+    /// Whether it needs a reservation whose id no caller can know.
+    func endsUnconfirmed(_ call: Model.Call) -> Bool { call.reservation.map(unconfirmed.contains) ?? false }
 
     private func judged(_ call: Model.Call, at node: Int, times: Int) -> [Model.Answer] {
         if node == ScriptStep.client { _ = connectClient() }
-        // A notice may follow its cause by as long as a loan lives, or the log's clock stands still.
-        if case .notices = call { cluster.run(for: 2 * ModelRun.second) }
+        // A notice or a line may follow its cause by as long as a loan lives, or the log's clock stands still.
+        switch call {
+        case .notices, .journal: cluster.run(for: 2 * ModelRun.second)
+        default: break
+        }
         while judge.isNearAnEnd(now) { wait(1) }
         let time: Double = now
         let answers: [Model.Answer] = answers(to: call, at: node, times: times)
-        disagreement = disagreement ?? judge.check(call, answers, from: node, at: time, lasting: now - time)
+        disagreement =
+            disagreement ?? reader.fault ?? judge.check(call, answers, from: node, at: time, lasting: now - time)
         if now - time > 0.1, answers[0].blocked.contains(true) { judge.blockedLate(by: call) }
         return answers
     }
@@ -167,10 +170,12 @@ package final class ModelRun {
     func wait(_ seconds: Double) {
         if seconds > 1 { cluster.deliverMessages() }
         let (end, last): (Double, Int64) = (now + seconds, skipped + cluster.time + Int64(seconds * 1e9))
-        // An owner hears of a plan's end from the log, which stands still while time is skipped.
-        for time in judge.planEnds(ofRules: rulesAtOwners) where time > now && time + 1 < end {
+        // The log stands still while time is skipped. But it tells owners of a plan's end, and bills expiries.
+        let stops: [(time: Double, length: Double)] =
+            judge.planEnds(ofRules: rulesAtOwners).map { ($0, 0.3) } + judge.expiries.map { ($0, 1.2) }
+        for (time, length) in stops.sorted(by: <) where time > now && time + length + 0.7 < end {
             skip(Int64((time - now) * 1e9))
-            cluster.run(for: 3 * ModelRun.second / 10)
+            cluster.run(for: Int64(length * 1e9))
         }
         skip(last - skipped - cluster.time)
         cluster.run(for: 7 * ModelRun.second / 100)

@@ -8,10 +8,13 @@ import MillraceRuleFiles
 protocol ScriptRun {
     /// The true time, in seconds since 1970.
     var now: Double { get }
+    var reader: JournalReader { get }
 
     func change(_ changes: [RuleChange], at node: Int) -> Model.Answer
     func answer(to request: KeyRequest, at node: Int) -> KeyAnswer
     func notices(after cursor: Notice.Cursor?, top: Int, of rule: String, at node: Int) -> NoticePage?
+    func journalAtAllNodes(after cursor: JournalPage.Cursor?, top: Int) -> [JournalAnswer]
+    func acknowledgeJournal(through cursor: JournalPage.Cursor, at node: Int) -> JournalAnswer
 }
 
 /// A call that its front end answers with an error.
@@ -25,12 +28,17 @@ extension ScriptRun {
         switch call.plain {
         case .put(let rule):
             guard let rules = try? RuleFile.parse(rule.file, file: "script.yaml") else { return Model.Answer(.invalid) }
+            reader.note(call)
             return change(rules.map { .put($0) }, at: node)
-        case .delete(let rule): return change([.delete(rule)], at: node)
+        case .delete(let rule):
+            reader.note(call)
+            return change([.delete(rule)], at: node)
         case .key(let rule, let key, let plan, let change):
             let items: [KeyRequest.Item] = change.actions.map { KeyRequest.Item(key: Array(key.utf8), action: $0) }
             var request = KeyRequest(rule: rule, items: items, plan: plan)
-            if case .once(let id, _) = call { request.idempotencyKey = IdempotencyKey(id) }
+            if case .once(let id, _, _) = call {
+                (request.idempotencyKey, request.note) = (IdempotencyKey(id), call.note)
+            }
             return Model.Answer(answer(to: request, at: node), hasState: change != .erase)
         case .usage(let rule, let key):
             var query = KeyQuery()
@@ -39,7 +47,8 @@ extension ScriptRun {
         case .pastUsage(let rule, let key, let per, let seconds):
             return pastUsage(of: key, rule: rule, per: per, since: now - seconds, at: node)
         case .notices(let rule): return notices(of: rule, at: node)
-        case .acquire, .reserve, .commit, .charge, .throttle, .count, .once: return nil
+        case .journal(let rule): return reader.read(rule, from: self, at: node)
+        case .acquire, .reserve, .commit, .progress, .charge, .throttle, .count, .once, .undo: return nil
         }
     }
 
@@ -47,6 +56,9 @@ extension ScriptRun {
     func answer(_ decided: Call.Answer, to call: Model.Call, in directory: RuleDirectory) -> Model.Answer {
         let isCharge: Bool = if case .charge = call.plain { true } else { false }
         var answer = Model.Answer(decided.decision, decided.joint, isOfCharge: isCharge)
+        if case .progress(_, let used) = call, used.count == 1, answer.status == .ok {
+            answer.progress = answer.progress?.max().map { [$0] }
+        }
         // Redis' commands name no limit.
         if call.permits.isEmpty { answer.refusedBy = nil }
         guard !answer.isReplayed, answer.status != .unavailable else { return answer }
@@ -71,12 +83,16 @@ extension ScriptRun {
                 return Call(taking: permits[0].cost, from: permits[0].bucket, key: permits[0].key)
             }
             return Call(taking: permits)
-        case .reserve(let id, let asked, let life):
+        case .reserve(let id, let asked, let life, let billsProgress):
             let permits = try asked.map { one throws(Rejection) in try permit(one, .normal) }
-            return Call(reserving: permits, id: UInt64(id), life: Int64(life * 1e9))
-        case .commit(let id, let actual):
-            return Call(
-                ending: UInt64(id), actual: actual.count == 1 ? .all(Int64(actual[0])) : .each(actual.map(Int64.init)))
+            return Call(reserving: permits, id: UInt64(id), life: Int64(life * 1e9)).billingProgress(billsProgress)
+        case .commit(let id, let actual): return Call(ending: UInt64(id), actual: ActualCosts(actual))
+        case .progress(let id, let used): return Call(progressOf: UInt64(id), used: ActualCosts(used))
+        case .undo(let id, let undone, let attempt):
+            let permits = try undone.permits.map { one throws(Rejection) in
+                try self.permit(one, .normal, isForRepeats: true, in: directory)
+            }
+            return Call(undoing: permits, key: IdempotencyKey(id)!, attempt: Attempt(attempt)!).noted(call.note)
         case .charge(let asked):
             let permits = try asked.map { one throws(Rejection) in
                 let look = try permit(Model.Permit(one.rule, one.key, cost: 0, plan: one.plan), .critical)
@@ -95,12 +111,16 @@ extension ScriptRun {
             let window = try! CallerWindow(
                 tokens: Int64(tokens), end: .after(Int64(seconds * 1e9)), options: .isBounded)
             return Call(taking: Int64(cost), from: directory.bucket(window: window, key: key.span.bytes), key: key)
-        case .once(let id, let call):
-            do { return try request(for: call, in: directory).idempotent(by: IdempotencyKey(id)) } catch {
-                guard let recalling = try? request(for: call, in: directory, isForRepeats: true) else { throw error }
-                return recalling.idempotent(by: IdempotencyKey(id))
+        case .once(let id, let plain, let attempt):
+            let first: Call
+            do { first = try request(for: plain, in: directory) } catch {
+                guard let recalling = try? request(for: plain, in: directory, isForRepeats: true) else { throw error }
+                first = recalling
             }
-        case .put, .delete, .key, .usage, .pastUsage, .notices: preconditionFailure("\(call) asks for no tokens")
+            return first.idempotent(by: IdempotencyKey(id)).attempted(as: attempt.flatMap(Attempt.init))
+                .noted(plain.permits.isEmpty ? nil : call.note)
+        case .put, .delete, .key, .usage, .pastUsage, .notices, .journal:
+            preconditionFailure("\(call) asks for no tokens")
         }
     }
 

@@ -19,16 +19,29 @@ extension Model.Change {
         case .quota(let own):
             [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
         case .used(let tokens, let period): [.used(Int64(tokens), per: period.map(Period.init))]
-        case .until(nil, _): [.until(nil, then: nil)]
-        case .until(.after(let seconds), let then): [.until(.after(Int64(seconds * 1e9)), then: then)]
-        case .until(.windowEnd, let then): [.until(.windowEnd, then: then)]
-        case .until(.longAgo, let then): [.until(.at(1_577_836_800 * ModelRun.second), then: then)]
+        case .until(nil, _, _): [.until(nil, then: nil)]
+        case .until(let end, let then, newWindow: true): Model.Change.until(end, then: then).actions + [.thenNewWindow]
+        case .until(.after(let seconds), let then, _): [.until(.after(Int64(seconds * 1e9)), then: then)]
+        case .until(.windowEnd, let then, _): [.until(.windowEnd, then: then)]
+        case .until(.longAgo, let then, _): [.until(.at(1_577_836_800 * ModelRun.second), then: then)]
         case .newWindow: [.newWindow]
         case .refund(let tokens): [.refund(Int64(tokens))]
         case .erase: [.erase]
         case .all(let changes): changes.flatMap(\.actions)
         }
     }
+}
+
+extension Model.Call {
+    var note: CallNote? {
+        idempotencyKey.map { id in
+            try! CallNote(id: Array(id.utf8), labels: labels.map { (Array($0.key.utf8), Array($0.value.utf8)) })
+        }
+    }
+}
+
+extension ActualCosts {
+    init(_ numbers: [Int]) { self = numbers.count == 1 ? .all(Int64(numbers[0])) : .each(numbers.map(Int64.init)) }
 }
 
 extension Model.Limit {
@@ -73,6 +86,14 @@ extension Model.Answer {
             refusedBy = Set(decision.refusedBy.map { [Model.Limit($0)] } ?? [])
         }
         isReplayed = decision.isReplayed
+        guard let joint, status != .unavailable else { return }
+        ended = joint.fate.flatMap { Model.Ending(rawValue: "\($0)") }
+        undo = joint.undo.flatMap { $0 == .tooLate ? .tooLate : Model.Undo(rawValue: "\($0)") }
+        switch joint.progress {
+        case .noted(let highest): (status, progress) = (.ok, highest.map(Int.init))
+        case .aboveReserved, .notWanted: status = .neverPasses
+        case nil: progress = joint.billed.isEmpty ? nil : joint.billed.map(Int.init)
+        }
     }
 
     init(_ answer: KeyAnswer, hasState: Bool = true) {
@@ -94,13 +115,15 @@ extension Model.Answer {
             let quotas: [Model.State.Quota] = state.limits.filter { $0.kind == .quota }.map {
                 Model.State.Quota(
                     limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
-                    end: $0.endsAt.map { Double($0) / 1e9 })
+                    end: $0.endsAt.map { Double($0) / 1e9 }, reserved: Int($0.reserved))
             }
             var shown = Model.State(
                 plan: state.plan, blockedUntil: state.blockedUntil.map { Double($0) / 1e9 },
                 rateRemaining: state.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
             shown.credits = Int(state.terms.credits)
-            shown.planEnd = state.planEnd.map { Model.PlanEnd(until: Double($0.until) / 1e9, then: $0.then) }
+            shown.planEnd = state.planEnd.map {
+                Model.PlanEnd(until: Double($0.until) / 1e9, then: $0.then, newWindow: $0.beginsWindow)
+            }
             self.init(.ok, state: shown)
         }
     }

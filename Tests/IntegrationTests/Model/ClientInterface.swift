@@ -24,9 +24,10 @@ final class ClientInterface: ModelInterface {
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
         case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used): false
-        case .key(_, _, _, .setCredits), .key(_, _, _, .all), .key(_, _, _, .until(.longAgo, _)): false
+        case .key(_, _, _, .setCredits), .key(_, _, _, .all), .key(_, _, _, .until(.longAgo, _, _)): false
+        case .key(_, _, _, .until(_, _, newWindow: true)), .reserve(_, _, _, billsProgress: true): false
         // Its other results do not say whether they are replays.
-        case .once(_, .acquire(_, isCritical: false)), .key(_, _, _, .credit): true
+        case .once(_, .acquire(_, isCritical: false), attempt: nil), .key(_, _, _, .credit): true
         case .acquire, .reserve, .charge, .key(_, _, nil, _), .key(_, _, _, .look), .key(_, _, _, .grant): true
         case .key(_, _, _, .refund), .key(_, _, _, .until): true
         // It keeps a list of the wrong length from the cluster.
@@ -58,13 +59,13 @@ final class ClientInterface: ModelInterface {
             let priority: MillraceClient.Priority = isCritical ? .critical : .normal
             guard permits.count > 1 else { return Model.Answer(try await acquire(permits[0], priority)) }
             return Model.Answer(try await client.acquireAll(all, priority: priority))
-        case .once(let id, _):
+        case .once(let id, _, _):
             return Model.Answer(
                 try await all.count > 1
                     ? client.acquireAll(all, idempotencyKey: id)
                     : client.tryAcquire(
                         all[0].rule, key: all[0].key, plan: all[0].plan, cost: all[0].cost, idempotencyKey: id))
-        case .reserve(let id, _, let life):
+        case .reserve(let id, _, let life, _):
             switch try await client.reserveAll(all, for: .seconds(life)) {
             case .reserved(let reservation): reservations.withLock { $0[id] = reservation }
             case .refused(let decision): return Model.Answer(decision)
@@ -85,7 +86,7 @@ final class ClientInterface: ModelInterface {
             case .block(nil): try await client.unblock(rule, key: key)
             case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
             case .credit(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens, lasting: true)
-            case .until(let end, let then):
+            case .until(let end, let then, _):
                 let until: MillraceClient.PlanEnd? = end.map {
                     if case .after(let time) = $0 { .after(.seconds(time)) } else { .windowEnd }
                 }
@@ -103,7 +104,7 @@ final class ClientInterface: ModelInterface {
                 preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))
-        case .put, .delete, .throttle, .count, .usage, .pastUsage, .notices:
+        case .put, .delete, .progress, .undo, .throttle, .count, .usage, .pastUsage, .notices, .journal:
             preconditionFailure("the client has no call for \(call)")
         }
         return Model.Answer(.ok)

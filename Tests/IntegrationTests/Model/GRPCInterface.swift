@@ -21,7 +21,7 @@ final class GRPCInterface: ModelInterface {
     /// With no hits, it asks whether anything is left, which is not the model's look.
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
-        case .acquire(_, isCritical: false), .reserve:
+        case .acquire(_, isCritical: false), .reserve(_, _, _, billsProgress: false):
             call.permits.count == 1 && call.permits[0].plan == nil && call.permits[0].cost > 0
         case .commit(let id, let actual): actual.count == 1 && reservations.withLock { $0[id] != nil }
         default: false
@@ -34,7 +34,7 @@ final class GRPCInterface: ModelInterface {
         let path: [String] = permit.rule.split(separator: ".").map(String.init)
         var descriptor = RateLimitDescriptor()
         descriptor.entries = [.with { ($0.key, $0.value) = (path[2], permit.key) }]
-        guard case .reserve(let id, _, let life) = call else {
+        guard case .reserve(let id, _, let life, _) = call else {
             descriptor.hitsAddend.value = UInt64(permit.cost)
             let request = RateLimitRequest.with { ($0.domain, $0.descriptors) = (path[1], [descriptor]) }
             let reply: RateLimitResponse = try send(

@@ -13,19 +13,22 @@ final class HTTPInterface: ModelInterface {
 
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
-        case .put, .delete, .acquire, .reserve, .charge, .key, .usage, .pastUsage, .notices: true
-        case .once(_, let call): canMake(call)
-        case .commit(let id, _): reservations.withLock { $0[id] != nil }
-        case .throttle, .count: false
+        case .put, .delete, .acquire, .reserve, .charge, .key, .usage, .pastUsage, .notices, .undo: true
+        case .once(_, let call, _): canMake(call)
+        case .commit(let id, _), .progress(let id, _): reservations.withLock { $0[id] != nil }
+        case .throttle, .count, .journal: false
         }
     }
 
     func answer(to call: Model.Call, at node: Int) throws -> Model.Answer {
         let (line, body) = try request(for: call.plain)
-        let headers: [String: String] = call.idempotencyKey.map { ["Idempotency-Key": $0] } ?? [:]
+        let headers: [String: String] = ["Idempotency-Key": call.idempotencyKey, "Millrace-Attempt": call.attempt]
+            .compactMapValues(\.self)
         let reply: HTTPAnswer = try HTTPCall.send(line, port: ports[node], headers: headers, body: body)
         var answer: Model.Answer = try answer(to: call.plain, in: reply)
         answer.isReplayed = reply.headers["idempotent-replayed"] == "true"
+        answer.ended = (reply.json["ended"] as? String).flatMap(Model.Ending.init)
+        if reply.status == 404 { answer.progress = reply.json["billed"] as? [Int] }
         return answer
     }
 
@@ -40,6 +43,15 @@ final class HTTPInterface: ModelInterface {
                 returned: json["returned"] as? [Int] ?? [json["returned"] as? Int ?? -1],
                 isAfterFinalBill: json["afterFinalBill"] as? Bool ?? false)
             return answer
+        case (200, .undo):
+            var answer = Model.Answer(.ok)
+            answer.undo = ((json["reason"] ?? json["outcome"]) as? String).flatMap(Model.Undo.init)
+            return answer
+        case (200, .progress):
+            var answer = Model.Answer(.ok)
+            answer.progress = json["used"] as? [Int] ?? [json["used"] as? Int ?? -1]
+            return answer
+        case (422, .progress): return Model.Answer(.neverPasses)
         case (200, .pastUsage): return try Model.Answer(pastUsage: json)
         case (200, .notices(let rule)): return try Model.Answer(notices: json, of: rule)
         case (200, .key):
@@ -52,7 +64,7 @@ final class HTTPInterface: ModelInterface {
             return answer
         case (422, _) where problem == "idempotency-key-reused": return Model.Answer(.neverPasses)
         // The script knows a replayed reservation by its first number.
-        case (200, .reserve(let id, _, _)) where reply.headers["idempotent-replayed"] == nil:
+        case (200, .reserve(let id, _, _, _)) where reply.headers["idempotent-replayed"] == nil:
             let name: String? = json["id"] as? String
             reservations.withLock { $0[id] = name }
             return Model.Answer(.ok)
@@ -73,7 +85,7 @@ final class HTTPInterface: ModelInterface {
             return answer
         case (422, _) where problem == "cost-above-burst" || problem == "actual-above-reserved":
             return Model.Answer(.neverPasses)
-        case (400, .commit) where problem == "actual-of-wrong-length": return Model.Answer(.invalid)
+        case (400, _) where problem == "actual-of-wrong-length": return Model.Answer(.invalid)
         case (404, _), (422, _): return Model.Answer(.invalid)
         default: throw HarnessError("\(reply)")
         }
@@ -90,8 +102,10 @@ final class HTTPInterface: ModelInterface {
             return ("GET /v1/rules/\(rule)/keys/\(key)/usage?per=\(per.text)&since=\(since)", nil)
         // The notices of a deleted rule stay, but a request cannot name that rule.
         case .notices: return ("GET /v1/notices", nil)
-        case .reserve(_, let permits, let life):
-            return ("POST /v1/reserve", #"{\#(permits.fields),"ttlMs":\#(Int(life * 1_000))}"#)
+        case .reserve: return ("POST /v1/reserve", String(call.description.drop { $0 != "{" }))
+        case .undo(_, let undone, _): return ("POST /v1/undo", "{\(undone.permits.fields)}")
+        case .progress(let id, let used):
+            return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/progress", #"{"used":\#(used.json)}"#)
         case .commit(let id, let actual):
             return ("POST /v1/reserve/\(reservations.withLock { $0[id]! })/commit", #"{"actual":\#(actual.json)}"#)
         default:
@@ -122,7 +136,8 @@ extension Model.Answer {
         notices = try (json["notices"] as? [[String: Any]] ?? []).filter { $0["rule"] as? String == rule }.map {
             Model.Notice(
                 key: $0["key"] as? String ?? "", per: $0["per"] as? String ?? "",
-                end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0)
+                end: try time($0["end"] as? String ?? ""), percent: $0["percent"] as? Int ?? 0,
+                credits: $0["credits"] as? Int)
         }
     }
 }
@@ -132,12 +147,15 @@ extension Model.State {
         let quotas: [Quota] = try status.limits.filter { $0.kind == .quota }.map {
             Quota(
                 limit: Int($0.limit - ($0.credits ?? 0) - ($0.fromCredits ?? 0)), used: Int($0.used),
-                previousUsed: Int($0.previousUsed ?? 0), end: try $0.resetsAt.map(time))
+                previousUsed: Int($0.previousUsed ?? 0), end: try $0.resetsAt.map(time), reserved: Int($0.reserved ?? 0)
+            )
         }
         self.init(
             plan: status.plan, blockedUntil: try status.blockedUntil.map(time),
             rateRemaining: status.limits.first { $0.kind == .rate }.map { Int($0.remaining) }, quotas: quotas)
         credits = Int(status.credits ?? 0)
-        planEnd = try status.until.map { Model.PlanEnd(until: try time($0), then: status.then) }
+        planEnd = try status.until.map {
+            Model.PlanEnd(until: try time($0), then: status.then, newWindow: status.thenNewWindow == true)
+        }
     }
 }

@@ -1,0 +1,140 @@
+// Notices of shares and of credits. Sliding quotas have none, since they have no windows.
+
+extension Model {
+    /// The highest share that a window has had a notice for, and the limit that it was a share of.
+    struct Told: Equatable {
+        var percent: Int
+        var limit: Int
+        var end: Double
+    }
+
+    func notices(of rule: String) -> Answer {
+        var answer = Answer(.ok)
+        answer.notices = keys.keys.filter { $0.rule == rule }.sorted().flatMap { self[$0].notices }
+        return answer
+    }
+
+    /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
+    /// of each share above the last one that the key has spent. Reserved tokens and turns are not spent yet.
+    ///
+    /// A notice that a change of the rule has made due is optional until the key's next review.
+    mutating func review(_ name: Name, nextCall: Double = 0, isOptional: Bool = false) {
+        guard let rule = rules[name.rule], let limits = usualLimits(of: name) else { return }
+        if !isOptional { arm(name, under: limits) }
+        for (period, tokens) in limits.periods where !period.slides {
+            let window: Window = window(of: name, period, tokens: tokens)
+            if !isOptional, self[name].windows[period.counter] == window {
+                self[name].windows[period.counter]!.plan = rule.known(self[name].storedPlan)
+            }
+            guard let tokens, !rule.notifyAt.isEmpty || !rule.notifyAtCredits.isEmpty else { continue }
+            var notice = Notice(key: name.key, per: period.text, end: window.end, percent: 0)
+            notice.isCertain = !isOptional && min(window.end, self[name].planEnd?.until ?? .infinity) > nextCall
+            (notice.isOptional, notice.limit) = (isOptional, window.limit(tokens))
+            if notice.limit > 0 {
+                tell(name, ofSharesUpTo: 100 * spent(of: name, in: window, period) / notice.limit, period, as: notice)
+            }
+            if period == limits.longest {
+                tell(name, ofCreditsDownTo: self[name].credits + heldCredits(of: name), as: notice)
+            }
+        }
+    }
+
+    /// A quota that would refuse a cost even if all held tokens came back is used up, and so are the credits behind it.
+    mutating func noteRefusal(of cost: Int, for name: Name, _ limits: Limits) {
+        for quota in limits.fixedQuotas {
+            let (period, takesCredits): (Period, Bool) = (quota.period, quota.period == limits.longest)
+            var window: Window = window(of: name, period, tokens: quota.tokens)
+            for open in held(of: name, in: window, period).values where !open.isSpent {
+                let credits: Int = open.paidIn == period.counter ? open.credits : 0
+                window.giveBack(open.permit.cost, credits: credits, toWindowOpened: window.opened)
+            }
+            guard cost > window.room(quota.tokens) + (takesCredits ? self[name].credits + heldCredits(of: name) : 0)
+            else { continue }
+            arm(name, under: limits)
+            var notice = Notice(key: name.key, per: period.text, end: window.end, percent: 0)
+            (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
+            notice.limit = window.limit(quota.tokens)
+            if notice.limit > 0 { tell(name, ofSharesUpTo: 100, period, as: notice) }
+            if takesCredits { tell(name, ofCreditsDownTo: 0, as: notice) }
+        }
+    }
+
+    /// Lets the shares come again that lie ahead of a window's usage, if its limit has grown since its last notice, or
+    /// if an operator has `replaced` its usage. It must precede whatever changes the spent tokens.
+    mutating func arm(_ name: Name, under asked: Limits? = nil, replaced: [Period.Counter] = []) {
+        keepOptionalNotices(of: name) { notice in notice.credits == nil && replaced.contains { $0.text == notice.per } }
+        guard !self[name].told.isEmpty, let limits = asked ?? usualLimits(of: name) else { return }
+        for (period, tokens) in limits.periods {
+            let window: Window = window(of: name, period, tokens: tokens)
+            guard let told = self[name].told[period.counter], told.end == window.end,
+                case let limit = tokens.map(window.limit) ?? told.limit,
+                limit > told.limit || replaced.contains(period.counter)
+            else { continue }
+            let reached: Int = 100 * spent(of: name, in: window, period) / max(1, limit)
+            self[name].told[period.counter] = Told(percent: min(told.percent, reached), limit: limit, end: told.end)
+        }
+    }
+
+    /// An operator who raises a balance arms the levels below it.
+    mutating func setCredits(of name: Name, to balance: Int) {
+        if balance > self[name].credits {
+            keepOptionalNotices(of: name) { $0.credits != nil }
+            self[name].armedBelow = balance + heldCredits(of: name)
+        }
+        self[name].credits = balance
+    }
+
+    /// The limits that a key's notices go by while no call names a plan.
+    private func usualLimits(of name: Name) -> Limits? {
+        rules[name.rule].map { rule in
+            let asked: String? = self[name].askedPlan ?? rule.plan(ofAddress: name.key)
+            return rule.limits(
+                of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(asked), terms: self[name].terms)
+        }
+    }
+
+    private func spent(of name: Name, in window: Window, _ period: Period) -> Int {
+        held(of: name, in: window, period).values.reduce(window.used) { $0 - ($1.isSpent ? 0 : $1.permit.cost) }
+    }
+
+    private func heldCredits(of name: Name) -> Int {
+        reservations.values.reduce(0) { $0 + ($1.permit.name == name && !$1.isSpent ? $1.credits : 0) }
+    }
+
+    private mutating func tell(_ name: Name, ofSharesUpTo highest: Int, _ period: Period, as blank: Notice) {
+        let told: Int = self[name].told[period.counter].map { $0.end == blank.end ? $0.percent : 0 } ?? 0
+        for percent in rules[name.rule]!.notifyAt where percent > told && percent <= highest {
+            var notice: Notice = blank
+            notice.percent = percent
+            add(notice, to: name) {
+                ($0.per, $0.end, $0.percent) == (notice.per, notice.end, percent) && $0.limit >= notice.limit
+            }
+            guard !notice.isOptional else { continue }
+            self[name].told[period.counter] = Told(percent: percent, limit: notice.limit, end: notice.end)
+        }
+    }
+
+    private mutating func tell(_ name: Name, ofCreditsDownTo balance: Int, as blank: Notice) {
+        for level in rules[name.rule]!.notifyAtCredits where level < self[name].armedBelow && level >= balance {
+            var notice: Notice = blank
+            notice.credits = level
+            add(notice, to: name) { $0.credits == level }
+            if !notice.isOptional { self[name].armedBelow = level }
+        }
+    }
+
+    /// A notice takes the place of the same one that was optional. That may have come already, in another window.
+    private mutating func add(_ notice: Notice, to name: Name, isSame: (Notice) -> Bool) {
+        guard let same = self[name].notices.firstIndex(where: { $0.isOptional && isSame($0) }) else {
+            return self[name].notices.append(notice)
+        }
+        self[name].notices[same] = notice
+    }
+
+    /// Such notices may have come, and are armed again.
+    private mutating func keepOptionalNotices(of name: Name, where isArmed: (Notice) -> Bool) {
+        for (i, notice) in self[name].notices.enumerated() where notice.isOptional && isArmed(notice) {
+            self[name].notices[i].isOptional = false
+        }
+    }
+}

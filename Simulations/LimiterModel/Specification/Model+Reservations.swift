@@ -1,0 +1,91 @@
+// How reservations end.
+
+extension Model {
+    /// Each permit of a reservation is kept under a number of its own.
+    func part(_ index: Int, of id: Int) -> Int { id + index << 40 }
+
+    func parts(of id: Int) -> [Int] { (0..<16).map { part($0, of: id) }.filter { reservations[$0] != nil } }
+
+    /// Ends a reservation, even if a permit has used more than it has reserved. A list of the wrong length does not.
+    mutating func commit(_ id: Int, actual: [Int]) -> Answer {
+        let parts: [Int] = parts(of: id)
+        guard !parts.isEmpty else { return notOpen(id) }
+        guard actual.count == 1 || actual.count == parts.count else { return Answer(.invalid) }
+        let held: [Reservation] = parts.map { reservations[$0]! }
+        let used: [Int] = parts.indices.map { actual[$0 % actual.count] }
+        for part in held where id > 0 { arm(part.permit.name) }
+        if id > 0 { pastReservations[id] = PastReservation(ending: used.contains { $0 > 0 } ? .committed : .cancelled) }
+        let all: [Settled] = zip(parts, used).map { settle($0, actual: $1) }
+        for part in held where id > 0 { review(part.permit.name) }
+        // A permit that a shadow rule has not counted has no rest of its own, and cannot use too much. Nor can
+        // that of an erased key.
+        guard zip(held, used).allSatisfy({ !$0.isCounted || $0.isErased || $1 <= $0.permit.cost }),
+            actual.count > 1 || held.contains(where: { $0.isErased || actual[0] <= $0.permit.cost })
+        else { return Answer(.neverPasses) }
+        let returned: [Int] = zip(held, all).map { $0.isCounted || actual.count == 1 ? $1.returned[0] : 0 }
+        var answer = Answer(.ok)
+        answer.settled = Settled(
+            returned: actual.count == 1 ? [returned.max()!] : returned,
+            isAfterFinalBill: all.contains(where: \.isAfterFinalBill))
+        return answer
+    }
+
+    /// Notes how far a reservation's job has come. The numbers only rise.
+    mutating func report(_ used: [Int], of id: Int) -> Answer {
+        let parts: [Int] = parts(of: id)
+        guard !parts.isEmpty else { return notOpen(id) }
+        guard reservations[parts[0]]!.progress != nil else { return Answer(.neverPasses) }
+        guard used.count == 1 || used.count == parts.count else { return Answer(.invalid) }
+        let highest: [Int] = parts.indices.map { max(reservations[parts[$0]]!.progress!, used[$0 % used.count]) }
+        guard zip(parts, highest).allSatisfy({ $1 <= reservations[$0]!.permit.cost }) else {
+            return Answer(.neverPasses)
+        }
+        for (part, tokens) in zip(parts, highest) { reservations[part]!.progress = tokens }
+        var answer = Answer(.ok)
+        answer.progress = used.count == 1 ? [highest.max()!] : highest
+        return answer
+    }
+
+    /// Ends a turn or a reservation whose time is over. That bills its progress as a commit would, or else all of it.
+    mutating func expire(_ id: Int) {
+        let parts: [Int] = parts(of: id)
+        guard id > 0, !parts.isEmpty else {
+            reservations[id] = nil
+            return
+        }
+        let billed: [Int] = parts.compactMap { reservations[$0]!.progress }
+        for (part, tokens) in zip(parts, billed) { _ = settle(part, actual: tokens) }
+        for part in parts { reservations[part] = nil }
+        pastReservations[id] = PastReservation(
+            ending: billed.max() == 0 ? .cancelled : .expired, billed: billed.isEmpty ? nil : billed)
+    }
+
+    /// A caller that comes too late learns what was billed, so that it can charge the rest.
+    private func notOpen(_ id: Int) -> Answer {
+        var answer = Answer(.invalid)
+        answer.progress = pastReservations[id]?.billed
+        return answer
+    }
+
+    /// A permit's rest goes back to its credits first, to its windows that are not final, and to the rate.
+    private mutating func settle(_ id: Int, actual: Int) -> Settled {
+        let reservation: Reservation = reservations.removeValue(forKey: id)!
+        let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
+        self[name].bucket.giveBack(rest, ofReservation: id)
+        func isFinal(_ counter: Period.Counter) -> Bool { now >= reservation.finalAt[counter] ?? .infinity }
+        // A turn that stays on a final bill stays paid.
+        let credits: Int = id < 0 && reservation.paidIn.map(isFinal) == true ? 0 : min(rest, reservation.credits)
+        self[name].credits += credits
+        for (counter, opened) in reservation.windows where !isFinal(counter) {
+            self[name].windows[counter]?.giveBack(
+                rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
+        }
+        // Its answer speaks of the quotas of the plan that has admitted it.
+        let quotas: [Quota] =
+            rules[name.rule].map { $0.limits(of: name.key, plan: $0.known(reservation.plan), terms: self[name].terms) }?
+            .quotas ?? []
+        let areFinal: [Bool] = quotas.map(\.period.counter).filter { reservation.windows[$0] != nil }
+            .map { rest > 0 && isFinal($0) }
+        return Settled(returned: Set(areFinal) == [true] ? credits : rest, isAfterFinalBill: areFinal.contains(true))
+    }
+}

@@ -1,0 +1,96 @@
+// Calls that their callers take back.
+
+extension Model {
+    /// For how long a call can be undone, and for how long its undo keeps late attempts out.
+    static let undoTime: Double = 3_600
+
+    /// Takes an invocation off those that were told "admitted". The last one takes the call back.
+    mutating func undo(_ call: Call, id: String, by attempt: String) -> Answer {
+        let names: [Name] = Set(names(of: call)).sorted()
+        guard names.allSatisfy({ rules[$0.rule] != nil }) else { return Answer(.invalid) }
+        let earlier: Remembered? = tombstone(of: attempt, under: id, in: names)
+        // Its body does not say whether it is that of an acquire or of a reservation.
+        let known: [Call] = earlier.map { [$0.call] } ?? names.compactMap { self[$0].ids[id]?.call }
+        guard known.allSatisfy({ $0.canBeUndone && $0.permits == call.essence.permits }) else {
+            return Answer(.neverPasses)
+        }
+        var answer = Answer(.ok)
+        answer.undo = earlier?.undo
+        guard earlier == nil else { return answer }
+        let before: Model = self
+        answer.undo = withdraw(attempt, under: id, from: names)
+        noteLines(of: .undo(id: id, call, attempt: attempt), id: id, since: before)
+        bury(attempt, of: call, under: id, as: answer.undo!)
+        return answer
+    }
+
+    /// What answers an invocation's later attempts and undos, if it has ended.
+    func tombstone(of attempt: String?, under id: String, in names: [Name]) -> Remembered? {
+        attempt.flatMap { attempt in names.compactMap { self[$0].ids["\(id) \(attempt)"] }.first }
+    }
+
+    mutating func bury(_ attempt: String, of call: Call, under id: String, as outcome: Undo) {
+        for name in names(of: call) {
+            self[name].ids["\(id) \(attempt)"] = Remembered(
+                call: call.essence, status: .ok, since: now, until: now + Model.undoTime, undo: outcome)
+        }
+    }
+
+    private mutating func withdraw(_ attempt: String, under id: String, from all: [Name]) -> Undo {
+        let names: [Name] = all.filter { self[$0].ids[id] != nil }
+        guard let first = names.first.flatMap({ self[$0].ids[id] }) else { return .unknown }
+        guard !first.counted.isEmpty else { return .replayed }
+        guard now < first.since + Model.undoTime else { return .tooLate }
+        guard first.invocations.contains(attempt) else { return .unknown }
+        let past: PastReservation? = first.number.flatMap { pastReservations[$0] }
+        if past?.ending == .cancelled { return .undone }
+        if past?.ending == .committed || past?.billed != nil { return .committed }
+        guard first.invocations.count == 1 else {
+            for name in names { self[name].ids[id]!.invocations.remove(attempt) }
+            return .replayed
+        }
+        if let number = first.number, number > 0, past == nil {
+            _ = commit(number, actual: [0])
+            return .undone
+        }
+        let outcome: Undo = takeBack(names.flatMap { self[$0].ids[id]!.counted }, turn: first.number)
+        for name in names where outcome == .undone { self[name].ids[id] = nil }
+        return outcome
+    }
+
+    private mutating func takeBack(_ counted: [Reservation], turn number: Int?) -> Undo {
+        if let number, let turn = reservations.removeValue(forKey: number), !turn.isSpent {
+            self[turn.permit.name].bucket.giveBack(turn.permit.cost, ofReservation: number)
+        }
+        guard counted.contains(where: { !$0.openWindows(at: now).isEmpty }) || counted.allSatisfy(\.wasInNoQuota)
+        else { return counted.contains(where: \.isUnbilled) ? .reset : .final }
+        for part in counted { takeOffBills(part) }
+        return .undone
+    }
+
+    /// A window gives only what is spent, as in a refund. A refund may have taken these very tokens.
+    private mutating func takeOffBills(_ part: Reservation) {
+        let name: Name = part.permit.name
+        arm(name)
+        for (counter, opened) in part.openWindows(at: now) {
+            guard let (used, fromCredits) = self[name].windows[counter]?.usage(ofWindowOpened: opened) else { continue }
+            let open: [Reservation] = reservations.values.filter {
+                $0.permit.name == name && !$0.isSpent && $0.windows[counter] == opened
+            }
+            let tokens: Int = min(part.permit.cost, open.reduce(used) { $0 - $1.permit.cost })
+            let paid: Int = open.filter { $0.paidIn == counter }.reduce(fromCredits) { $0 - $1.credits }
+            let credits: Int = counter == part.paidIn ? max(0, min(part.credits, paid)) : 0
+            self[name].windows[counter]!.giveBack(max(0, tokens), credits: credits, toWindowOpened: opened)
+            self[name].credits += credits
+        }
+    }
+}
+
+extension Model.Reservation {
+    fileprivate var wasInNoQuota: Bool { windows.isEmpty && !isUnbilled }
+
+    /// The windows that have counted it, and are not final.
+    fileprivate func openWindows(at now: Double) -> [Model.Period.Counter: Double] {
+        windows.filter { now < finalAt[$0.key] ?? .infinity }
+    }
+}

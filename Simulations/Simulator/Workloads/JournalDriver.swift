@@ -1,0 +1,120 @@
+import MillraceHolders
+import MillraceLimiterCore
+import MillraceNodeRuntime
+
+/// The journal's reader, and callers with ids who undo each call that ends without a verdict, and some others.
+final class JournalDriver {
+    /// One invocation, and what its caller was told.
+    final class BilledCall {
+        let id: String
+        let key: [UInt8]
+        let cost: Int64
+        var isAdmitted: Bool = false
+        /// What its lines may add up to. Nobody knows that while its caller waits, or if its caller has died.
+        var possibleBills: [Int64]
+
+        init(id: String, key: String, cost: Int64) {
+            (self.id, self.key, self.cost, possibleBills) = (id, Array(key.utf8), cost, [0, cost])
+        }
+
+        var labels: [String: String] { ["order": id] }
+    }
+
+    private unowned let cluster: SimulatedCluster
+    /// Callers make no attempt after this time.
+    private let end: Int64
+    private(set) var law = JournalLaw()
+    /// The first thing that was wrong with the lines.
+    private(set) var fault: (what: String, time: Int64)?
+    private(set) var calls: [BilledCall] = []
+
+    private static let second: Int64 = Tariff.second
+
+    /// Makes calls during the next `duration` nanoseconds, and reads until the run ends.
+    init(_ cluster: SimulatedCluster, for duration: Int64) {
+        (self.cluster, end) = (cluster, cluster.time + duration + 2 * JournalDriver.second)
+        law.newRules = Set(cluster.options.rules.map(\.name))
+        for number in 0..<30 {
+            let call = BilledCall(id: "order-\(number)", key: "quota-billed-\(number % 3)", cost: within(1...5))
+            calls.append(call)
+            cluster.after(within(0...duration)) { [self] _ in attempt(call, triesLeft: within(0...2)) }
+        }
+        keepReading()
+    }
+
+    private func within(_ range: ClosedRange<Int64>) -> Int64 { cluster.draws.within(range, .journal) }
+
+    private var anyNode: Int { cluster.draws.below(cluster.nodes.count, .journal) }
+
+    // MARK: The reader
+
+    private func keepReading() {
+        cluster.after(within(1...JournalDriver.second)) { [self] cluster in
+            read()
+            if let cursor = law.cursor, let node = cluster.caller(at: anyNode)?.node {
+                cluster.act(node) { runtime, now in runtime.acknowledgeJournal(through: cursor, number: 0, now: now) }
+            }
+            keepReading()
+        }
+    }
+
+    /// Reads the new lines at all nodes. They must be the same, as far as each node has them.
+    func read() {
+        let pages: [JournalPage] = cluster.living.compactMap { node in
+            let answer = cluster.nodes[node].process!.runtime.journal(after: law.cursor, top: JournalPage.maximumTop)
+            return if case .page(let page) = answer, page.count > 0 { page } else { nil }
+        }
+        guard let newest = pages.max(by: { $0.next.count < $1.next.count }) else { return }
+        let all: [JournalPage.Entry] = pages.flatMap(\.entries)
+        let differs: Bool = Set(all).count > Set(all.map(\.number)).count
+        let what: String? = differs ? "two nodes have different lines with one number" : law.add(newest)
+        fault = fault ?? what.map { ($0, cluster.time) }
+    }
+
+    // MARK: The callers
+
+    private func attempt(_ call: BilledCall, triesLeft: Int64) {
+        let isSent: Bool = send(call, { Call(taking: $0.cost, from: $0.bucket, key: $0.key, within: 0) }) {
+            [self] decided in
+            switch decided.decision.outcome {
+            case .unavailable where triesLeft > 0: attempt(call, triesLeft: triesLeft - 1)
+            case .unavailable, .limited: undo(call)
+            case .allowed:
+                (call.isAdmitted, call.possibleBills) = (true, [call.cost])
+                if within(0...3) == 0 { undo(call) }
+            }
+        }
+        if !isSent { undo(call) }
+    }
+
+    private func undo(_ call: BilledCall) {
+        cluster.after(within(1...JournalDriver.second / 2)) { [self] cluster in
+            guard cluster.time < end else { return }
+            call.possibleBills = [0, call.cost]
+            let undoing = { Call(undoing: [$0], key: IdempotencyKey(call.id)!, attempt: Attempt(call.id)!) }
+            let isSent: Bool = send(call, undoing) { [self] decided in
+                guard let outcome = decided.joint?.undo else { return undo(call) }
+                // A jump of the wall clocks may have made its row final.
+                call.possibleBills = outcome == .final ? [call.cost] : [0]
+                if outcome == .undone { cluster.marks.reach(call.isAdmitted ? .undone : .undoneAfterFault) }
+            }
+            if !isSent { undo(call) }
+        }
+    }
+
+    /// Returns false if the chosen node takes no calls, or if it is too late.
+    private func send(_ call: BilledCall, _ make: (JointCall.Permit) -> Call, heard: @escaping (Holder.Decided) -> Void)
+        -> Bool
+    {
+        guard cluster.time < end, let caller = cluster.caller(at: anyNode),
+            let bucket = Tariff.ample.bucket(key: call.key, plan: nil, in: caller.directory)
+        else { return false }
+        let note = try! CallNote(
+            id: Array(call.id.utf8), labels: call.labels.map { (Array($0.key.utf8), Array($0.value.utf8)) })
+        let request: PendingRequest = make(JointCall.Permit(bucket: bucket, key: call.key, cost: call.cost))
+            .idempotent(by: IdempotencyKey(call.id)).attempted(as: Attempt(call.id)).noted(note).request
+        let asked = QuotaLedger.Request(cost: call.cost, plan: nil, caller: caller.node!, asked: cluster.time)
+        cluster.submit(request, for: asked, by: caller, heard: heard)
+        return true
+    }
+}
