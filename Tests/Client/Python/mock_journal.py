@@ -19,7 +19,7 @@ class MockJournal:
 
     def __init__(self):
         self.name = uuid.uuid4().hex[:8]
-        self.parent = None
+        self.ancestors = {}
         self.lines = []
         self.freed = 0
         self.acknowledged = 0
@@ -61,7 +61,7 @@ class MockJournal:
 
     def restored(self):
         new = self.backup()
-        new.name, new.parent = uuid.uuid4().hex[:8], (self.name, len(self.lines))
+        new.name, new.ancestors[self.name] = uuid.uuid4().hex[:8], len(self.lines)
         new.write("break", reason="restore")
         return new
 
@@ -91,8 +91,8 @@ class MockJournal:
         name, _, count = query.get("after", f"{self.name}-{self.acknowledged}").partition("-")
         if name == "now":
             count = len(self.lines)
-        elif self.parent and name == self.parent[0]:
-            count = min(int(count), self.parent[1])
+        elif name in self.ancestors:
+            count = min(int(count), self.ancestors[name])
         elif name != self.name:
             return problem(422, "foreign-cursor")
         start = max(int(count), self.freed)

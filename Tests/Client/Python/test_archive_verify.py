@@ -166,6 +166,7 @@ def test_two_windows_that_began_in_one_second_add_up_together(february, archive)
     assert "note" not in archive.verify()
     february.call("bob", 1, silently=True)
     assert "the export has 27, and the lines end at 26" in archive.verify(code=1)
+    archive.verify("--since", "2027-02-02")
 
 
 def test_windows_that_are_no_longer_kept_are_not_compared(february, archive):

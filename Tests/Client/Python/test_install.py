@@ -47,5 +47,6 @@ def test_the_installed_package_works_and_has_the_programs_version(source, tmp_pa
     run(tmp_path, sys.executable, "-m", "pip", "install", *options, source(tmp_path))
     version, remaining = run(tmp_path, sys.executable, "-I", "-c", PROGRAM, mock.addresses[0]).split()
     assert remaining == "4"
+    assert "verify" in run(tmp_path, "env", "PYTHONPATH=site", "site/bin/millrace-archive", "--help")
     assert mock.requests[0].headers["User-Agent"] == f"millrace-python/{version}"
     assert f'version: String = "{version}"' in (ROOT / "Sources/Server/MillraceServer/Node+Version.swift").read_text()

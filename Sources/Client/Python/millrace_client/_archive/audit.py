@@ -88,7 +88,7 @@ class Audit:
                 yield from self._follow_usage(entry, entry.window)
                 yield from self._follow_balance(entry)
         if self._scope.rows_since is not None and not self._was_erased:
-            yield from self._compare()
+            yield from self._compare(self._scope.rows_since)
 
     def _erase(self, entry: Entry) -> None:
         """An erasure that still waits in the outbox. It may have come after the export, and has blanked some lines."""
@@ -119,9 +119,11 @@ class Audit:
             yield Finding(None, text, self._excuse(self._last, entry.position, None))
         self._balance, self._last = entry.credits_after, entry.position
 
-    def _compare(self) -> Iterator[Finding]:
+    def _compare(self, rows_since: datetime) -> Iterator[Finding]:
         for start in sorted(self._rows.keys() | self._windows.keys()):
             window, row = self._windows.get(start, _Window()), self._rows.get(start, 0)
+            if window.is_shared and start - SECOND < rows_since:
+                continue  # The export may lack the first of the two.
             if window.used != row and not window.had_exported_value and (window.is_exported or start in self._rows):
                 text = f"the export has {row}, and the lines end at {window.used}"
                 yield Finding(start, text, self._excuse(min(window.position, self._scope.settled), None, start))

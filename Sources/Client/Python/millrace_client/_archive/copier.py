@@ -89,8 +89,8 @@ class Copier:
         """Returns the new state, or None if another copier was faster."""
         page = reading.page
         is_second_restore = reading.after not in (None, state.cursor)
-        # A gap or a loss gets the time of the next line. Until that comes, the cursor stays.
-        if not page.lines and (page.missed or is_second_restore or page.next == state.cursor):
+        # A gap or a loss gets the time of the next line. Until that comes, a cursor that the cluster knows stays.
+        if not page.lines and (page.missed or reading.after is not None):
             return state if tables.state(connection) == state else None
         with connection.transaction():
             lines = _unknown(connection, page.lines, state) if not is_second_restore else page.lines
@@ -107,8 +107,7 @@ class Copier:
                     _take_back_first_restore(connection, state, rows[0]["at"])
                 if rows[0]["number"] <= last_number:
                     _mark_lost(connection, rows[0])
-                    if reading.after == state.cursor and rows[0].get("reason") == "restore":
-                        new = replace(new, former_cursor=state.cursor, former_position=state.position)
+                new = _with_former(new, state, reading.after, rows)
                 _append(connection, rows, state.position)
             connection.execute(
                 "UPDATE millrace_archive"
@@ -138,6 +137,14 @@ def _unknown(connection: Connection, lines: list[Line], state: State) -> list[Li
     )
     pairs = set(known)
     return list(itertools.dropwhile(lambda line: (line["number"], datetime.fromisoformat(line["at"])) in pairs, lines))
+
+
+def _with_former(new: State, old: State, after: str | None, rows: list[Line]) -> State:
+    """Keeps the cursor from right before the latest restore. An older one would take back the wrong restore."""
+    doubts = [index for index, row in enumerate(rows) if row["kind"] == "gap" or row.get("reason") == "restore"]
+    if doubts == [0] and rows[0]["kind"] == "break" and after is not None:
+        return replace(new, former_cursor=after, former_position=old.position) if after == old.cursor else new
+    return replace(new, former_cursor=None, former_position=None) if doubts else new
 
 
 def _former_number(connection: Connection, state: State) -> int:

@@ -66,7 +66,7 @@ class State:
     number: int
     """Of the last line."""
     former_cursor: str | None
-    """The last cursor of the cluster whose lines a restore has lost. A second restore understands only this one."""
+    """The cursor before the latest restore. A second restore of the same cluster knows only this one."""
     former_position: int | None
 
 
