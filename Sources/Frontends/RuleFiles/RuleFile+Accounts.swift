@@ -13,6 +13,8 @@ extension RuleFile {
         if let count = rule.bookkeeping.keepWindows { fields.append(("keepWindows", String(count))) }
         if let unit = rule.bookkeeping.usageBy { fields.append(("usageBy", quoted(unit.name))) }
         if !rule.shares.isEmpty { fields.append(("notifyAt", "[\(rule.shares.map(quoted).joined(separator: ","))]")) }
+        if !rule.levels.isEmpty { fields.append(("notifyAtCredits", "[\(rule.levels.joined(separator: ","))]")) }
+        if let period = rule.bookkeeping.journal { fields.append(("journal", quoted(QuotaText.render(period)))) }
         if let life = rule.unusualLifeOfIds { fields.append(("rememberIdsFor", quoted(life))) }
         if rule.countedBy != .either { fields.append(("countedBy", quoted(rule.countedBy.name))) }
         return fields
@@ -55,6 +57,8 @@ extension RuleFile {
         if let count = rule.bookkeeping.keepWindows { text += "    keepWindows: \(count)\n" }
         if let unit = rule.bookkeeping.usageBy { text += "    usageBy: \(unit.name)\n" }
         if !rule.shares.isEmpty { text += "    notifyAt: [\(rule.shares.joined(separator: ", "))]\n" }
+        if !rule.levels.isEmpty { text += "    notifyAtCredits: [\(rule.levels.joined(separator: ", "))]\n" }
+        if let period = rule.bookkeeping.journal { text += "    journal: \(QuotaText.render(period))\n" }
         if let life = rule.unusualLifeOfIds { text += "    rememberIdsFor: \(life)\n" }
         if rule.countedBy != .either { text += "    countedBy: \(rule.countedBy.name)\n" }
     }
@@ -93,6 +97,8 @@ extension RuleFile {
 
 extension Rule {
     fileprivate var shares: [String] { bookkeeping.notifyAt.map { "\($0)%" } }
+
+    fileprivate var levels: [String] { bookkeeping.notifyAtCredits.map(String.init) }
 
     fileprivate var unusualLifeOfIds: String? {
         rememberIdsFor == IdempotencyKey.defaultLife ? nil : DurationText.render(rememberIdsFor)

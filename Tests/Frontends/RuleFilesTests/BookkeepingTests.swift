@@ -3,7 +3,7 @@ import MillraceLimiterCore
 import MillraceRuleFiles
 import Testing
 
-/// `keepWindows`, `usageBy` and `notifyAt`.
+/// `keepWindows`, `usageBy`, `notifyAt`, `notifyAtCredits` and `journal`.
 @Suite struct BookkeepingTests {
     private func read(_ fields: String, quota: String = "100/month") throws(RuleFileError) -> Rule {
         try RuleSet(body: "rules:\n  - name: a\n    quota: \(quota)\n    \(fields)\n", format: .yaml).rules[0]
@@ -24,7 +24,42 @@ import Testing
         #expect(try read("notifyAt: []").bookkeeping == .standard)
     }
 
+    @Test func theJournalAndBalancesAreReadAndShown() throws {
+        let rule: Rule = try read("journal: Monthly\n    notifyAtCredits: [0, 1000]")
+        #expect(try rule.bookkeeping == Bookkeeping().notifying(atCredits: [1_000, 0]).journaling(.calendar(.month)))
+        #expect(RuleFile.json(rule).contains(#""notifyAtCredits":[1000,0],"journal":"month""#))
+        #expect(rule.bookkeepingSettings.map { "\($0): \($1)" } == ["notifyAtCredits: 1000, 0", "journal: month"])
+        #expect(
+            try RuleDifference.lines(from: read("notifyAtCredits: 0"), to: rule) == [
+                "~ a", "    ~ notifyAtCredits: 0 -> 1000, 0", "    + journal: month",
+            ])
+    }
+
     @Test(arguments: [
+        ("day\n    usageBy: day", "5/month"), ("month", "{tokens: 5, per: month, timeZone: Asia/Tokyo, startDay: 9}"),
+        ("day\n    plans: {p: {quota: 5/day}}", "[]"), ("900s", "{tokens: 5, per: 15m, aligned: true}"),
+        ("second", "5/1s"), ("1s", "5/s"), ("24h", "5/1d"),
+    ])
+    func aJournalNamesAnyPeriodWithWindows(journal: String, quota: String) throws {
+        let rule: Rule = try read("journal: " + journal, quota: quota)
+        #expect(rule.bookkeeping.journal != nil)
+        #expect(try RuleSet(body: RuleFile.yaml([rule]), format: .yaml).rules == [rule])
+    }
+
+    @Test(arguments: [("1h", "[5/month, {tokens: 5, per: 1h, sliding: true}]"), ("500ms", "[5/month, 5/500ms]")])
+    func aJournalNeedsWindowsOfASecond(journal: String, quota: String) throws {
+        let error: RuleFileError = try #require(throws: RuleFileError.self) {
+            try read("journal: " + journal, quota: quota)
+        }
+        #expect(error.problems.map(\.line) == [4] && error.description.hasSuffix("or more: write month"), "\(error)")
+    }
+
+    @Test(arguments: [
+        ("journal: day", "write month, or add usageBy: day"), ("journal: 30d", "write month"),
+        ("journal: true", "the period of one of its quotas"), ("journal: [month]", "such as month"),
+        ("notifyAtCredits: -1", "from 0 to"), ("notifyAtCredits: [10%]", "whole number"),
+        ("notifyAtCredits: [5, 5]", "5 is given twice"), ("notifyAtCredits: [1,000]", "no leading zeros"),
+        ("notifyAtCredits: \(Array(1...17))", "17 balances, and the maximum is 16"),
         ("keepWindows: 0", "from 1 to 400"), ("keepWindows: 401", "from 1 to 400"),
         ("keepWindow: 3", "did you mean 'keepWindows'?"), ("usageBy: hour", "expected day"),
         ("usageBy: [day]", "expected day"), ("notifyAt: [80%, 1001%]", "from 1% to 1000%"),

@@ -27,6 +27,7 @@ import Testing
                 "f:4:5: rule 'a': unknown field 'brust': did you mean 'burst'?; allowed: name, rate, burst, onLimit, "
                     + "onIsolation, exact, shadow, reserveForCritical, overrides, concurrency, lease, weights, tries, key"
                     + ", quota, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows, usageBy, notifyAt"
+                    + ", notifyAtCredits, journal"
             ])
         #expect(
             problems("rule: []").first == "f:1:1: the file: unknown field 'rule': did you mean 'rules'?; allowed: rules"
@@ -174,6 +175,7 @@ import Testing
                     + "reserveForCritical, "
                     + "overrides, concurrency, lease, weights, tries, key"
                     + ", quota, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows, usageBy, notifyAt"
+                    + ", notifyAtCredits, journal"
             ])
         #expect(
             problems(#"{"rules":[{"name":7,"rate":{"tokens":true,"per":1}}]}"#, file: "f.json") == [

@@ -52,7 +52,10 @@ extension SplitMix64 {
         guard !rule.quotas.isEmpty else { return rule }
         return try! rule.keeping(
             Bookkeeping(
-                keepWindows: pick([nil, 1, 400]), usageBy: pick([nil, .day]), notifyAt: pick([[], [80], [1, 1_000]])))
+                keepWindows: pick([nil, 1, 400]), usageBy: pick([nil, .day]), notifyAt: pick([[], [80], [1, 1_000]])
+            )
+            .notifying(atCredits: pick([[], [0], [Quota.maximumTokens, 5]]))
+            .journaling(bool() ? rule.quotas.map(\.period).first(where: \.suitsJournal) : nil))
     }
 
     mutating func quotas() -> [Quota] {

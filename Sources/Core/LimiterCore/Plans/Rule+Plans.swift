@@ -165,7 +165,7 @@ extension Rule {
 
 extension Period {
     /// A line names its window by the second in which that begins.
-    fileprivate var suitsJournal: Bool { !isSliding && length >= 1_000_000_000 }
+    package var suitsJournal: Bool { !isSliding && length >= 1_000_000_000 }
 
     /// For an error.
     package var name: String {

@@ -33,7 +33,7 @@ extension Rule {
         }
     }
 
-    /// Those of `keepWindows`, `usageBy` and `notifyAt` that it has.
+    /// The settings for past usage, notices and the journal that it has.
     package var bookkeepingSettings: [(name: String, value: String)] {
         bookkeeping == .standard ? [] : settings.filter { RuleReader.bookkeepingFields.contains($0.name) }
     }
