@@ -127,6 +127,19 @@ tests:
               runbook: runbook.md#millracenoroomforkeys
   - interval: 15s
     input_series:
+      - {series: 'millrace_journal_outbox_used_ratio{job="millrace", instance="a"}', values: '0 0.49 0.5x20'}
+      - {series: 'millrace_journal_outbox_used_ratio{job="millrace", instance="b"}', values: '0 0.49 0.5x20'}
+    alert_rule_test:
+      - {eval_time: 15s, alertname: MillraceJournalBehind, exp_alerts: []}
+      - eval_time: 1m
+        alertname: MillraceJournalBehind
+        exp_alerts:
+          - exp_labels: {job: millrace, severity: warning}
+            exp_annotations:
+              summary: "the journal's outbox is 50% full"
+              runbook: runbook.md#millracejournalbehind
+  - interval: 15s
+    input_series:
       - {series: 'millrace_idempotency_keys_shortened_life_seconds{instance="a"}', values: '0 0 600x20'}
       - {series: 'millrace_idempotency_keys_no_room_total{instance="b"}', values: '0 0 1x20'}
     alert_rule_test:

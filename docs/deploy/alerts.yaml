@@ -110,6 +110,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} forgets idempotency keys early, or refuses new ones"
           runbook: runbook.md#millracenoroomforids
+      - alert: MillraceJournalBehind
+        expr: max by (job) (millrace_journal_outbox_used_ratio) >= 0.5
+        labels: {severity: warning}
+        annotations:
+          summary: "the journal's outbox is {{ $value | humanizePercentage }} full"
+          runbook: runbook.md#millracejournalbehind
       - alert: MillraceWideClocks
         expr: millrace_clock_bracket_seconds > 0.1
         for: 5m

@@ -39,6 +39,14 @@ import Testing
         #expect(condition(status).state == .degraded && condition(status).problems[0].contains("is nearly full"))
     }
 
+    @Test func aHalfFullOutboxNeedsAttention() {
+        var status: ClusterStatus = status(of: 3)
+        status.journal = .init(waitingLines: 500_000, oldestAgeSeconds: 600, outboxUsed: 0.49, droppedLines: 0)
+        #expect(condition(status).state == .healthy)
+        status.journal?.outboxUsed = 0.5
+        #expect(condition(status).state == .degraded && condition(status).problems[0].contains("outbox is 50 % full"))
+    }
+
     @Test func windowsThatGoEarlyNeedAttention() {
         var status: ClusterStatus = status(of: 3)
         status.windowsMissingUntil = "2027-02-01T00:00:00Z"
