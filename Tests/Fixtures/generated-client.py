@@ -118,6 +118,21 @@ def keys(call: Calls, models: ModuleType) -> None:
     assert call("deleteKey", "sold", key).deleted
 
 
+def journal(call: Calls, models: ModuleType) -> None:
+    quota = [models.Quota(tokens=100, per="365d")]
+    call("putRule", "llm", body=models.Rule(quota=quota, journal="365d", notify_at_credits=[0]))
+    invocation = {"idempotency_key": "chat", "millrace_attempt": "1"}
+    labels = models.Labels.from_dict({"model": "large"})
+    stream = models.Reserve(rule="llm", key="ann", cost=80, on_expiry=models.OnExpiry.PROGRESS, labels=labels)
+    held = call("reserve", body=stream, **invocation)
+    assert call("progress", held.id, body=models.Progress(used=70)).used == 70
+    assert call("undo", body=stream, **invocation).outcome == "undone"
+    page = call("readJournal")
+    assert [line.kind for line in page.lines] == ["break", "reserve", "undo"]
+    assert (page.lines[1].labels["model"], page.lines[1].used_after) == ("large", 80)
+    assert call("acknowledgeJournal", body=models.Acknowledgement(through=page.next_)).waiting == 0
+
+
 def slots(call: Calls, models: ModuleType) -> None:
     request = models.SlotRequest(rule="render", key="gpu")
     slot = call("takeSlot", body=request)
@@ -152,7 +167,7 @@ def main(generator: str, url: str, folder: str) -> None:
     generate(generator, description, Path(folder))
     sys.path.insert(0, folder)
     call, models = Calls(url, description), importlib.import_module("generated.models")
-    for part in (rules, limits, keys, slots, other_systems, cluster):
+    for part in (rules, limits, keys, journal, slots, other_systems, cluster):
         part(call, models)
         print(part.__name__.replace("_", " "))
 

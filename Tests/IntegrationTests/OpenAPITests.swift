@@ -17,7 +17,7 @@ extension SystemTests {
                 let result = try Binary.run(
                     program: python, [script, generator, url, cluster.folder.path], within: 240)
                 #expect(result.code == 0, "\(result.output)\(result.errors.suffix(4_000))")
-                #expect(result.output == "rules\nlimits\nkeys\nslots\nother systems\ncluster\n")
+                #expect(result.output == "rules\nlimits\nkeys\njournal\nslots\nother systems\ncluster\n")
             }
         }
 

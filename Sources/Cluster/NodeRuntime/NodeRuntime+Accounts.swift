@@ -67,8 +67,13 @@ extension NodeRuntime {
     /// count. Nil while this node knows no cluster.
     ///
     /// It reads this node's replica, and costs nearly nothing if there is no news. So a reader can ask again and again.
-    public func notices(after cursor: Notice.Cursor?, top: Int, ofRules isWanted: (String) -> Bool) -> NoticePage? {
-        state.genesis.map { state.accounts.notices(after: cursor, top: top, in: $0.cluster, isWanted: isWanted) }
+    public func notices(
+        after cursor: Notice.Cursor?, top: Int, withCredits: Bool = true, ofRules isWanted: (String) -> Bool
+    ) -> NoticePage? {
+        state.genesis.map {
+            state.accounts.notices(
+                after: cursor, top: top, in: $0.cluster, withCredits: withCredits, isWanted: isWanted)
+        }
     }
 
     public var accountFigures: AccountFigures {

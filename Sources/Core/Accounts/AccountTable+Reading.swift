@@ -151,10 +151,12 @@ extension AccountTable {
     /// The last changes of keys, newest first.
     package var pastChanges: [PastKeyChange] { history.all.reversed() }
 
-    package func notices(after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, isWanted: (String) -> Bool)
+    package func notices(
+        after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, withCredits: Bool = true, isWanted: (String) -> Bool
+    )
         -> NoticePage
     {
-        books.notices.page(after: cursor, top: top, in: cluster, isWanted: isWanted)
+        books.notices.page(after: cursor, top: top, in: cluster, withCredits: withCredits, isWanted: isWanted)
     }
 
     // MARK: Figures

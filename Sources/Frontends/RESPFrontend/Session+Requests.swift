@@ -125,7 +125,7 @@ extension Session {
 
     /// Asks for tokens, and answers with the five integers of `CL.THROTTLE`.
     mutating func ask(
-        _ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, id: IdempotencyKey? = nil,
+        _ bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, id: CallIdentity? = nil,
         drift: DriftBound
     ) {
         guard !hasResets, !undecided.conflict(with: bucket, key: key, cost: cost) else {
@@ -169,7 +169,7 @@ extension Session {
     /// Passes a request to the runtime, and keeps a place for its reply.
     @inline(never)
     mutating func submit(
-        to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, id: IdempotencyKey? = nil,
+        to bucket: RequestedBucket, key: UnsafeRawBufferPointer, cost: Int64, id: CallIdentity? = nil,
         form: AwaitedDecision.Form
     ) {
         counts.add(.submitted)
@@ -181,7 +181,7 @@ extension Session {
         let place = replies.append(.waiting(awaited))
         var call = Call(
             taking: cost, from: bucket, key: KeyBytes(copying: key), number: UInt64(number) << 32 | UInt64(place))
-        if id != nil { call = call.idempotent(by: id) }
+        if let id { call = call.idempotent(by: id.key).noted(id.note) }
         requests.append(call.request)
     }
 

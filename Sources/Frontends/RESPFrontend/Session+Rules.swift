@@ -7,7 +7,7 @@ extension Session {
         var cost: Int64 = 1
         var priority: Priority?
         var plan: UnsafeRawBufferPointer?
-        var id: IdempotencyKey?
+        var id: (key: IdempotencyKey, text: UnsafeRawBufferPointer)?
     }
 
     /// `MR.ACQUIRE rule key [cost [CRITICAL]] [PLAN name] [ID id]`
@@ -48,7 +48,10 @@ extension Session {
             }
             bucket.isForRepeats = true
         }
-        ask(bucket, key: key, cost: wishes.cost, id: wishes.id, drift: directory.drift)
+        let id: CallIdentity? = wishes.id.map {
+            CallIdentity(key: $0.key, note: directory.hasJournal(bucket) ? try? CallNote(id: Array($0.text)) : nil)
+        }
+        ask(bucket, key: key, cost: wishes.cost, id: id, drift: directory.drift)
     }
 
     /// Adds an error if they are wrong.
@@ -67,7 +70,7 @@ extension Session {
                     refuse(.badArguments, "ERR an ID must have 1 to \(IdempotencyKey.maximumBytes) bytes")
                     return nil
                 }
-                wishes.id = id
+                wishes.id = (id, text)
             } else if word.spells("plan") || word.spells("id") || wishes.priority != nil {
                 refuse(.badArguments, wrongNumberText(.acquire))
                 return nil

@@ -47,7 +47,7 @@ package struct Session: ~Copyable {
     /// The `DEL` for which all further commands wait.
     var deletion: Deletion?
     /// A request that waits for earlier ones to its key. All further commands wait for it.
-    var postponed: (bucket: RequestedBucket, key: [UInt8], cost: Int64, id: IdempotencyKey?, drift: DriftBound)?
+    var postponed: (bucket: RequestedBucket, key: [UInt8], cost: Int64, id: CallIdentity?, drift: DriftBound)?
     package var counts = LocalCounts()
     var identity = Identity()
     var database = Database.first

@@ -31,16 +31,34 @@ extension Node: NodeControl {
 
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
-    public func notices(from start: NoticeStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool)
+    public func notices(
+        from start: ReaderStart, top: Int, withCredits: Bool, ofRules isWanted: @escaping @Sendable (String) -> Bool
+    )
         async -> NoticePage?
     {
         try? await driver.withRuntime { runtime, _ in
             switch start {
-            case .oldest: runtime.notices(after: nil, top: top, ofRules: isWanted)
+            case .oldest: runtime.notices(after: nil, top: top, withCredits: withCredits, ofRules: isWanted)
             case .now: runtime.endOfNotices.map(NoticePage.init(next:))
-            case .after(let cursor): runtime.notices(after: cursor, top: top, ofRules: isWanted)
+            case .after(let cursor):
+                runtime.notices(after: cursor, top: top, withCredits: withCredits, ofRules: isWanted)
             }
         }
+    }
+
+    public func journal(from start: ReaderStart, top: Int) async -> JournalAnswer {
+        let answer: JournalAnswer? = try? await driver.withRuntime { runtime, _ in
+            switch start {
+            case .oldest: runtime.journal(after: nil, top: top)
+            case .now: runtime.journal(after: runtime.endOfJournal, top: top)
+            case .after(let cursor): runtime.journal(after: cursor, top: top)
+            }
+        }
+        return answer ?? .unavailable(.timeout)
+    }
+
+    public func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer {
+        await driver.acknowledgeJournal(through: cursor)
     }
 
     public func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? {
@@ -53,8 +71,11 @@ extension Node: NodeControl {
 
     public func clusterStatus() async -> ClusterStatus {
         guard
-            let (view, offset, leap, accounts) = try? await driver.withRuntime({ runtime, _ in
-                (runtime.view, runtime.clockOffset, runtime.retentionLag, runtime.accountFigures)
+            let (view, offset, leap, accounts, journal) = try? await driver.withRuntime({ runtime, _ in
+                (
+                    runtime.view, runtime.clockOffset, runtime.retentionLag, runtime.accountFigures,
+                    runtime.journalFigures
+                )
             }),
             let (connected, history, now) = try? await driver.withObserver({ ($1.connectedPeers, $0.history, $2) })
         else { return stoppedStatus }
@@ -65,6 +86,11 @@ extension Node: NodeControl {
         status.idsKeptForMinutes = accounts.idsKeptFor.map { $0 / 60_000_000_000 }
         status.idsNearlyFull = accounts.areIdsNearlyFull ? true : nil
         status.windowsMissingUntil = accounts.windowsMissingUntil.map(TimeText.render)
+        if journal.isInUse || journal.waiting > 0 {
+            status.journal = ClusterStatus.Journal(
+                waitingLines: Int(clamping: journal.waiting), oldestAgeSeconds: journal.oldestAge / 1_000_000_000,
+                outboxUsed: (100 * min(1, journal.used)).rounded(.down) / 100, droppedLines: journal.dropped)
+        }
         var abstaining: [Int] = []
         for member in memberList(view, connected: Set(connected)).members {
             let id = NodeID(UInt32(member.id))

@@ -93,7 +93,7 @@ final class SimulatedFrontends {
     /// Hands the body of a reservation to the node, and later that of its commit.
     func reserve(_ bytes: [UInt8], commit: [UInt8]) {
         learnRules()
-        guard let (call, _) = try? Reserver(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
+        guard let (call, _, _) = try? Reserver(acquirer: acquirer).resolve(ByteBuffer(bytes: bytes)) else { return }
         // A caller whose commit is refused cancels. The simulated caller commits one number for all permits.
         let actual: ActualCosts = (try? AcquireScanner.scanActual(commit.span)) ?? .all(0)
         cluster.gather(node: node, call.parts.map(Self.demand), .reserve(actual: actual[0], after: 50_000_000))

@@ -60,6 +60,11 @@ import Testing
                     "PUT", "", #"{"then":"free","until":"1h","plan":"trial"}"#,
                     [.plan("trial"), .until(.after(Self.hour), then: "free")]
                 ),
+                (
+                    "PUT", "", #"{"thenNewWindow":true,"used":1,"until":"1h"}"#,
+                    [.until(.after(Self.hour), then: nil), .thenNewWindow, .used(1, per: nil)]
+                ),
+                ("PUT", "", #"{"until":null,"thenNewWindow":false}"#, [.until(nil, then: nil)]),
                 ("PUT", "", #"{"until":"2027-01-01","then":null}"#, [.until(.date(Self.newYear), then: nil)]),
                 ("PUT", "", #"{"until":null,"newWindow":false}"#, [.until(nil, then: nil)]),
                 (
@@ -92,10 +97,25 @@ import Testing
         }
     }
 
+    @Test func theHistoryShowsANewWindowWithItsPlannedEnd() {
+        let end: KeyRequest.Action = .until(.after(Self.hour), then: "pro")
+        let changes: [PastKeyChange] = [(2, "a", .thenNewWindow), (2, "a", end), (2, "b", end), (1, "a", end)].map {
+            (version: UInt64, key: String, action: KeyRequest.Action) in
+            PastKeyChange(
+                version: version, rule: "api", item: KeyRequest.Item(key: Array(key.utf8), action: action), others: 0,
+                origin: ChangeOrigin(author: "eve", wallTimeMs: 0))
+        }
+        let shown: [KeyHistory.Change] = KeyHistory(changes, top: 3, stale: nil).changes
+        #expect(shown.map(\.thenNewWindow) == [true, nil, nil] && shown.allSatisfy { $0.until == "1h" })
+    }
+
     @Test func badInputChangesNothing() async throws {
         try await Bench.run { (bench) async throws in
             for (method, path, body, status, text): (String, String, String, Int, String) in [
                 ("PUT", "/k", "{}", 400, "or 'blockFor' is missing"),
+                ("PUT", "/k", #"{"thenNewWindow":true}"#, 422, "'thenNewWindow' needs 'until'"),
+                ("PUT", "/k", #"{"thenNewWindow":false}"#, 422, "alone changes nothing"),
+                ("PUT", "", #"{"keys":{"a":{"until":null,"thenNewWindow":true}}}"#, 422, "needs 'until'"),
                 ("PUT", "/k", #"{"used":-1}"#, 400, "negative"), ("PUT", "/k", #"{"used":{}}"#, 400, "name a period"),
                 ("PUT", "/k", #"{"credits":-1}"#, 400, "negative"), ("PUT", "/k", #"{"credits":null}"#, 400, "write 0"),
                 ("PUT", "/k", #"{"startDay":32}"#, 422, "day 1 to 31"),

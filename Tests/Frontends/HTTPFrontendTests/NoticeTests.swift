@@ -10,7 +10,7 @@ import Testing
 
 /// `GET /v1/notices`.
 @Suite(.inRealTime, .timeLimit(.minutes(10))) struct NoticeTests {
-    private static let longest: String = "waitMs=\(NoticeRoute.maximumWaitMs)"
+    private static let longest: String = "waitMs=\(LongPoll.maximumWaitMs)"
 
     private func add(_ key: String, rule: String = "api", to bench: Bench) {
         let notice = Notice(
@@ -55,6 +55,21 @@ import Testing
         }
     }
 
+    /// The Python client and the command of version 0.4 send `waitMs` and no `User-Agent`.
+    @Test func onlyReleasedReadersPassOverNoticesOfCredits() async throws {
+        try await Bench.run { (bench) async throws in
+            for key in ["low", "full"] { add(key, to: bench) }
+            bench.control.state.withLock { ($0.notices[0].percent, $0.notices[0].credits) = (0, 0) }
+            for (query, fields) in [("", []), ("waitMs=0", ["User-Agent: curl/8.5.0"])] {
+                let body: String = try await bench.call("GET", "/v1/notices?" + query, headers: fields).body
+                let notices: [NoticeList.Entry] = try JSONDecoder().decode(NoticeList.self, from: Data(body.utf8))
+                    .notices
+                #expect(notices.map(\.credits) == [0, nil] && notices.map(\.percent) == [nil, 80])
+            }
+            #expect(try await list("waitMs=0&top=1", bench).notices.map(\.key) == ["full"])
+        }
+    }
+
     @Test func aCallWaitsForANoticeOfItsRule() async throws {
         try await Bench.run { (bench) async throws in
             add("old", to: bench)
@@ -74,7 +89,7 @@ import Testing
         try await Bench.run { (bench) async throws in
             var statuses: [Int] = []
             try await withThrowingTaskGroup(of: Int.self) { calls in
-                for _ in 0...NoticeRoute.maximumWaiting { calls.addTask { try await get(Self.longest, bench).status } }
+                for _ in 0...LongPoll.maximumWaiting { calls.addTask { try await get(Self.longest, bench).status } }
                 for try await status in calls {
                     statuses.append(status)
                     guard statuses.count == 1 else { continue }
@@ -83,13 +98,13 @@ import Testing
                     await bench.shutDown()
                 }
             }
-            #expect(statuses == [503] + Array(repeating: 200, count: 1 + NoticeRoute.maximumWaiting))
+            #expect(statuses == [503] + Array(repeating: 200, count: 1 + LongPoll.maximumWaiting))
         }
     }
 
     @Test func aCallerThatHasLeftNoLongerWaits() async throws {
         try await Bench.run { (bench) async throws in
-            for count in 1...NoticeRoute.maximumWaiting {
+            for count in 1...LongPoll.maximumWaiting {
                 try await Client.connect(port: bench.port) { session in
                     try await session.send(Client.Session.request("GET", "/v1/notices?" + Self.longest, []))
                     try await waitUntil { bench.control.state.withLock { $0.looksForNotices >= count } }

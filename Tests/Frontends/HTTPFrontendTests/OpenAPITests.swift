@@ -79,6 +79,8 @@ import Testing
             ("Refund/properties/cost/maximum", Int(Quota.maximumTokens)),
             ("Rule/properties/keepWindows/maximum", Bookkeeping.maximumWindows),
             ("Rule/properties/notifyAt/maxItems", Bookkeeping.maximumShares),
+            ("Rule/properties/notifyAtCredits/maxItems", Bookkeeping.maximumShares),
+            ("Labels/maxProperties", CallNote.maximumLabels),
             ("Notice/properties/percent/maximum", Bookkeeping.percentages.upperBound),
             ("RuleFile/properties/rules/maxItems", RuleDirectory.maximumRules),
         ]

@@ -29,7 +29,8 @@ import Testing
         }
     }
 
-    /// A server that has the quick path, and one that has not. Their rule `sold` admits 10 tokens a month.
+    /// A server that has the quick path, and one that has not. Their rule `sold` admits 10 tokens a month, and has
+    /// a journal.
     private struct Servers {
         let quick: Bench
         let slow: Bench
@@ -38,6 +39,7 @@ import Testing
         static func run(for sender: Sender, _ body: (Servers) async throws -> Void) async throws {
             let rule: Rule = try Rule(name: "sold", limit: Limit(tokens: 100, per: 1_000_000_000, burst: 100))
                 .with(quotas: [Quota(tokens: 10, per: .calendar(.month))])
+                .keeping(Bookkeeping().journaling(.calendar(.month)))
             try await Bench.run { (quick) async throws in
                 try await Bench.run(hasQuickPath: false) { (slow) async throws in
                     for bench in [quick, slow] { _ = try await bench.control.apply([rule], by: "test") }
@@ -83,6 +85,19 @@ import Testing
             let refused: String = try await servers.call(id: "last".utf8, #","cost":3"#)
             let admitted: String = try await servers.call(id: "last".utf8, #","details":true,"waitMs":0"#)
             #expect([refused, admitted] == ["429 quick", "200 quick"])
+        }
+    }
+
+    @Test(arguments: Sender.allCases)
+    func anAttemptAndLabelsStayOnTheQuickPath(sender: Sender) async throws {
+        try await Servers.run(for: sender) { (servers) async throws in
+            let labels: String = #","labels":{"model":"large"}"#
+            let first: String = try await servers.call(id: "a\r\nMillrace-Attempt: 5f4f".utf8, labels)
+            let second: String = try await servers.call(id: "a\r\nmillrace-attempt: 5f4f".utf8, labels)
+            let invalid: String = try await servers.call(id: Array("b\r\nMillrace-Attempt: ".utf8) + [0xFF])
+            #expect([first, second, invalid] == ["200 quick", "200 replayed quick", "400"])
+            let request: PendingRequest = try #require(servers.quick.handler.submitted.first)
+            #expect(request.attempt == Attempt("5f4f") && request.note?.contents.id == [0x61])
         }
     }
 

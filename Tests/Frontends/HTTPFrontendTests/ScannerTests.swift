@@ -57,7 +57,8 @@ import Testing
         (#"{"rule":"a","key":"k","cost":1,"cost":1}"#, "31: the field 'cost' is given twice"),
         (
             #"{"role":"a"}"#,
-            "1: unknown field 'role': use rule, key, cost, plan, waitMs, ttlMs, priority, details or permits"
+            "1: unknown field 'role': use rule, key, cost, plan, waitMs, ttlMs, onExpiry, labels, priority, "
+                + "details or permits"
         ),
         (#"{"rule":null}"#, "8: field 'rule': expected a string in double quotes"),
         (#"{"cost":"1"}"#, "8: field 'cost': expected a whole number without quotes"),

@@ -13,7 +13,9 @@ import Testing
     static let requests: [(method: String, path: String, body: String, scope: String)] = [
         ("POST", "/v1/acquire", AcquireTests.call, "decide"), ("POST", "/v1/reserve", AcquireTests.call, "decide"),
         ("POST", "/v1/reserve/x/cancel", "", "decide"), ("POST", "/v1/GetRateLimits", "{}", "decide"),
-        ("POST", "/v1/charge", AcquireTests.call, "decide"),
+        ("POST", "/v1/charge", AcquireTests.call, "decide"), ("POST", "/v1/undo", AcquireTests.call, "decide"),
+        ("POST", "/v1/reserve/x/progress", "{}", "decide"), ("GET", "/v1/journal", "", "journal"),
+        ("POST", "/v1/journal/acknowledge", "{}", "journal"),
         ("GET", "/v1/rules", "", "read"),
         ("GET", "/v1/rules/api", "", "read"), ("GET", "/v1/cluster", "", "read"), ("GET", "/v1/keys", "", "read"),
         ("GET", "/v1/events", "", "read"), ("GET", "/v1/record", "", "admin"),
@@ -32,7 +34,7 @@ import Testing
 
     @Test("A token may do what its scope allows, and nothing else")
     func scopes() async throws {
-        let scopes = ["decide", "read", "rules:api-", "rules:", "keys:", "admin"]
+        let scopes = ["decide", "read", "rules:api-", "rules:", "keys:", "journal", "admin"]
         let tokens = scopes.map { AccessToken(name: "t", secret: $0, scopes: [Scope($0)!]) }
         let list = try TokenList(tokens.map(TokenList.line(of:)).joined(separator: "\n"))
         let access = PortAccess(tokens: ValidTokens(list))

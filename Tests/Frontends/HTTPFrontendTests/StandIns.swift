@@ -10,7 +10,7 @@ import MillraceRuleFiles
 import MillraceSlots
 import Synchronization
 
-/// Gives scripted answers to an operator's questions. Rules and requests for slots go on to a real runtime.
+/// Gives scripted answers to an operator's questions. Rules, slots and the journal are a real runtime's.
 final class ScriptedControl: NodeControl {
     struct State {
         var readiness = Readiness.ready
@@ -36,6 +36,7 @@ final class ScriptedControl: NodeControl {
         /// How many of them count as dropped.
         var droppedNotices: Int = 0
         var looksForNotices: Int = 0
+        var looksForLines: Int = 0
     }
 
     let state = Mutex(State())
@@ -198,7 +199,9 @@ final class ScriptedControl: NodeControl {
         reply(answer)
     }
 
-    func notices(from start: NoticeStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool) async
+    func notices(
+        from start: ReaderStart, top: Int, withCredits: Bool, ofRules isWanted: @escaping @Sendable (String) -> Bool
+    ) async
         -> NoticePage?
     {
         func cursor(_ count: Int) -> Notice.Cursor { Notice.Cursor(cluster: 1, count: UInt64(count)) }
@@ -212,6 +215,7 @@ final class ScriptedControl: NodeControl {
                 }
             let places: [Int] = state.notices.indices.filter {
                 $0 >= max(first, state.droppedNotices) && isWanted(state.notices[$0].rule)
+                    && (withCredits || state.notices[$0].credits == nil)
             }
             var page = NoticePage(next: cursor(places.count > top ? places[top] : state.notices.count))
             page.notices = places.prefix(top).map {
@@ -220,6 +224,19 @@ final class ScriptedControl: NodeControl {
             page.missed = first < state.droppedNotices
             return page
         }
+    }
+
+    func journal(from start: ReaderStart, top: Int) async -> JournalAnswer {
+        state.withLock { $0.looksForLines += 1 }
+        switch start {
+        case .oldest: return runtime.journal(after: nil, top: top)
+        case .now: return runtime.journal(after: runtime.endOfJournal, top: top)
+        case .after(let cursor): return runtime.journal(after: cursor, top: top)
+        }
+    }
+
+    func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer {
+        runtime.acknowledgeJournal(through: cursor)
     }
 
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }

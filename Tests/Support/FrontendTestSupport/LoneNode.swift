@@ -16,6 +16,7 @@ struct LoneNode: ~Copyable {
     private var completions: [Completion] = []
     private var plainAnswers: [PlainAnswer] = []
     private var keyAnswers: [KeyAnswer] = []
+    private var journalAnswers: [JournalAnswer] = []
     var slotAnswers: [(number: UInt64, answer: SlotAnswer)] = []
 
     /// Forms the cluster.
@@ -61,6 +62,12 @@ struct LoneNode: ~Copyable {
         return keyAnswers.removeLast()
     }
 
+    mutating func acknowledgeJournal(through cursor: JournalPage.Cursor) -> JournalAnswer {
+        act { $0.acknowledgeJournal(through: cursor, number: 1, now: $1) }
+        tick(until: "the lines are acknowledged") { !$0.journalAnswers.isEmpty }
+        return journalAnswers.removeLast()
+    }
+
     /// Catches up with the clock, and carries out an event.
     mutating func act(_ event: (inout NodeRuntime<SharedAllowances>, ClockTime) -> Void) {
         if now < clock.now {
@@ -99,6 +106,7 @@ struct LoneNode: ~Copyable {
             completions += outputs.completions
             plainAnswers += outputs.plainAnswers.map(\.answer)
             keyAnswers += outputs.keyAnswers.map(\.answer)
+            journalAnswers += outputs.journalAnswers.map(\.answer)
             slotAnswers += outputs.slotAnswers
             guard let write = outputs.writes.last else { return }
             runtime.written(write.number, now: now)

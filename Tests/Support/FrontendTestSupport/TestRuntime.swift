@@ -59,6 +59,16 @@ package final class TestRuntime: PendingRequestHandler {
     /// Why the log counts a rule; nil if its owners do.
     package func home(ofRule name: String) -> String? { withNode { $0.runtime.home(ofRule: name)?.text } }
 
+    package var endOfJournal: JournalPage.Cursor? { withNode { $0.runtime.endOfJournal } }
+
+    package func journal(after cursor: JournalPage.Cursor?, top: Int) -> JournalAnswer {
+        withNode { $0.runtime.journal(after: cursor, top: top) }
+    }
+
+    package func acknowledgeJournal(through cursor: JournalPage.Cursor) -> JournalAnswer {
+        withNode { $0.acknowledgeJournal(through: cursor) }
+    }
+
     func withNode<Result: Sendable>(_ body: (inout LoneNode) -> Result) -> Result {
         node.withLock { [clock, path] node in
             if node == nil { node = LoneNode(clock: clock, path: path) }

@@ -73,7 +73,9 @@ struct NoticeLog: Sendable {
     mutating func beginCluster() { lastRestored = count }
 
     /// See ``NoticePage``. A cursor may be ahead of this replica.
-    func page(after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, isWanted: (String) -> Bool) -> NoticePage {
+    func page(
+        after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, withCredits: Bool = true, isWanted: (String) -> Bool
+    ) -> NoticePage {
         let isForeign: Bool = cursor != nil && cursor?.cluster != cluster
         let last: UInt64 = isForeign ? lastRestored : cursor?.count ?? lastDropped
         var page = NoticePage(next: Notice.Cursor(cluster: cluster, count: max(last, count)))
@@ -81,6 +83,7 @@ struct NoticeLog: Sendable {
         // Numbers rise by at least one, so no earlier entry can be new.
         let news = Int(clamping: count - min(count, last))
         for case (let number, let notice?) in entries.suffix(news) where number > last && isWanted(notice.rule) {
+            guard withCredits || notice.credits == nil else { continue }
             guard page.notices.count < top else {
                 page.next = Notice.Cursor(cluster: cluster, count: number - 1)
                 break

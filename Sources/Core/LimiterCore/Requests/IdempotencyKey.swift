@@ -27,8 +27,9 @@ public struct IdempotencyKey: Hashable, Sendable, BitwiseCopyable {
 
     /// The same for a string.
     public init?(_ text: String) {
-        let bytes: [UInt8] = Array(text.utf8)
-        self.init(bytes.span.bytes)
+        var text: String = text
+        guard let key = text.withUTF8({ IdempotencyKey(UnsafeRawBufferPointer($0).bytes) }) else { return nil }
+        self = key
     }
 }
 

@@ -59,8 +59,16 @@ public protocol NodeControl: SlotHandler, KeyHandler {
 
     /// Up to `top` notices of the rules that `isWanted`; nil if the node is stopping. They may be outdated, like
     /// ``rules()``.
-    func notices(from start: NoticeStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool) async
+    func notices(
+        from start: ReaderStart, top: Int, withCredits: Bool, ofRules isWanted: @escaping @Sendable (String) -> Bool
+    ) async
         -> NoticePage?
+
+    /// Up to `top` lines of the journal. They may be outdated, like ``rules()``.
+    func journal(from start: ReaderStart, top: Int) async -> JournalAnswer
+
+    /// Frees the journal's lines up to a cursor. Returns after the commit.
+    func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer
 
     /// How many keys have this plan stored; nil if the node is stopping. It may be outdated, like ``rules()``.
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int?
@@ -108,11 +116,11 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     func metricsText() async -> String
 }
 
-/// Where a reader of notices begins.
-public enum NoticeStart: Equatable, Sendable {
-    /// At the oldest notice that is kept.
+/// Where a reader of notices or of the journal begins.
+public enum ReaderStart: Equatable, Sendable {
+    /// At the oldest one that is kept.
     case oldest
-    /// Behind the newest notice.
+    /// Behind the newest one.
     case now
     case after(Notice.Cursor)
 }

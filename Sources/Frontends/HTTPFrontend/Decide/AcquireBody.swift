@@ -29,6 +29,9 @@ struct AcquireBody {
         }
     }
 
+    /// What the expiry of a reservation bills.
+    enum OnExpiry: String { case all, progress }
+
     var rule: Text
     var key: Text
     /// The number of tokens; 0 only looks.
@@ -41,6 +44,9 @@ struct AcquireBody {
     var waitMs: Int64?
     /// How long a reservation may stay open, in milliseconds; nil if the caller does not say.
     var ttlMs: Int64?
+    var onExpiry: OnExpiry?
+    /// Valid labels for the journal; nil if there are none.
+    var labels: [CallNote.Label]?
     /// Whether the answer lists all limits of the key, or of each permit.
     var wantsDetails: Bool = false
     /// Several permits, of which the caller wants all or none. If there are any, they have the rules, keys and costs.

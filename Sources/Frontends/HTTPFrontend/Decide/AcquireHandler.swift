@@ -293,14 +293,14 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             if let check = request.check {
                 try? router.checker.step(check, from: context.channel.remoteAddress)
             } else {
-                try? router.acquirer.step(request.body, id: request.idempotencyKey)
+                try? router.acquirer.step(request.body, by: request.invocation)
             }
         switch step {
         case .decided(let decision, let answer):
             write(answer.text(decision, form: request.form, date: date.now))
         case .undecided(let pending, let answer) where pending.maximumWait == 0:
             asked = (answer, request.form)
-            repeatable = request.idempotencyKey == nil ? nil : request
+            repeatable = request.invocation == nil ? nil : request
             mailbox.submit(pending, for: self)
         case .undecided, .permits, nil:
             // Nothing has been spent, so it may be decided again.

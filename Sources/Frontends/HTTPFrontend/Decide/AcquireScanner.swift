@@ -4,7 +4,7 @@ import MillraceRuleFiles
 /// Parses the body of `POST /v1/acquire` in one pass. It accepts strict JSON (RFC 8259) without unknown or repeated
 /// fields.
 ///
-/// It only allocates memory for strings with escapes, and for several permits.
+/// It only allocates memory for strings with escapes, labels, and several permits.
 struct AcquireScanner {
     private var json = JSONScanner()
 
@@ -19,8 +19,8 @@ struct AcquireScanner {
         return request
     }
 
-    /// Parses the body of a commit: `{"actual":812}`, or `{"actual":[812,24]}`.
-    static func scanActual(_ body: Span<UInt8>) throws(ScanError) -> ActualCosts {
+    /// Parses the body of a commit: `{"actual":812}`, or `{"actual":[812,24]}`. That of progress has another `field`.
+    static func scanActual(_ body: Span<UInt8>, field: StaticString = "actual") throws(ScanError) -> ActualCosts {
         var scanner = AcquireScanner()
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: "{"), body) else {
@@ -29,14 +29,14 @@ struct AcquireScanner {
         scanner.json.skipSpace(body)
         let start = scanner.json.offset
         let name = try scanner.json.string(body, field: "name").string(in: body)
-        guard name == "actual" else {
+        guard name == field.description else {
             throw ScanError(
-                offset: start, message: "unknown field '\(String(name.prefix(40)))': use only 'actual'")
+                offset: start, message: "unknown field '\(String(name.prefix(40)))': use only '\(field)'")
         }
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: ":"), body) else { throw scanner.json.error("expected ':'", body) }
         scanner.json.skipSpace(body)
-        let actual: ActualCosts = try scanner.actualCosts(body)
+        let actual: ActualCosts = try scanner.actualCosts(body, field: field)
         scanner.json.skipSpace(body)
         guard scanner.json.take(UInt8(ascii: "}"), body) else { throw scanner.json.error("expected '}'", body) }
         scanner.json.skipSpace(body)
@@ -75,7 +75,7 @@ struct AcquireScanner {
             throw ScanError(
                 offset: start,
                 message: "field '\(field.rawValue)': a permit takes only 'rule', 'key', 'cost' and 'plan'"
-                    + (field == .priority ? "; put 'priority' next to 'permits'" : ""))
+                    + ([.priority, .onExpiry, .labels].contains(field) ? "; put '\(field)' next to 'permits'" : ""))
         }
         json.skipSpace(body)
         guard json.take(UInt8(ascii: ":"), body) else { throw json.error("expected ':'", body) }
@@ -100,6 +100,12 @@ struct AcquireScanner {
         case .ttlMs:
             isRepeated = values.ttlMs != nil
             values.ttlMs = try json.integer(body, field: "ttlMs")
+        case .onExpiry:
+            isRepeated = values.onExpiry != nil
+            values.onExpiry = try onExpiry(body)
+        case .labels:
+            isRepeated = values.labels != nil
+            values.labels = .some(try labels(body))
         case .priority:
             isRepeated = values.priority != nil
             values.priority = try priority(body)
@@ -141,6 +147,9 @@ struct AcquireScanner {
         var plan: AcquireBody.Text??
         var waitMs: Int64?
         var ttlMs: Int64?
+        var onExpiry: AcquireBody.OnExpiry?
+        /// The inner value is nil for `{}`.
+        var labels: [CallNote.Label]??
         var priority: Priority?
         var details: Bool?
         var permits: [AcquireBody]?
@@ -151,7 +160,7 @@ struct AcquireScanner {
             guard let key else { throw ScanError(offset: end, message: "the field 'key' is missing") }
             return AcquireBody(
                 rule: rule, key: key, cost: cost ?? 1, plan: plan ?? nil, priority: priority ?? .normal, waitMs: waitMs,
-                ttlMs: ttlMs, wantsDetails: details ?? false)
+                ttlMs: ttlMs, onExpiry: onExpiry, labels: labels ?? nil, wantsDetails: details ?? false)
         }
 
         /// The request, if it is for several permits.
@@ -165,11 +174,14 @@ struct AcquireScanner {
             if waitMs != nil { throw ScanError(offset: end, message: "several permits cannot wait: omit 'waitMs'") }
             return AcquireBody(
                 rule: AcquireBody.Text(range: 0..<0), key: AcquireBody.Text(range: 0..<0), cost: 1,
-                priority: priority ?? .normal, ttlMs: ttlMs, wantsDetails: details ?? false, permits: permits ?? [])
+                priority: priority ?? .normal, ttlMs: ttlMs, onExpiry: onExpiry, labels: labels ?? nil,
+                wantsDetails: details ?? false, permits: permits ?? [])
         }
     }
 
-    private enum Field: String { case rule, key, cost, plan, waitMs, ttlMs, priority, details, permits }
+    private enum Field: String {
+        case rule, key, cost, plan, waitMs, ttlMs, onExpiry, labels, priority, details, permits
+    }
 
     private mutating func field(_ body: Span<UInt8>) throws(ScanError) -> Field {
         let start = json.offset
@@ -182,14 +194,15 @@ struct AcquireScanner {
             if matches(body, name.range, "rule") { return .rule }
             if matches(body, name.range, "cost") { return .cost }
             if matches(body, name.range, "plan") { return .plan }
+            if matches(body, name.range, "labels") { return .labels }
         }
         let text = name.string(in: body)
         if let field = Field(rawValue: text) { return field }
         throw ScanError(
             offset: start,
             message:
-                "unknown field '\(text.prefix(40))': use rule, key, cost, plan, waitMs, ttlMs, priority, "
-                + "details or permits"
+                "unknown field '\(text.prefix(40))': use rule, key, cost, plan, waitMs, ttlMs, onExpiry, labels, "
+                + "priority, details or permits"
         )
     }
 
@@ -203,21 +216,46 @@ struct AcquireScanner {
 
     // MARK: Values
 
-    private mutating func actualCosts(_ body: Span<UInt8>) throws(ScanError) -> ActualCosts {
+    private mutating func actualCosts(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> ActualCosts {
         let start: Int = json.offset
-        guard json.take(UInt8(ascii: "["), body) else { return .all(try json.integer(body, field: "actual")) }
+        guard json.take(UInt8(ascii: "["), body) else { return .all(try json.integer(body, field: field)) }
         var list: [Int64] = []
         repeat {
             json.skipSpace(body)
             guard list.count < AcquireBody.maximumPermits else {
                 throw ScanError(
-                    offset: start, message: "field 'actual': more than \(AcquireBody.maximumPermits) numbers")
+                    offset: start, message: "field '\(field)': more than \(AcquireBody.maximumPermits) numbers")
             }
-            list.append(try json.integer(body, field: "actual"))
+            list.append(try json.integer(body, field: field))
             json.skipSpace(body)
         } while json.take(UInt8(ascii: ","), body)
         guard json.take(UInt8(ascii: "]"), body) else { throw json.error("expected ',' or ']'", body) }
         return .each(list)
+    }
+
+    /// `{"model":"large"}`; nil if the object is empty.
+    private mutating func labels(_ body: Span<UInt8>) throws(ScanError) -> [CallNote.Label]? {
+        let start: Int = json.offset
+        guard start < body.count, body[start] == UInt8(ascii: "{") else {
+            throw json.error(#"field 'labels': expected an object such as {"model":"large"}"#, body)
+        }
+        var labels: [CallNote.Label] = []
+        try json.list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+            let name: [UInt8] = try json.string(body, field: "labels").bytes(in: body)
+            json.skipSpace(body)
+            guard json.take(UInt8(ascii: ":"), body) else { throw json.error("expected ':'", body) }
+            json.skipSpace(body)
+            labels.append((name, try json.string(body, field: "labels").bytes(in: body)))
+        }
+        if let fault = CallNote.fault(of: labels) { throw ScanError(offset: start, message: fault) }
+        return labels.isEmpty ? nil : labels
+    }
+
+    private mutating func onExpiry(_ body: Span<UInt8>) throws(ScanError) -> AcquireBody.OnExpiry {
+        let start: Int = json.offset
+        let word: String = try json.string(body, field: "onExpiry").string(in: body)
+        if let choice = AcquireBody.OnExpiry(rawValue: word) { return choice }
+        throw ScanError(offset: start, message: "field 'onExpiry': found '\(word.prefix(40))': use all or progress")
     }
 
     private mutating func priority(_ body: Span<UInt8>) throws(ScanError) -> Priority {

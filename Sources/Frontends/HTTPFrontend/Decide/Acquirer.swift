@@ -29,7 +29,7 @@ struct Acquirer: Sendable {
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
     func respond(to head: HTTPRequest, _ body: ByteBuffer, client channel: any Channel) async throws -> Response {
-        try await finish(step(body, id: IdempotencyKey(of: head)), for: head, client: channel)
+        try await finish(step(body, by: Invocation(undoable: head)), for: head, client: channel)
     }
 
     /// Does what is left after a step, and returns the answer.
@@ -51,11 +51,27 @@ struct Acquirer: Sendable {
         -> Response
     {
         let call = Call(taking: resolved.permits, describesAll: resolved.wantsDetails)
-        var answer: Call.Answer = try await submit(call.idempotent(by: IdempotencyKey(of: head)))
+        var answer: Call.Answer = try await submit(call, of: resolved, by: Invocation(undoable: head))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         // Only the repeat of a call without permits can have a turn.
         answer.decision = try await waitForTurn(answer.decision, client: channel)
         return resolved.response(answer, to: head)
+    }
+
+    /// Submits a call with its caller's idempotency key and labels, and waits for its answer.
+    func submit(_ call: Call, of resolved: ResolvedCall, by invocation: Invocation?) async throws(Problem)
+        -> Call.Answer
+    {
+        if invocation == nil, resolved.labels != nil { throw .labelsWithoutKey }
+        return try await submit(call.made(by: invocation, note: note(for: resolved, by: invocation)))
+    }
+
+    /// What a call's lines in the journal say; nil if none of its rules has a journal.
+    func note(for resolved: ResolvedCall, by invocation: Invocation?) -> CallNote? {
+        guard let invocation, let directory = path.directory,
+            resolved.parts.contains(where: { directory.hasJournal($0.permit.bucket) })
+        else { return nil }
+        return invocation.note(with: resolved.labels)
     }
 
     /// Submits a call, and waits for its answer.
@@ -69,7 +85,7 @@ struct Acquirer: Sendable {
     }
 
     /// Parses the request and decides it from the table if possible, without suspension.
-    func step(_ body: ByteBuffer, id: IdempotencyKey? = nil) throws(Problem) -> Step {
+    func step(_ body: ByteBuffer, by invocation: Invocation? = nil) throws(Problem) -> Step {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do {
@@ -77,9 +93,12 @@ struct Acquirer: Sendable {
         } catch {
             throw Acquirer.problem(error)
         }
-        if request.ttlMs != nil {
-            throw .malformed("'ttlMs' is for reservations", remedy: "POST it to \(Route.reserve.rawValue)")
+        if request.ttlMs != nil || request.onExpiry != nil {
+            throw .malformed(
+                "'\(request.ttlMs == nil ? "onExpiry" : "ttlMs")' is for reservations",
+                remedy: "POST it to \(Route.reserve.rawValue)")
         }
+        if invocation == nil, request.labels != nil { throw .labelsWithoutKey }
         guard request.permits.isEmpty else {
             return .permits(
                 try ResolvedCall(request, in: bytes) { permit throws(Problem) in
@@ -92,20 +111,23 @@ struct Acquirer: Sendable {
             bucket.maximumWait = min(waitMs, Acquirer.maximumWait / 1_000_000) * 1_000_000
             answer.bucket = bucket
         }
-        if id != nil, request.cost > 0 {
+        var note: CallNote?
+        if let invocation, request.cost > 0 {
+            if directory.hasJournal(bucket) { note = invocation.note(with: request.labels) }
             do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch { throw .forbidden(error) }
         }
         return step(
-            taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer, id: id)
+            taking: request.cost, key: request.key.bytes(in: bytes), drift: directory.drift, answer: answer,
+            by: invocation, note: note)
     }
 
     /// Takes tokens of the answer's bucket from the table, or says what to ask its owner.
     @inline(__always)
     func step(
         taking cost: Int64, key: @autoclosure () -> [UInt8], drift: DriftBound, answer: DecisionAnswer,
-        id: IdempotencyKey? = nil
+        by invocation: Invocation? = nil, note: CallNote? = nil
     ) -> Step {
-        let call = Call(taking: cost, from: answer.bucket, key: []).idempotent(by: id)
+        let call = Call(taking: cost, from: answer.bucket, key: []).made(by: invocation, note: note)
         // The request is admitted at this instant, so the clock must be read after the request has arrived.
         switch path.submit(call, key: key(), drift: drift, now: path.clock()) {
         case .answered(let given): return .decided(given.decision, answer)

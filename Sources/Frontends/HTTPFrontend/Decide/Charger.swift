@@ -10,21 +10,22 @@ struct Charger: Sendable {
     func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
         let resolved: ResolvedCall = try resolve(body)
         let permits: [JointCall.Permit] = resolved.permits
-        let id: IdempotencyKey? = try IdempotencyKey(of: head)
+        let invocation: Invocation? = try Invocation(of: head)
         if let place = permits.firstIndex(where: { $0.bucket.rejects(charge: $0.cost) }) {
             // No plan can owe so much. A look finds the bound of the key's own plan.
             let permit: JointCall.Permit = permits[place]
-            let look: Call.Answer = try await submit(Call(taking: 0, from: permit.bucket, key: permit.key))
+            let look: Call.Answer = try await decided(
+                acquirer.submit(Call(taking: 0, from: permit.bucket, key: permit.key)))
             let largest: Int64 = Charger.largestCharge(to: permit.bucket, by: look.decision)
             // `Acquirer.answer` asks whether a call that throws is a repeat. The log says so for any other.
             throw resolved.problem(Charger.problem(permit.cost, above: largest), ofPermit: place)
         }
-        let answer: Call.Answer = try await submit(Charger.call(for: resolved).idempotent(by: id))
+        let answer: Call.Answer = try await decided(
+            acquirer.submit(Charger.call(for: resolved), of: resolved, by: invocation))
         return answer.decision.isAllowed ? receipt(of: resolved, answer) : refusal(of: resolved, answer, to: head)
     }
 
-    private func submit(_ call: Call) async throws(Problem) -> Call.Answer {
-        let answer: Call.Answer = try await acquirer.submit(call)
+    private func decided(_ answer: Call.Answer) throws(Problem) -> Call.Answer {
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         return answer
     }
@@ -43,10 +44,10 @@ struct Charger: Sendable {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
-        guard request.waitMs == nil, request.ttlMs == nil, request.priority == .normal else {
+        guard request.waitMs == nil, request.ttlMs == nil, request.onExpiry == nil, request.priority == .normal else {
             throw .malformed(
                 "a charge has a rule, a key, a cost and a plan, or a list of permits",
-                remedy: "omit 'waitMs', 'ttlMs' and 'priority'")
+                remedy: "omit 'waitMs', 'ttlMs', 'onExpiry' and 'priority'")
         }
         return try ResolvedCall(request, in: bytes) { permit throws(Problem) in
             // The cost may be above the burst: the bucket goes into debt.

@@ -24,6 +24,8 @@ struct DecisionAnswer {
         var permit: Int?
         /// The identifier of a new reservation.
         var reservation: String?
+        /// How it has ended, if the call is a replay.
+        var fate: ReservationFate?
         /// The field that takes the place of `limits`.
         var details: (name: String, json: String)?
     }
@@ -118,6 +120,7 @@ struct DecisionAnswer {
         writeFigures(decision, into: &body)
         if extras?.permit != nil { body.add(#","rule":"#, quoted: rule) }
         if let reservation = extras?.reservation { body.add(#","id":"#, quoted: reservation) }
+        if let fate = extras?.fate { body.add(#","ended":"#, quoted: "\(fate)") }
         writeCircumstances(decision, into: &body)
         if !decision.isAllowed, let permit = extras?.permit { body.add(#","permit":"#, Int64(permit)) }
         if let (name, json) = extras?.details ?? (hasDetails ? ("limits", limits(of: decision)) : nil) {
@@ -202,7 +205,7 @@ struct DecisionAnswer {
             fields.add(Self.legacyRemainingName) { $0 += decision.remaining }
             fields.add(Self.legacyResetName) { $0 += resetSeconds }
         }
-        if decision.isReplayed { fields.add(IdempotencyKey.replayedName) { $0 += "true" } }
+        if decision.isReplayed { fields.add(.replayed) { $0 += "true" } }
         if !decision.isAllowed, !decision.needsCredits { fields.add(.retryAfter) { $0 += retrySeconds } }
     }
 

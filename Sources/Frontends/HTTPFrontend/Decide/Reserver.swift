@@ -3,7 +3,7 @@ import HummingbirdCore
 import MillraceLimiterCore
 import NIOCore
 
-/// Makes, commits and cancels reservations. The cluster holds the tokens until it learns how many were used.
+/// Makes reservations, and takes their progress and their end. The cluster holds the tokens until it learns how many were used.
 struct Reserver: Sendable {
     let acquirer: Acquirer
 
@@ -11,10 +11,11 @@ struct Reserver: Sendable {
 
     /// Makes a reservation. Throws `Problem`.
     func reserve(_ body: ByteBuffer, for head: HTTPRequest, from address: String) async throws -> Response {
-        let (resolved, ttl) = try resolve(body)
+        let (resolved, ttl, billsProgress) = try resolve(body)
         let id: UInt64 = .random(in: 1 ... .max)
         let call = Call(reserving: resolved.permits, id: id, life: ttl * 1_000_000, from: address)
-        let answer: Call.Answer = try await acquirer.submit(call.idempotent(by: IdempotencyKey(of: head)))
+            .billingProgress(billsProgress)
+        let answer: Call.Answer = try await acquirer.submit(call, of: resolved, by: Invocation(undoable: head))
         let decision: Decision = answer.decision
         if decision.cause == .overloaded {
             throw Problem.unavailable(
@@ -29,7 +30,7 @@ struct Reserver: Sendable {
     }
 
     /// Checks the body of a reservation, and finds its buckets.
-    func resolve(_ body: ByteBuffer) throws(Problem) -> (ResolvedCall, ttl: Int64) {
+    func resolve(_ body: ByteBuffer) throws(Problem) -> (ResolvedCall, ttl: Int64, billsProgress: Bool) {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
@@ -48,20 +49,47 @@ struct Reserver: Sendable {
         if resolved.parts.count > 1, acquirer.path.directory?.logCountsRates != true {
             throw Acquirer.problem(.notUpgraded)
         }
-        return (resolved, ttl)
+        return (resolved, ttl, request.onExpiry == .progress)
+    }
+
+    // MARK: Progress
+
+    /// Notes how many tokens of a reservation were used so far.
+    func progress(_ id: String, _ body: ByteBuffer) async throws(Problem) -> Response {
+        let used: ActualCosts = try Reserver.costs(in: body, field: "used")
+        let answer: Call.Answer = try await acquirer.submit(Call(progressOf: Reserver.number(id), used: used))
+        let joint: JointAnswer = answer.joint ?? JointAnswer()
+        switch (joint.progress, joint.end) {
+        case (.noted(let highest)?, _):
+            var json = JSONText()
+            json.object {
+                $0.field("used", used.list == nil ? [highest.max() ?? 0] : highest, asList: used.list != nil)
+            }
+            return AdminRoutes.ok(json)
+        case (.aboveReserved(let permit, let reserved)?, _):
+            throw Problem(
+                status: .unprocessableContent, name: "progress-above-reserved",
+                title: "The progress is above what was reserved",
+                detail: "the progress is \(used[permit]) tokens of \(reserved) reserved; nothing was changed",
+                remedy:
+                    "report at most the reserved cost of each permit, and POST the rest to \(Route.charge.rawValue)",
+                members: [("permit", String(permit))])
+        case (.notWanted?, _):
+            throw Problem(
+                status: .unprocessableContent, name: "no-progress", title: "The reservation takes no progress",
+                detail: "its expiry bills all its tokens; nothing was changed",
+                remedy: #"reserve with "onExpiry":"progress""#)
+        case (nil, .notOpen?): throw Reserver.notOpen(id, since: joint.earlierEnd, billed: joint.billed)
+        case (nil, .wrongLength(let permits)?): throw Reserver.wrongLength(used, field: "used", permits: permits)
+        case (nil, _): throw .unconfirmed("the progress", cause: answer.decision.cause)
+        }
     }
 
     // MARK: Settling
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
     func commit(_ id: String, _ body: ByteBuffer, for head: HTTPRequest) async throws(Problem) -> Response {
-        let actual: ActualCosts
-        do { actual = try AcquireScanner.scanActual(body.readableBytesUInt8Span) } catch {
-            throw .malformed(
-                "body, byte \(error.offset): \(error.message)",
-                remedy: #"send JSON such as {"actual":812}, or {"actual":[812,24]} with a number for each permit"#)
-        }
-        return try await settle(id, actual: actual, for: head)
+        try await settle(id, actual: Reserver.costs(in: body, field: "actual"), for: head)
     }
 
     func cancel(_ id: String, for head: HTTPRequest) async throws(Problem) -> Response {
@@ -69,9 +97,9 @@ struct Reserver: Sendable {
     }
 
     private func settle(_ id: String, actual: ActualCosts, for head: HTTPRequest) async throws(Problem) -> Response {
-        let key: IdempotencyKey? = try IdempotencyKey(of: head)
-        guard let number = UInt64(id, radix: 16), number != 0 else { throw Reserver.notOpen(id, since: nil) }
-        let answer: Call.Answer = try await acquirer.submit(Call(ending: number, actual: actual).idempotent(by: key))
+        let invocation: Invocation? = try Invocation(of: head)
+        let call = Call(ending: try Reserver.number(id), actual: actual)
+        let answer: Call.Answer = try await acquirer.submit(call.made(by: invocation))
         if answer.decision.isConflict { throw .reusedKey }
         if answer.decision.cause == .notUpgraded { throw Acquirer.problem(.notUpgraded) }
         let joint: JointAnswer = answer.joint ?? JointAnswer()
@@ -88,15 +116,29 @@ struct Reserver: Sendable {
             let permit: Int? = joint.returned.firstIndex { $0 < 0 }
             var problem: Problem = Reserver.exceeded(reserved, by: actual[permit ?? 0], ofPermit: permit)
             if answer.decision.isReplayed {
-                problem.headers = [.init(name: IdempotencyKey.replayedName, value: "true")]
+                problem.headers = [.init(name: .replayed, value: "true")]
             }
             throw problem
-        case .notOpen: throw Reserver.notOpen(id, since: joint.earlierEnd)
-        case .wrongLength(let permits): throw Reserver.wrongLength(actual.list?.count ?? 1, permits: permits)
+        case .notOpen: throw Reserver.notOpen(id, since: joint.earlierEnd, billed: joint.billed)
+        case .wrongLength(let permits): throw Reserver.wrongLength(actual, field: "actual", permits: permits)
         case nil:
             throw .unavailable(
                 "the cluster has not confirmed the end of the reservation",
                 remedy: "try again, at any node: a reservation ends only once")
+        }
+    }
+
+    private static func number(_ id: String) throws(Problem) -> UInt64 {
+        guard let number = UInt64(id, radix: 16), number != 0 else { throw notOpen(id, since: nil, billed: []) }
+        return number
+    }
+
+    private static func costs(in body: ByteBuffer, field: StaticString) throws(Problem) -> ActualCosts {
+        do { return try AcquireScanner.scanActual(body.readableBytesUInt8Span, field: field) } catch {
+            throw .malformed(
+                "body, byte \(error.offset): \(error.message)",
+                remedy: #"send JSON such as {"\#(field)":812}, or {"\#(field)":[812,24]} with a number for each permit"#
+            )
         }
     }
 
@@ -112,13 +154,18 @@ struct Reserver: Sendable {
             members: permit.map { [("permit", String($0))] } ?? [])
     }
 
-    private static func notOpen(_ id: String, since end: ReservationEnd?) -> Problem {
+    private static func notOpen(_ id: String, since end: ReservationEnd?, billed: [Int64]) -> Problem {
         let (reason, fate, remedy): (String?, String, String) =
             switch end {
             case .settled:
                 (
                     "settled", "has been committed or cancelled already",
                     "settle a reservation once; to repeat a commit safely, give it an 'Idempotency-Key'"
+                )
+            case .expired where !billed.isEmpty:
+                (
+                    "expired", "has expired, so its last progress counts as used",
+                    "POST what was used beyond 'billed' to \(Route.charge.rawValue), with an 'Idempotency-Key'"
                 )
             case .expired:
                 (
@@ -131,17 +178,20 @@ struct Reserver: Sendable {
                     "send the 'id' from the answer to \(Route.reserve.rawValue), once, and within its 'ttlMs'"
                 )
             }
-        return Problem(
+        var problem = Problem(
             status: .notFound, name: "no-open-reservation", title: "There is no such open reservation",
             detail: "'\(String(id.prefix(40)))' \(fate)", remedy: remedy,
             members: reason.map { [("reason", "\"\($0)\"")] } ?? [])
+        if !billed.isEmpty { problem.members.append(("billed", "[\(billed.map(String.init).joined(separator: ","))]")) }
+        return problem
     }
 
-    private static func wrongLength(_ length: Int, permits: Int) -> Problem {
-        Problem(
+    private static func wrongLength(_ costs: ActualCosts, field: String, permits: Int) -> Problem {
+        let length: Int = costs.list?.count ?? 1
+        return Problem(
             status: .badRequest, name: "actual-of-wrong-length", title: "The list of actual costs has the wrong length",
             detail:
-                "'actual' has \(length) number\(length == 1 ? "" : "s"), but the reservation has \(permits) "
+                "'\(field)' has \(length) number\(length == 1 ? "" : "s"), but the reservation has \(permits) "
                 + "permit\(permits == 1 ? "" : "s"); it is still open",
             remedy: "send one number for each permit, in their order, or one number for all")
     }

@@ -15,11 +15,12 @@ struct ResolvedCall {
     /// Whether the request has the field `permits`. The answer then says which permit it describes.
     let isList: Bool
     let wantsDetails: Bool
+    let labels: [CallNote.Label]?
 
     /// Resolves each permit of a request, or else its one key.
     init(_ request: AcquireBody, in bytes: Span<UInt8>, resolve: (AcquireBody) throws(Problem) -> Part) throws(Problem)
     {
-        (isList, wantsDetails) = (!request.permits.isEmpty, request.wantsDetails)
+        (isList, wantsDetails, labels) = (!request.permits.isEmpty, request.wantsDetails, request.labels)
         for permit in isList ? request.permits : [request] {
             do { parts.append(try resolve(permit)) } catch {
                 throw problem(error, ofPermit: parts.count, rule: String(permit.rule.string(in: bytes).prefix(64)))
@@ -48,7 +49,8 @@ struct ResolvedCall {
             return problem(impossible, ofPermit: answer.deciding).response
         }
         let extras = DecisionAnswer.Extras(
-            permit: isList ? answer.deciding : nil, reservation: reservation, details: details(of: answer))
+            permit: isList ? answer.deciding : nil, reservation: reservation, fate: answer.joint?.fate,
+            details: details(of: answer))
         return deciding.response(answer.decision, to: head, with: extras)
     }
 

@@ -6,7 +6,7 @@ extension Response {
     /// The same response, which says so if an earlier call with its idempotency key has done the work.
     func marked(replayed isReplayed: Bool) -> Response {
         var response: Response = self
-        if isReplayed { response.headers[IdempotencyKey.replayedName] = "true" }
+        if isReplayed { response.headers[.replayed] = "true" }
         return response
     }
 }
@@ -17,12 +17,12 @@ extension Acquirer {
         do {
             return try await respond(self)
         } catch let problem as Problem where problem.status == .unprocessableContent {
-            guard try IdempotencyKey(of: head) != nil else { throw problem }
+            guard try Invocation(of: head) != nil else { throw problem }
             var recalling: Acquirer = self
             recalling.findsOnlyRepeats = true
             do {
                 let response: Response = try await respond(recalling)
-                if response.headers.contains(IdempotencyKey.replayedName) { return response }
+                if response.headers.contains(.replayed) { return response }
             } catch let later as Problem where later.status.kind == .clientError {
                 // The first thing that is wrong with a request is its answer.
             }

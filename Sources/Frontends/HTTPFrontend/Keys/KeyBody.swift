@@ -1,7 +1,8 @@
 import MillraceLimiterCore
 import MillraceRuleFiles
 
-/// Parses the bodies of requests that change keys. It accepts strict JSON without unknown or repeated fields.
+/// Parses the bodies of requests that change keys, or free their lines. It accepts strict JSON without
+/// unknown or repeated fields.
 enum KeyBody {
     /// The maximum length of a body with many keys, in bytes. The largest ``KeyRequest`` fits even if every byte of
     /// its keys is escaped.
@@ -57,6 +58,17 @@ enum KeyBody {
         return KeyRequest(rule: rule, key: key, action: .refund(cost), plan: plan)
     }
 
+    /// `{"through":"CURSOR"}`
+    static func acknowledgement(_ body: Span<UInt8>) throws(ScanError) -> String {
+        var (json, cursor): (JSONScanner, String) = (JSONScanner(), "")
+        try object(&json, body, fields: ["through"]) {
+            (json: inout JSONScanner, body: Span<UInt8>, _: String) throws(ScanError) in
+            cursor = try json.string(body, field: "through").string(in: body)
+        }
+        try end(&json, body)
+        return cursor
+    }
+
     /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. `keys` is their number.
     static func items(_ body: Span<UInt8>) throws(ScanError) -> (items: [KeyRequest.Item], keys: Int) {
         var json = JSONScanner()
@@ -90,7 +102,8 @@ enum KeyBody {
 
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
     private static let fields: [String] = [
-        "plan", "startDay", "timeZone", "quota", "newWindow", "until", "then", "used", "credits", "blockFor",
+        "plan", "startDay", "timeZone", "quota", "newWindow", "until", "then", "thenNewWindow", "used", "credits",
+        "blockFor",
     ]
 
     /// `zones` are those that the body has named so far. Finding one reads a file.
@@ -104,6 +117,7 @@ enum KeyBody {
             switch name {
             case "used": found[name] = try usage(&json, body)
             case "newWindow": found[name] = try json.boolean(body, field: "newWindow") ? [.newWindow] : []
+            case "thenNewWindow": found[name] = try json.boolean(body, field: "thenNewWindow") ? [.thenNewWindow] : []
             case "until": until = .some(try planEnd(&json, body))
             case "then": then = .some(try plan(&json, body, field: "then"))
             default: found[name] = [try action(name, &json, body, zones: &zones)]
@@ -117,7 +131,8 @@ enum KeyBody {
         }
         let actions: [KeyRequest.Action] = fields.flatMap { found[$0] ?? [] }
         guard actions.isEmpty else { return actions }
-        throw ScanError(offset: json.offset, message: #""newWindow":false alone changes nothing"#, isOfMeaning: true)
+        let name: String = found["newWindow"] == nil ? "thenNewWindow" : "newWindow"
+        throw ScanError(offset: json.offset, message: #""\#(name)":false alone changes nothing"#, isOfMeaning: true)
     }
 
     /// The name of a plan, or null.

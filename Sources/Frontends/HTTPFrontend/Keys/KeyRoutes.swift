@@ -16,14 +16,14 @@ struct KeyRoutes: Sendable {
 
     /// Answers a request about the key in the path.
     func respond(
-        _ route: Route, _ method: HTTPRequest.Method, rule: String, _ target: RequestTarget, id: IdempotencyKey?,
+        _ route: Route, _ method: HTTPRequest.Method, rule: String, _ target: RequestTarget, id: Invocation?,
         by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         if method == .get { try caller.needToSeeKeys(ofRule: rule) } else { try caller.need(.keys(prefix: rule)) }
         try Self.check(key: target.key)
         var request = KeyRequest(rule: rule, items: [])
-        request.idempotencyKey = id
+        request.make(by: id)
         for (name, value) in target.query {
             guard name == "plan" else { throw AdminRoutes.unknownParameter(name, possible: "'plan'") }
             request.plan = value
@@ -58,7 +58,7 @@ struct KeyRoutes: Sendable {
 
     /// Answers `PUT /v1/rules/{rule}/keys`.
     func changeMany(
-        rule: String, _ query: [(name: String, value: String)], id: IdempotencyKey?, by caller: Caller,
+        rule: String, _ query: [(name: String, value: String)], id: Invocation?, by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         try caller.need(.keys(prefix: rule))
@@ -70,14 +70,14 @@ struct KeyRoutes: Sendable {
             }
         }.get()
         var request = KeyRequest(rule: rule, items: items)
-        request.idempotencyKey = id
+        request.make(by: id)
         let answer: KeyAnswer = try await submit(request, by: caller)
         return AdminRoutes.ok(encoding: ["changed": keys]).marked(replayed: answer.isReplayed)
     }
 
     /// Answers `POST /v1/refund`.
     func refund(
-        _ query: [(name: String, value: String)], id: IdempotencyKey?, by caller: Caller,
+        _ query: [(name: String, value: String)], id: Invocation?, by caller: Caller,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         try caller.needSomeKeys()
@@ -86,7 +86,7 @@ struct KeyRoutes: Sendable {
             await body(AcquireBody.maximumBytes), like: #"{"rule":"api","key":"ann","cost":5}"#, KeyBody.refund)
         try caller.need(.keys(prefix: request.rule))
         try Self.check(key: request.items[0].key)
-        request.idempotencyKey = id
+        request.make(by: id)
         guard case .refunded(let returned, let isReplayed) = try await submit(request, by: caller) else {
             throw Self.unknownResult(of: request)
         }
@@ -108,8 +108,7 @@ struct KeyRoutes: Sendable {
         let changes: [PastKeyChange] = await control.keyChanges().filter {
             (rule == nil || $0.rule == rule) && (key == nil || $0.key == key) && caller.seesKeyChanges(ofRule: $0.rule)
         }
-        return AdminRoutes.ok(
-            encoding: KeyHistory(changes: changes.prefix(top).map { .init($0) }, stale: isCurrent ? nil : true))
+        return AdminRoutes.ok(encoding: KeyHistory(changes, top: top, stale: isCurrent ? nil : true))
     }
 
     private func visitorKey(meantBy key: [UInt8], inRule name: String) async -> String? {
@@ -157,7 +156,7 @@ struct KeyRoutes: Sendable {
             remedy: remedy)
     }
 
-    private static func scan<Value>(
+    static func scan<Value>(
         _ body: ByteBuffer, like example: String, _ parse: (Span<UInt8>) throws(ScanError) -> Value
     ) throws(Problem) -> Value {
         do { return try parse(body.readableBytesUInt8Span) } catch {

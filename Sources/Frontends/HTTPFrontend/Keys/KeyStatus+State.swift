@@ -21,6 +21,7 @@ extension KeyStatus {
                 (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(TimeText.render), standing.previousUsed)
                 limit.fromCredits = standing.fromCredits > 0 ? standing.fromCredits : nil
                 limit.credits = standing.credits > 0 ? standing.credits : nil
+                limit.reserved = standing.reserved > 0 ? standing.reserved : nil
                 limit.usedPercent = standing.usedPercent
                 limit.sliding = standing.isSliding ? true : nil
             } else if standing.resetAfter > 0 {
@@ -31,6 +32,7 @@ extension KeyStatus {
         self.init(limits: limits)
         (plan, planStored, remaining) = (state.plan, state.isPlanStored, state.remaining)
         (until, then) = (state.planEnd.map { TimeText.render($0.until) }, state.planEnd?.then)
+        thenNewWindow = state.planEnd?.beginsWindow == true ? true : nil
         blockedUntil = state.blockedUntil.map(TimeText.render)
         (credits, startDay, timeZone) = (state.terms.credits, state.terms.startDay, state.terms.timeZone?.name)
         quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
@@ -40,6 +42,22 @@ extension KeyStatus {
 extension LimitStanding {
     /// ``used`` in percent of a quota and its grants, rounded down; nil for a rate, or for a quota of 0.
     var usedPercent: Int64? { kind == .quota && limit > 0 ? Int64(clamping: Int128(used) * 100 / Int128(limit)) : nil }
+}
+
+extension KeyHistory {
+    /// The cluster remembers `thenNewWindow` as a change of its own. Users know it as a part of their `until`.
+    init(_ changes: [PastKeyChange], top: Int, stale: Bool?) {
+        let newWindows: [UInt64: [PastKeyChange]] = Dictionary(
+            grouping: changes.filter { $0.action == .thenNewWindow }, by: \.version)
+        let shown: [Change] = changes.filter { $0.action != .thenNewWindow }.prefix(top).map { past in
+            var change = Change(past)
+            let isFollowed: Bool =
+                newWindows[past.version]?.contains { $0.rule == past.rule && $0.key == past.key } == true
+            if change.until != nil, isFollowed { change.thenNewWindow = true }
+            return change
+        }
+        self.init(changes: shown, stale: stale)
+    }
 }
 
 extension KeyHistory.Change {

@@ -106,7 +106,8 @@ public final class HTTPServer: Service {
                 acquirer: acquirer, access: configuration.access, proxies: configuration.trustedProxies, logger: logger),
             gubernator: GubernatorRoutes(acquirer: acquirer, control: control),
             slots: SlotRoutes(handler: control), keys: KeyRoutes(control: control),
-            notices: NoticeRoute(control: control), events: EventRoutes(control: control),
+            notices: NoticeRoute(control: control), journal: JournalRoutes(control: control),
+            events: EventRoutes(control: control),
             recording: RecordRoute(control: control), access: configuration.access,
             isLoopback: Address(host: configuration.host, port: configuration.port).isLoopback,
             names: Set((configuration.names + [configuration.host]).map { $0.lowercased() }))

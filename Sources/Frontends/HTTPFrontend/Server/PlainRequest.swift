@@ -16,7 +16,8 @@ struct PlainRequest {
     private(set) var body = ByteBuffer()
     private(set) var host: String?
     private(set) var authorization: String?
-    private(set) var idempotencyKey: IdempotencyKey?
+    private(set) var invocation: Invocation?
+    private var attempt: Attempt?
     private var accept: String?
     private var length: Int?
 
@@ -31,6 +32,7 @@ struct PlainRequest {
         guard isAcquire || check != nil else { return nil }
         self.head = head
         for (name, value) in head.headers where !read(name, value) { return nil }
+        invocation?.attempt = attempt
         guard isAcquire ? length ?? .max <= PlainRequest.maximumBytes : length ?? 0 == 0 else { return nil }
     }
 
@@ -54,9 +56,9 @@ struct PlainRequest {
         case 13 where name.isField("authorization"): return PlainRequest.set(&authorization, value)
         case 14 where name.isField("content-length"): return PlainRequest.set(&length, Int(value))
         case 15 where check == nil && name.isField("idempotency-key"):
-            // Hummingbird gets a repaired copy of an invalid value, which would be another id.
-            return HTTPField.isValidValue(value) && IdempotencyKey.wasValidUTF8(value)
-                && PlainRequest.set(&idempotencyKey, IdempotencyKey(field: value))
+            return value.isIntact && PlainRequest.set(&invocation, Invocation(field: value))
+        case 16 where check == nil && name.isField("millrace-attempt"):
+            return value.isIntact && PlainRequest.set(&attempt, Attempt(value))
         case 17: return !name.isField("transfer-encoding")
         default: return true
         }
@@ -77,6 +79,9 @@ struct PlainRequest {
 }
 
 extension String {
+    /// Whether this is a valid value of a field. Hummingbird gets a repaired copy of any other, which is another id.
+    fileprivate var isIntact: Bool { HTTPField.isValidValue(self) && Invocation.wasValidUTF8(self) }
+
     /// Whether this is `name`, in upper or lower case. `name` has only lower-case letters and hyphens.
     fileprivate func isField(_ name: StaticString) -> Bool {
         guard utf8.count == name.utf8CodeUnitCount else { return false }

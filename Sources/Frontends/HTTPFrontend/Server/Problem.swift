@@ -112,8 +112,18 @@ struct Problem: Error, Equatable {
     static let reusedKey = Problem(
         status: .unprocessableContent, name: "idempotency-key-reused",
         title: "The idempotency key belongs to another call",
-        detail: "a different call or cost has succeeded with this 'Idempotency-Key'; nothing was counted now",
+        detail: "a different call or cost has succeeded with this 'Idempotency-Key', or this 'Millrace-Attempt' was "
+            + "undone; nothing was counted now",
         remedy: "repeat a call unchanged, and give each new call a new id")
+
+    static let labelsWithoutKey: Problem = .malformed(
+        "labels need an 'Idempotency-Key'", remedy: "send one, such as a UUID, or omit 'labels'")
+
+    /// The problem of a request that the log has not answered, and that is safe to repeat.
+    static func unconfirmed(_ request: String, cause: Decision.Cause) -> Problem {
+        guard [.timeout, .isolated, .none].contains(cause) else { return Acquirer.problem(cause) }
+        return .unavailable("the cluster has not confirmed \(request)", remedy: "send it again, to any node")
+    }
 
     static func forbidden(_ move: ForbiddenMove) -> Problem {
         Problem(

@@ -8,7 +8,9 @@ enum Route: String, CaseIterable {
     case reserve = "/v1/reserve"
     case commit = "/v1/reserve/{id}/commit"
     case cancel = "/v1/reserve/{id}/cancel"
+    case progress = "/v1/reserve/{id}/progress"
     case charge = "/v1/charge"
+    case undo = "/v1/undo"
     case slots = "/v1/slots"
     case slot = "/v1/slots/{id}"
     case rules = "/v1/rules"
@@ -22,6 +24,8 @@ enum Route: String, CaseIterable {
     case keyUsage = "/v1/rules/{rule}/keys/{key}/usage"
     case refund = "/v1/refund"
     case notices = "/v1/notices"
+    case journal = "/v1/journal"
+    case acknowledge = "/v1/journal/acknowledge"
     case keyHistory = "/v1/keys/history"
     case domains = "/v1/domains"
     case domain = "/v1/domains/{name}"
@@ -53,7 +57,7 @@ enum Route: String, CaseIterable {
     var methods: [HTTPRequest.Method] {
         switch self {
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
-            .refund, .clockSync, .clockSkip:
+            .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]
@@ -65,7 +69,7 @@ enum Route: String, CaseIterable {
         case .rollback, .leader: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
             .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans,
-            .keyUsage, .notices:
+            .keyUsage, .notices, .journal:
             [.get]
         }
     }

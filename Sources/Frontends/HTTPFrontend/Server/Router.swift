@@ -19,6 +19,7 @@ struct Router: Sendable {
     let slots: SlotRoutes
     let keys: KeyRoutes
     let notices: NoticeRoute
+    let journal: JournalRoutes
     let events: EventRoutes
     let recording: RecordRoute
     let access: PortAccess
@@ -78,25 +79,32 @@ struct Router: Sendable {
         case .rules: return try await routeRules(method, head, target, caller, body: body)
         case .rule: return try await routeRule(parameter, method, caller, body: body)
         case .key, .keyReset, .keyGrant:
-            let id: IdempotencyKey? = method == .get ? nil : try IdempotencyKey(of: head)
+            let id: Invocation? = method == .get ? nil : try Invocation(of: head)
             return try await keys.respond(route, method, rule: parameter, target, id: id, by: caller, body: body)
         case .ruleKeys where method == .get, .usage, .keyUsage:
             return try await keys.list(route, rule: parameter, target, for: caller)
-        case .refund: return try await keys.refund(target.query, id: IdempotencyKey(of: head), by: caller, body: body)
+        case .refund: return try await keys.refund(target.query, id: Invocation(of: head), by: caller, body: body)
         case .notices:
-            return try await notices.respond(target.query, client: channel) { () throws(Problem) in
+            return try await notices.respond(target.query, head, client: channel) { () throws(Problem) in
                 try self.caller(of: head)
             }
+        case .journal:
+            return try await journal.read(target.query, client: channel) { () throws(Problem) in
+                try self.caller(of: head)
+            }
+        case .acknowledge:
+            try caller.need(.journal)
+            return try await journal.acknowledge(try await body(AcquireBody.maximumBytes))
         case .plans: return try await keys.plans(ofRule: parameter, for: caller)
         case .ruleKeys:
-            let id: IdempotencyKey? = try IdempotencyKey(of: head)
+            let id: Invocation? = try Invocation(of: head)
             return try await keys.changeMany(rule: parameter, target.query, id: id, by: caller, body: body)
         case .keyHistory: return try await keys.history(target.query, for: caller)
         case .domain:
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
             return try await admin.deleteDomain(parameter, by: caller)
         case .rollback: return try await admin.rollBack(target.query, by: caller)
-        case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits:
+        case .acquire, .reserve, .commit, .cancel, .progress, .charge, .undo, .descriptors, .rateLimits:
             try caller.need(.decide)
             return try await decide(route, parameter, head, client: channel, body: body)
         case .slots:
@@ -165,6 +173,9 @@ struct Router: Sendable {
             }
         case .commit: return try await reserver.commit(id, try await body(AcquireBody.maximumBytes), for: head)
         case .cancel: return try await reserver.cancel(id, for: head)
+        case .progress: return try await reserver.progress(id, try await body(AcquireBody.maximumBytes))
+        case .undo:
+            return try await Undoer(acquirer: acquirer).undo(try await body(AcquireBody.maximumBytes), for: head)
         case .charge:
             let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
             return try await acquirer.answer(head) { try await Charger(acquirer: $0).charge(bytes, for: head) }

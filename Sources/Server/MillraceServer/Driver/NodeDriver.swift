@@ -84,10 +84,10 @@ final class NodeDriver: @unchecked Sendable {
     private var lastSinkForLog: Int?
     private var gatheringTimer: Scheduled<Void>?
     private var changes: [UInt64: EventLoopPromise<Completion.Result>] = [:]
-    private var slotCallers = SlotCallers()
+    private var slotCallers = Callers<SlotAnswer>()
     private var plainCallers = PlainCallers()
-    private var keyCallers: [UInt64: @Sendable (KeyAnswer) -> Void] = [:]
-    private var nextKeyCaller: UInt64 = 0
+    private var keyCallers = Callers<KeyAnswer>()
+    private var journalCallers = Callers<JournalAnswer>()
     private var survey = ClusterSurvey()
     private var ticker: Ticker
     /// Empty, and kept for its memory. Nil while it is in use.
@@ -206,9 +206,9 @@ final class NodeDriver: @unchecked Sendable {
         endDraining()
         for (_, promise) in changes { promise.succeed(.unknown) }
         changes = [:]
-        slotCallers.stop()
-        for reply in keyCallers.values { reply(.unknown) }
-        keyCallers = [:]
+        slotCallers.stop(with: .unavailable(.timeout))
+        keyCallers.stop(with: .unknown)
+        journalCallers.stop(with: .unavailable(.timeout))
         // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
         return .andAllComplete([transport?.stop(), encoding].compactMap { $0 }, on: loop)
     }
@@ -356,9 +356,7 @@ final class NodeDriver: @unchecked Sendable {
         }
         for id in withdrawn { runtime.withdraw(id) }
         for (request, origin, reply) in keyRequests {
-            nextKeyCaller += 1
-            keyCallers[nextKeyCaller] = reply
-            runtime.submit(request, number: nextKeyCaller, by: origin, now: now)
+            runtime.submit(request, number: keyCallers.add(reply), by: origin, now: now)
         }
         finish(now)
     }
@@ -400,7 +398,8 @@ final class NodeDriver: @unchecked Sendable {
             changes.removeValue(forKey: completion.number)?.succeed(completion.result)
         }
         for (number, answer) in outputs.slotAnswers { slotCallers.answer(number, answer) }
-        for (number, answer) in outputs.keyAnswers { keyCallers.removeValue(forKey: number)?(answer) }
+        for (number, answer) in outputs.keyAnswers { keyCallers.answer(number, answer) }
+        for (number, answer) in outputs.journalAnswers { journalCallers.answer(number, answer) }
         for event in outputs.events { log(event) }
         if drained != nil, runtime.hasDrained { endDraining() }
         outputs.removeAll()
@@ -642,6 +641,18 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Sets the cluster's clock to the wall clocks.
     func setClock() async -> Completion.Result { await change { $0.setClockToWall(now: SystemClock.now()) } }
+
+    /// Frees the journal's lines up to a cursor.
+    func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer {
+        await withCheckedContinuation { continuation in
+            loop.execute { [self] in
+                guard !isStopped else { return continuation.resume(returning: .unavailable(.timeout)) }
+                let (number, now) = (journalCallers.add { continuation.resume(returning: $0) }, SystemClock.now())
+                runtime.acknowledgeJournal(through: cursor, number: number, now: now)
+                finish(now)
+            }
+        }
+    }
 
     /// Makes all these changes of members or none.
     func change(_ members: [MemberChange]) async -> Completion.Result { await change { $0.change(members: members) } }

@@ -15,8 +15,10 @@ import WriteAheadLog
 
 extension Node {
     public func metricsText() async -> String {
-        let figures = try? await driver.withRuntime { runtime, _ in (runtime.view, runtime.accountFigures) }
-        guard let (view, accounts) = figures,
+        let figures = try? await driver.withRuntime { runtime, _ in
+            (runtime.view, runtime.accountFigures, runtime.journalFigures)
+        }
+        guard let (view, accounts, journal) = figures,
             let (transport, connected) = try? await driver.transportStatistics(),
             let traffic = try? await driver.trafficFigures()
         else { return "" }
@@ -25,6 +27,7 @@ extension Node {
         addMachine(to: &metrics)
         metrics.add(view)
         metrics.add(accounts)
+        metrics.add(journal)
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)
         metrics.add(view.lenderCounters, transport)
@@ -104,6 +107,9 @@ extension MetricsText {
             "millrace_kept_windows_dropped_total", "Kept windows that went early in the cluster, for lack of memory.",
             accounts.droppedWindows)
         counter("millrace_notices_total", "Notices that the cluster has made.", accounts.notices)
+        counter(
+            "millrace_expired_reservations_total", "Reservations that have expired in the cluster.",
+            accounts.expiredReservations)
         gauge("millrace_account_budget", "The room for customers and plain keys, in counters.", accounts.budget)
         gauge("millrace_account_budget_used_ratio", "How much of that budget is used.", accounts.budgetUsed)
         counter(
@@ -116,6 +122,17 @@ extension MetricsText {
             "millrace_cluster_clock_offset_seconds",
             "How far the cluster's clock is ahead of a majority's wall clocks; negative if it is behind.",
             Double(accounts.clockOffset) / 1e9)
+    }
+
+    fileprivate mutating func add(_ journal: JournalFigures) {
+        counter("millrace_journal_lines_total", "Lines that the cluster has written to its journal.", journal.lines)
+        gauge("millrace_journal_waiting_lines", "Lines that no reader has acknowledged yet.", journal.waiting)
+        gauge("millrace_journal_outbox_used_ratio", "How much of the outbox those lines fill.", journal.used)
+        counter(
+            "millrace_journal_dropped_lines_total", "Lines that a full outbox has dropped.", journal.dropped)
+        gauge(
+            "millrace_journal_oldest_age_seconds", "How long the oldest line has waited; 0 if none waits.",
+            Double(journal.oldestAge) / 1e9)
     }
 
     fileprivate mutating func add(_ owner: Owner.Counters) {
