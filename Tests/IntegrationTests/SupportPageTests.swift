@@ -48,6 +48,35 @@ extension SystemTests {
             }
         }
 
+        @Test("It shows reserved tokens and the journal's backlog, and lets a trial end into a new window")
+        func trial() throws {
+            try SupportDesk.run(rules: Self.rules) { desk in
+                try desk.open("") { browser in
+                    try browser.wait(for: "Node 1", in: "#members")
+                    #expect(try browser.run("return $('journal').hidden") as? Bool == true)
+                    let rule: String = #"{"quota":"99/month","journal":"month","plans":{"trial":{}}}"#
+                    try desk.send("PUT /v1/rules/chat", rule)
+                    try desk.send("POST /v1/reserve", #"{"rule":"chat","key":"ann","cost":30,"ttlMs":3600000}"#)
+                    try browser.wait(for: "its reader is 2 lines and", in: "#journal")
+                    let next = try desk.node.get("/v1/journal").json["next"] as? String
+                    try desk.send("POST /v1/journal/acknowledge", #"{"through":"\#(next ?? "")"}"#)
+                    try browser.wait(for: "its reader has all lines", in: "#journal")
+
+                    try browser.type("ann\n", into: "#follow-key")
+                    try browser.wait(for: "30 of the used tokens only reserved", in: "#follow-note")
+                    try browser.edit("Plan: Change", ["plan": "trial", "ends": "After", "next": "No"])
+                    try browser.click("#field-thenNewWindow")
+                    try browser.expectAccessible()
+                    try browser.submit(expecting: "The plan trial is stored")
+                    #expect(try desk.state(of: "ann", in: "chat")["thenNewWindow"] as? Bool == true)
+                    for part in ["#terms", "#changes"] {
+                        try browser.wait(for: "then no stored plan in a new window", in: part)
+                    }
+                    #expect(try browser.console() == [])
+                }
+            }
+        }
+
         @Test("A refused key can be seen among forty busier ones, and its view says why it is refused")
         func refusedKeys() throws {
             try SupportDesk.run(rules: Self.rules) { desk in

@@ -53,4 +53,14 @@ function showNodes() {
   const used = cluster.members.flatMap(member => member.keyBudgetUsed ?? []);
   put('key-memory', outage || !used.length ? '?' : Math.round(100 * Math.max(...used)) + ' %');
   put('term', outage ? '?' : String(cluster.term));
+  $('journal').hidden = !cluster.journal;
+  if (cluster.journal) put('journal-state', outage ? 'unknown' : backlogOf(cluster.journal));
+}
+
+// How far the journal's reader is behind.
+function backlogOf({waitingLines, oldestAgeSeconds, outboxUsed, droppedLines}) {
+  const backlog = waitingLines === 0 ? 'its reader has all lines.'
+    : `its reader is ${plural(waitingLines, 'line')} and ${span(1000 * oldestAgeSeconds)} behind. `
+      + `The outbox is ${outboxUsed > 0 ? Math.round(100 * outboxUsed) : '<\u00a01'}\u00a0% full.`;
+  return backlog + (droppedLines > 0 ? ` A full outbox has dropped ${plural(droppedLines, 'line')} so far.` : '');
 }

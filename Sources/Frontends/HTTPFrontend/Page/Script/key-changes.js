@@ -3,6 +3,7 @@
 const fewChanges = 8, mostChanges = 200;
 
 const planName = plan => plan ? 'the plan ' + plan : 'no stored plan';
+const newWindowOf = ({thenNewWindow}) => thenNewWindow ? ' in a new window' : '';
 const endInWords = (until, zone) => until === 'windowEnd' ? 'with the window'
   : until.includes('T') ? 'on ' + dayAndClock(until, zone) : 'after ' + lasting(until);
 
@@ -12,7 +13,7 @@ function describeChange({action, tokens, plan, per, until, ...change}, zone) {
   switch (action) {
     case 'plan': return 'Stored the plan ' + plan;
     case 'removePlan': return 'Removed the stored plan';
-    case 'until': return `Made the plan end ${endInWords(until, zone)}, then ${planName(plan)}`;
+    case 'until': return `Made the plan end ${endInWords(until, zone)}, then ${planName(plan)}${newWindowOf(change)}`;
     case 'removeUntil': return 'Cancelled the end of the plan';
     case 'newWindow': return 'Began a new window';
     case 'startDay': return change.startDay ? 'Set the billing day to ' + change.startDay : 'Removed its billing day';

@@ -13,7 +13,7 @@ function termsOf(status, rule) {
   const month = calendarOf(rule, status, 'month'), origin = isOwn => isOwn ? 'its own' : 'from its plan or rule';
   return [
     rule.plans && {name: 'Plan', value: status.plan ?? 'none', buttons: {Change: planEditor},
-      note: status.until ? `until ${dayAndClock(status.until, zone)}, then ${planName(status.then)}`
+      note: status.until ? `until ${dayAndClock(status.until, zone)}, then ${planName(status.then)}` + newWindowOf(status)
         : !status.plan ? 'the rule’s own limits apply' : status.planStored ? '' : 'by its address'},
     hasWindows(rule) && {name: 'Credits', value: exact(status.credits ?? 0), note: 'last until they are spent',
       buttons: {Add: creditEditor, ...status.credits && {'Take back': takeBackEditor}}},

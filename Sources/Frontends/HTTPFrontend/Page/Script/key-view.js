@@ -73,6 +73,8 @@ function endOf(limit) {
     : `ends in ${span(limit.resetAfterMs)}, on ${dayAndClock(limit.resetsAt, followedZone())}`;
 }
 
+const reservedOf = ({reserved}) => reserved && `${exact(reserved)} of the used tokens only reserved`;
+
 const nameOfQuota = quota => `Quota per ${period(quota.per)}${quota.sliding ? ', sliding' : ''}`;
 
 // The view leads with the longest quota, since that is what a customer pays for. A key without one leads with its rate.
@@ -93,7 +95,8 @@ function showStanding(status) {
   put('follow-note', !quota ? doubt : [
     quota.tokens === 0 ? exact(quota.used) + ' used'
       : exact(quota.remaining) + ' left' + (quota.credits ? `, ${exact(quota.credits)} of them credits` : ''),
-    quota.tokens > 0 && quota.fromCredits && `credits have paid for ${exact(quota.fromCredits)}`, endOf(quota),
+    quota.tokens > 0 && quota.fromCredits && `credits have paid for ${exact(quota.fromCredits)}`, reservedOf(quota),
+    endOf(quota),
   ].filter(Boolean).join(' · '));
 }
 
@@ -109,7 +112,8 @@ function showLimits(status) {
       : `Rate, ${exact(speed.tokens)} per ${period(speed.per)}`);
     set(figure, `${exact(limit.used)} of ${exact(tokens)} used`);
     fillBar(bar, limit.used / tokens, toneOf(limit));
-    set(note, sentence(limit === rate ? 'its bucket is ' + endOf(limit) : endOf(limit)));
+    set(note, sentence(limit === rate ? 'its bucket is ' + endOf(limit)
+      : [reservedOf(limit), endOf(limit)].filter(Boolean).join(' · ')));
   });
 }
 

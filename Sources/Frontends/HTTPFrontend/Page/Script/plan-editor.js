@@ -30,13 +30,16 @@ function planEditor(status, rule) {
         when: values => isNow(values) && values.ends === 'date'},
       {name: 'next', label: 'Then', ...plans, value: status.then ?? '',
         when: values => isNow(values) && values.ends !== 'never'},
+      {name: 'thenNewWindow', type: 'checkbox', label: 'Then begin a new window', value: Boolean(status.thenNewWindow),
+        note: () => 'What the key has used until then stays apart, as for a trial.',
+        when: values => isNow(values) && hasWindows(rule) && !['never', 'windowEnd'].includes(values.ends)},
       ...others.map(other => alsoField(other, status.plan)),
     ],
     change: values => withOtherRules(planChange(values, status, rule), values, others, status),
   };
 }
 
-function planChange({plan, begins, ends, days, date, next}, status, rule) {
+function planChange({plan, begins, ends, days, date, next, thenNewWindow}, status, rule) {
   if (begins === 'windowEnd') {
     return {body: {until: 'windowEnd', then: plan || null}, done: `When the window ends, it gets ${planName(plan)}.`,
       question: downgradeQuestion(limitsUnder(rule, plan, status.quota), status, rule, 'When the window ends')};
@@ -47,6 +50,7 @@ function planChange({plan, begins, ends, days, date, next}, status, rule) {
     body.until = ends === 'days' ? wholeNumber(days, 1) + 'd' : ends === 'date' ? startOfDay(date, zone)
       : ends === 'planned' ? status.until : ends;
     body.then = next || null;
+    if (thenNewWindow && ends !== 'windowEnd' && hasWindows(rule)) body.thenNewWindow = true;
   }
   if (begins === 'newWindow') {
     body.newWindow = true;
@@ -56,7 +60,7 @@ function planChange({plan, begins, ends, days, date, next}, status, rule) {
   }
   const ask = (name, from, when) => downgradeQuestion(limitsUnder(rule, name, status.quota), from, rule, when);
   const question = ask(plan, body.newWindow ? {...status, limits: []} : status)
-    ?? (body.until && ask(next, {...status, plan}, 'When the plan ends'));
+    ?? (body.until && ask(next, {...status, plan, ...body.thenNewWindow && {limits: []}}, 'When the plan ends'));
   return {body, done, isOnce: body.newWindow, question};
 }
 
