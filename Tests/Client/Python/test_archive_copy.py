@@ -203,18 +203,20 @@ def test_a_second_restore_must_be_adopted(journal, archive, mock, second, kept, 
     assert "note" not in archive.verify()
 
 
-def test_a_second_restore_leaves_an_earlier_loss_alone(journal, archive, mock):
+@pytest.mark.parametrize("waiting", [[], ["waiting"]])
+def test_a_second_restore_leaves_an_earlier_loss_alone(journal, archive, mock, waiting):
     backup = journal.backup()
     calls(journal, "ann", "lost")
     archive.copy()
     mock.answers = [first := backup.restored()]
     calls(first, "ann", "kept")
     archive.copy()
+    calls(first, "ann", *waiting)
     mock.answers = [first.restored()]
     archive.copy()
     mock.answers = [first.restored()]
     archive.copy("--adopt")
-    assert archive.select("id, lost_at IS NULL", "kind <> 'break'") == [("lost", False), ("kept", True)]
+    assert archive.select("id", "lost_at IS NULL AND kind <> 'break'") == ["kept", *waiting]
 
 
 def test_an_adopted_cluster_may_send_lines_that_the_archive_has(journal, archive, mock):

@@ -96,8 +96,7 @@ def test_calls_and_erasures_during_the_check_are_no_difference(february, archive
 
     february.page_size = 2
     february.before["usage"] = lambda: go_on("cy")
-    february.after["usage"] = lambda: go_on("bob")
-    february.after["journal"] = lambda: go_on("cy")
+    february.after["usage"] = lambda: (go_on("bob"), february.after.update(journal=lambda: go_on("new")))
     output = archive.verify("--timeout", "600")
     assert ("behind the cluster" in output) != copies
     assert "gap" not in output
