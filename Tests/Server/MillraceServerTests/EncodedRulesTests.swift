@@ -47,11 +47,13 @@ import Testing
             .limiting(to: Concurrency(slots: 2, lease: 10_000_000_000, weights: []))
         let trial: Rule = try Rule(name: "next", limit: plain.limit).trying(beside: "api")
         let billing: Rule = try full.rememberingIds(for: 600_000_000_000)
-        let newest: Rule = billing.counted(by: .log)
+        let housed: Rule = billing.counted(by: .log)
+        let newest: Rule = try housed.keeping(Bookkeeping.standard.journaling(.calendar(.day)))
         whole.rules = [newest, trial].map { VersionedRule(rule: $0, version: 1) }
         let expected: [Rule] =
             switch dialect {
             case .current: [newest, trial]
+            case .withoutJournal: [housed, trial]
             case .withoutHomes: [billing, trial]
             case .withoutBilling: [full, trial]
             case .withoutAccounts: [try full.with(), trial]
