@@ -15,7 +15,8 @@ BILLED = {"acme/bob": (100, 499), "acme/carol": (1, 499)}
 @pytest.mark.system
 def test_the_tutorial_prints_what_it_shows(database, tmp_path):
     offset = free_dev_offset()
-    steps = steps_of("billing")
+    # test_install.py installs the package.
+    steps = [step for step in steps_of("billing") if not step.command.startswith("pip install")]
     for step in steps:
         step.command = step.command.replace("millrace dev", f"millrace dev --port-offset {offset}")
     for key, (least, most) in BILLED.items():
