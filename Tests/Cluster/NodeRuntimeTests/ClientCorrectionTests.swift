@@ -68,6 +68,12 @@ struct ClientCorrectionTests {
         #expect(client.outcomes == [.allowed, .unavailable] && kinds == [.acquire])
     }
 
+    @Test func aReservationThatHasPassedInIsolationIsUndone() throws {
+        client.submit(try identified(Call(reserving: [client.permit("lax")], id: 7, life: second)))
+        client.pass(2 * second)
+        #expect(client.outcomes == [.allowed] && kinds.last == .undo)
+    }
+
     @Test func anUndoIsRepeatedUntilANodeConfirmsIt() throws {
         try acquire()
         client.pass(2 * second)

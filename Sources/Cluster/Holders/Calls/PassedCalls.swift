@@ -235,7 +235,9 @@ struct PassedCalls {
 
     private mutating func answer(_ call: inout Pending, _ decision: Decision, _ joint: JointAnswer, now: ClockTime) {
         guard let (request, sink) = call.caller.take() else { return }
-        if !decision.isAllowed { undoIfInDoubt(call, now: now) }
+        // A reservation that has passed in isolation may reach the log after its commit, and be billed in full.
+        let reserves: Bool = if case .reserve = call.call.kind { true } else { false }
+        if !decision.isAllowed || decision.isIsolated && reserves { undoIfInDoubt(call, now: now) }
         decided.append(
             Holder.Decided(
                 sink: sink, number: request.number, decision: decision, joint: request.joint == nil ? nil : joint,
