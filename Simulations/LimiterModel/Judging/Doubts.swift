@@ -185,6 +185,13 @@ struct Doubts {
             if doubt.seconds > 0 {
                 extras.append(most + max((precision + doubt.seconds) * asked, Doubts.loggedCost(of: doubt, to: bucket)))
             }
+            if case let cost = Doubts.queueCost(of: doubt, to: bucket, at: asked), cost > 0 {
+                extras.append(extras.max()! + cost)
+            }
+            // An owner does not put the call's own tokens into the gap before a turn.
+            if bucket.isAtOwner, bucket.turns.contains(where: \.followsChange) {
+                extras.append(extras.max()! + Double(call.takings.reduce(0) { $0 + max(0, $1.cost) }))
+            }
             let choices: [(tokens: Double, lost: [Int])] = lostTurns(of: name, in: model).flatMap { lost in
                 extras.map { ($0, lost) }
             }
@@ -215,6 +222,13 @@ struct Doubts {
         return min(doubt.seconds * bucket.perSecond, (doubt.seconds / crashCost).rounded(.up) * each)
     }
 
+    /// What a key loses under another rate if a crash has left only the end of its queue. A faster rate waits for that
+    /// end, and the gaps before turns count as tokens.
+    private static func queueCost(of doubt: Doubt, to bucket: Model.Bucket, at perSecond: Double) -> Double {
+        guard doubt.hadTurns, doubt.seconds >= crashCost, perSecond != bucket.perSecond else { return 0 }
+        return (bucket.ahead + doubt.more) * max(1, perSecond / bucket.perSecond) - bucket.used - doubt.more
+    }
+
     private func doubt(of name: Model.Name, at time: Double) -> Doubt {
         var doubt: Doubt = doubts[name] ?? Doubt()
         doubt.seconds = max(doubt.seconds, homes.lastCrash(of: name) + Doubts.crashCost - time)
@@ -233,7 +247,7 @@ struct Doubts {
             }
             if bucket.used > 0 { usedUntil[name] = min(time, model.now + bucket.used / bucket.perSecond) }
             // The refill that a full bucket has had no room for.
-            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.used)
+            let spilled: Double = max(0, (time - model.now) * bucket.perSecond - bucket.ahead)
             let isBack: Bool = time >= doubt.returnsAt
             doubts[name] = Doubt(
                 fewer: spilled > 0 ? 0 : doubt.fewer, more: max(0, doubt.more - max(spilled, isBack ? doubt.lent : 0)),
@@ -251,6 +265,14 @@ struct Doubts {
         for name in doubts.keys {
             let (old, new) = (before[name].bucket, model[name].bucket)
             if !new.turns.isEmpty, !homes.isInLog(name) { doubts[name]!.hadTurns = true }
+            // An owner puts tokens that are spent at once behind the turns, and not into the gaps before them.
+            if new.isAtOwner, new.turns.contains(where: \.followsChange) {
+                doubts[name]!.more += max(0, new.used - new.waiting - (old.used - old.waiting))
+            }
+            if case let cost = Doubts.queueCost(of: doubts[name]!, to: old, at: new.perSecond), cost > 0 {
+                // The turns' tokens drain meanwhile, so a slower rate may no longer find them.
+                add(more: cost, fewer: new.perSecond < old.perSecond ? 0 : old.waiting, to: name)
+            }
             if new.used > old.used, old.used > 0 { recent.append((name, new.used - old.used, model.now)) }
             let isCovered: Bool = doubts[name]!.seconds > 0 && usedAtCrash.contains(name)
             guard old.perSecond != new.perSecond, old.used + doubts[name]!.more > 0 || isCovered else { continue }

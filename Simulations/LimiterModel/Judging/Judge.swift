@@ -92,7 +92,7 @@ package struct Judge {
 
     /// Notes the rules that a call moves to the log. The turns that their owners have given count as spent there.
     mutating func moveRules(for call: Model.Call) {
-        for name in doubts.moveRules(for: call, in: model) where model[name].bucket.forgetsTurns {
+        for name in doubts.moveRules(for: call, in: model) where model[name].bucket.isAtOwner {
             model[name].bucket.forgetTurns()
         }
     }
@@ -124,7 +124,7 @@ package struct Judge {
         if !isDecidedAlone { moveRules(for: call) }
         // A queue stays in the log even if its rule is deleted.
         for name in names(of: call) where model[name].bucket.turns.isEmpty {
-            model[name].bucket.forgetsTurns = !doubts.homes.isInLog(name)
+            model[name].bucket.isAtOwner = !doubts.homes.isInLog(name)
         }
         let wasBusy: Bool = names(of: call).contains(where: doubts.isBusy)
         let isLent: Bool = names(of: call).contains { doubts.mayBeLent($0, toOtherThan: node) }

@@ -15,6 +15,7 @@ struct Passes {
         var latest: Double
         /// When it was asked for, if an owner may have given it its turn.
         var askedOwner: Double?
+        var mayHaveMoved: Bool = false
         var burst: Int = 0
         /// The slowest rate that may have admitted it, and the fastest that its key may have had since.
         var perSecond: Double = .infinity
@@ -53,13 +54,18 @@ struct Passes {
         for i in passes.indices where passes[i].id == id && time < passes[i].heldUntil { passes[i].tokens = 0 }
     }
 
-    /// Notes rates that may be in force from now on. At the owners, a turn keeps its time although its tokens drain
-    /// sooner under a faster rate. So it then counts only in intervals that contain its whole wait.
+    /// Notes that the key's rule may move to the log.
+    mutating func mayMove() { for i in passes.indices { passes[i].mayHaveMoved = true } }
+
+    /// Notes rates that may be in force from now on. The log takes an owner's turn for spent, so its tokens drain
+    /// sooner under a faster rate. It then counts only in intervals that contain its whole wait.
     mutating func mayDrain(underOneOf limits: [Model.Limits]) {
         guard let fastest = limits.compactMap(\.rate?.perSecond).max() else { return }
         for i in passes.indices {
             passes[i].fastest = max(passes[i].fastest, fastest)
-            if let asked = passes[i].askedOwner, fastest > passes[i].perSecond { passes[i].earliest = asked }
+            if let asked = passes[i].askedOwner, passes[i].mayHaveMoved, fastest > passes[i].perSecond {
+                passes[i].earliest = asked
+            }
         }
     }
 

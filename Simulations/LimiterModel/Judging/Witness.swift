@@ -87,6 +87,10 @@ struct Witness {
     private mutating func note(
         _ call: Model.Call, _ answer: Model.Answer?, at time: Double, within moment: ClosedRange<Double>
     ) {
+        if call.needsLog {
+            let moved: [String] = if case .put(let rule) = call { [rule.name] } else { call.permits.map(\.rule) }
+            for name in keys.keys where moved.contains(name.rule) { keys[name]!.passes.mayMove() }
+        }
         for (index, permit) in call.takings.enumerated() where permit.cost > 0 {
             var limits: [Model.Limits] = limits(of: permit.name, plan: permit.plan)
             if case .throttle(_, let rate, _) = call { limits = [Model.Limits(rate: rate)] }

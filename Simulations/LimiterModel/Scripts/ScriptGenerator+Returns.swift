@@ -5,7 +5,28 @@ extension ScriptGenerator {
     /// The last scene of a script, if it has one.
     mutating func returns() -> [ScriptStep] {
         guard chance(60) else { return [] }
-        return chance(60) ? waitingCall() : chance(50) ? erasure() : negativeHits()
+        return chance(60) ? waitingCall() : chance(50) ? erasure() : chance(50) ? negativeHits() : queueAtOwner()
+    }
+
+    /// A queue at an owner whose rate keeps changing, while its callers come and go.
+    private mutating func queueAtOwner() -> [ScriptStep] {
+        let rates: [Model.Rate] = [60, 200, 20, 1].map { Model.Rate(1, per: $0, burst: 10) }
+        var rule = Model.Rule("queue", rate: rates[0])
+        (rule.delay, rule.plans) = (3_600, ["a": Model.Plan(rate: pick(rates))])
+        func permit(_ cost: Int) -> Model.Permit { Model.Permit("queue", "k", cost: cost) }
+        func make(_ change: Model.Change) -> Model.Call { .key(rule: "queue", key: "k", change) }
+        var steps: [ScriptStep] = some([(100, .put(rule)), (100, .acquire([permit(10)]))])
+        for _ in 0..<4 {
+            rule.rate = pick(rates)
+            steps += some([
+                (80, .acquire([permit(pick([2, 9]))])), (40, .acquire([permit(pick([2, 9]))])),
+                (70, pick([.put(rule), make(.plan(pick(["a", nil])))])), (10, .charge(permit(3))),
+            ])
+            if chance(20) { steps.append(step(pick([.crash, .restart]))) }
+            if chance(35) { steps.append(.hangUp(node: pick([0, 1, 2]))) }
+            if chance(50) { steps.append(.wait(seconds: pick([30, 110, 590]))) }
+        }
+        return steps + some([(100, make(.look)), (100, .acquire([permit(10)]))])
     }
 
     /// Changes of the rate, a cancelled reservation, refunds and notices, while a call waits for its turn.
@@ -19,7 +40,7 @@ extension ScriptGenerator {
         (rule.notifyAtCredits, rule.journal) = ([5, 0], .calendar(unit))
         rule.dropWhatNeedsWindows()
         var changed: Model.Rule = rule
-        changed.rate = pick([slower, slower, Model.Rate(1, per: 30, burst: 10)])
+        changed.rate = pick([slower, slower, Model.Rate(1, per: pick([30, 1]), burst: 10)])
         func permit(_ cost: Int, plan: String? = nil) -> Model.Permit {
             Model.Permit("wait", "k", cost: cost, plan: plan)
         }

@@ -21,8 +21,8 @@ extension Model {
         var plan: String?
         /// For each reservation, how many tokens must still drain until its own are gone.
         var ends: [Int: Double] = [:]
-        /// A judge sets it for a key at the owners, whose turns count as spent when the rate changes.
-        var forgetsTurns: Bool = false
+        /// A judge sets it for a key at the owners, which also offer the dead turns behind one of an earlier rate.
+        var isAtOwner: Bool = false
         /// The tokens that a judge has put ahead of all others, for one call.
         var shifted: Double = 0
 
@@ -30,22 +30,21 @@ extension Model {
         mutating func follow(_ limits: Limits) {
             guard let rate = limits.rate else { return }
             if rate.perSecond != perSecond {
-                if forgetsTurns { forgetTurns() }
                 for i in turns.indices { turns[i].followsChange = true }
             }
             (perSecond, burst, plan) = (rate.perSecond, rate.burst, limits.plan)
         }
 
-        /// Counts the tokens of all turns as spent.
+        /// Counts all that is ahead of a new call as spent.
         mutating func forgetTurns() {
             for case let id? in turns.map(\.id) { ends[id] = nil }
-            turns = []
+            (used, turns) = (ahead, [])
         }
 
-        private var waiting: Double { Double(turns.reduce(0) { $0 + $1.tokens }) }
+        var waiting: Double { Double(turns.reduce(0) { $0 + $1.tokens }) }
 
         /// What a new call finds ahead of it. That is more than ``used`` if a faster rate must wait for a turn.
-        private var ahead: Double {
+        var ahead: Double {
             turns.reduce(used - waiting) { max($0, $1.dueIn * perSecond + shifted) + Double($1.tokens) }
         }
 
@@ -78,7 +77,7 @@ extension Model {
         }
 
         mutating func addTurn(_ id: Int?, of tokens: Int, dueIn: Double) {
-            let followsChange: Bool = turns.contains(where: \.followsChange)
+            let followsChange: Bool = !isAtOwner && turns.contains(where: \.followsChange)
             turns.append(Turn(id: id, tokens: tokens, burst: burst, dueIn: dueIn, followsChange: followsChange))
         }
 

@@ -98,23 +98,23 @@ struct GivenUpTurnTests {
     }
 
     /// Two of the four tokens are given up, and each then takes 300 seconds.
-    @Test(arguments: Home.allCases) func onlyTheLogTakesTurnsBackOnceTheRateHasChanged(home: Home) throws {
+    @Test(arguments: Home.allCases) func turnsComeBackAfterTheRateHasChanged(home: Home) throws {
         put(burst: 1, at: home)
         try turns(at: [1, 1, 0, 0])
         put(burst: 1, per: 300, at: home)
         run.perform(.restart([0]))
-        #expect(try turns(at: [1]) == [home == .log ? 6 : 12])
+        #expect(try turns(at: [1]) == [6])
     }
 
-    @Test func aTurnThatAFasterRateHasDrainedFreesNothing() throws {
-        put(burst: 1)
+    @Test(arguments: Home.allCases) func aFasterRateDrainsNoTurnAndItsDeadTurnsGoToNobody(home: Home) throws {
+        put(burst: 1, at: home)
         try turns(at: [1, 0, 0])
-        put(burst: 1, per: 1)
+        put(burst: 1, per: 1, at: home)
         run.perform(.wait(seconds: 10))
-        put(burst: 1)
-        try turns(at: [1])
+        put(burst: 1, at: home)
+        #expect(try turns(at: [1]) == [3])
         run.perform(.restart([0]))
-        #expect(try turns(at: [1]) == [1])
+        #expect(try turns(at: [1]) == [4])
     }
 
     @Test func aTurnFromBeforeAResetFreesNothing() throws {

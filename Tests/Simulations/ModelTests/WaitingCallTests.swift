@@ -24,6 +24,21 @@ struct WaitingCallTests {
         #expect(try run.now + #require(run.take(8).dueIn) > due + 7 && run.disagreement == nil)
     }
 
+    /// The turn of 10 tokens is due in 600 s, and they then take 10 s. A crash leaves only the queue's end at 1,200 s.
+    @Test(arguments: [(nil, 610), (.restart([0]), 610), (.crash([0, 1, 2]), 1_200)] as [(ScriptStep?, Double)])
+    func aFasterRateAtTheOwnersWaitsForTheTurn(fault: ScriptStep?, next: Double) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 10))
+        (rule.delay, rule.plans) = (3_600, ["fast": Model.Plan(rate: Model.Rate(1, per: 1, burst: 10))])
+        let run = ModelRun(rule)
+        let start = run.now
+        for _ in 0..<2 { run.take(10, at: 1) }
+        if let fault { run.perform(fault) }
+        run.change(.plan("fast"))
+        run.perform(.wait(seconds: start + 598 - run.now))
+        let due = try run.now + #require(run.take(10).dueIn) - start
+        #expect((next - 1...next + 7).contains(due) && run.disagreement == nil)
+    }
+
     /// Nobody waits under a shadow rule, so all its tokens are spent.
     @Test func aShadowRuleHoldsNothingBack() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 10), quotas: monthly(100))

@@ -33,9 +33,9 @@ final class WitnessTests {
     }
 
     /// One token takes 100 seconds, and 125 or 1 under the plans.
-    private func putRate() {
+    private func putRate(at home: Home = .log) {
         let plans = ["slow": 125, "fast": 1].mapValues { Model.Plan(rate: Model.Rate(1, per: $0, burst: 10)) }
-        see(.put(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), plans: plans).counted(by: .log)))
+        see(.put(Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 10), plans: plans).counted(by: home)))
     }
 
     private func putQuota() {
@@ -53,14 +53,14 @@ final class WitnessTests {
         #expect((take(10, dueIn: dueIn) == nil) == isRight)
     }
 
-    @Test(arguments: [(10, true), (0, false)])
-    func aFasterRateMakesNoRoomBesideATurn(dueIn: Double, isRight: Bool) {
-        putRate()
+    @Test(arguments: [10, 0], Home.allCases)
+    func aFasterRateMakesNoRoomBesideATurn(dueIn: Double, home: Home) {
+        putRate(at: home)
         take(10)
         take(10, dueIn: 1_000)
         change(.plan("fast"))
         time += 998
-        #expect((take(10, dueIn: dueIn) == nil) == isRight)
+        #expect((take(10, dueIn: dueIn) == nil) == (dueIn == 10))
     }
 
     @Test(arguments: [7, 8]) func aReservationCountsWhatItHasUsed(cost: Int) {

@@ -22,7 +22,7 @@ extension Tenure {
         let legacy: [BucketID] = ([named.id] + named.predecessors.map(\.id)).filter { log.bounds.bound($0) > axis }
         for id in legacy { proposed.add(Bound(id: id, time: axis)) }
         if !legacy.isEmpty || max(old.proposed, bucket.bound) > axis {
-            dropQueue(of: bucket.id, log: log)
+            endQueue(of: bucket.id, log: log)
             lowerBound(of: bucket.id, &bucket.record)
         }
         return bucket.record.loweredAt

@@ -11,7 +11,8 @@ struct EarlierTenures {
     private(set) var spendableUntil: AxisTime = .never
     /// From this axis time on, all usage from earlier tenures but ``spans`` counts as spent.
     private(set) var spentAt: AxisTime = .never
-    /// The spans that holders may still have had, as far as the last release has listed them.
+    /// The spans that holders may still have had, as far as the last release has listed them. The places of turns
+    /// from an earlier rate are among them.
     private var spans: [BucketID: [AxisSpan]] = [:]
     /// Until ``spentAt``: where the usage from earlier tenures ends, for each live key that was asked for.
     private var ends: [BucketID: AxisTime] = [:]

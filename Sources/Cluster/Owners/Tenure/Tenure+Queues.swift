@@ -40,9 +40,16 @@ extension Tenure {
         proposed.add(queue, withBound: proposed.count - 1)
     }
 
-    /// Removes a key's mark with the next bound, which must be that key's lowering. Its turns are spent or gone.
-    mutating func dropQueue(of id: BucketID, log: borrowing RangeState) {
-        if log.queues[id] != nil { proposed.add(LoggedQueue(of: id), withBound: proposed.count) }
+    /// Lets a key's mark reach to `end`, with the next bound, which must be that key's lowering. `.never` removes it.
+    mutating func endQueue(of id: BucketID, at end: AxisTime = .never, log: borrowing RangeState) {
+        if log.queues[id] != nil { proposed.add(LoggedQueue(of: id, unlistedEnd: end), withBound: proposed.count) }
+    }
+
+    /// One turn for all that may wait in a key's queue, according to its mark; nil if none can.
+    func unknownTurn(of bucket: OwnedBucket, log: borrowing RangeState, axis: AxisTime) -> Handover.Turn? {
+        guard let queue = log.queues[bucket.id], case let due = min(bucket.tat, queue.opened.unlistedEnd), due > axis
+        else { return nil }
+        return Handover.Turn(key: bucket.id, id: Handover.Turn.unknown, start: axis, end: bucket.tat, due: due)
     }
 
     /// After a crash, all the usage of a key with a queue counts as one turn that nobody can give up.
@@ -50,11 +57,10 @@ extension Tenure {
         let axis: AxisTime = axis(at: since)
         for queue in log.queues.all {
             guard let bucket = bucket(of: queue.key, log: log, axis: axis),
-                case let due = min(bucket.tat, queue.opened.unlistedEnd), due > axis
+                let turn = unknownTurn(of: bucket, log: log, axis: axis)
             else { continue }
             let piece = Handover.Piece(key: queue.key, kind: .held, start: axis, end: bucket.tat)
             inherit([piece], of: queue.key, log: log, axis: axis)
-            let turn = Handover.Turn(key: queue.key, id: Handover.Turn.unknown, start: axis, end: bucket.tat, due: due)
             inherit(turns: [turn], lag: nil)
         }
         earlier.expectTurns(until: turns.incompleteUntil)

@@ -8,20 +8,28 @@ import MillraceLimiterCore
 // (design, section 7).
 
 extension Tenure {
-    /// A bucket's usage without the cost of a crash, and where that usage begins at the rate of `tag`. The cost keeps
-    /// its length under a slower rate, since a second of a fast rate may be years of a slow one.
+    /// A bucket's usage without waiting turns and the cost of a crash, and where it begins at the rate of `tag`. The
+    /// cost keeps its length under a slower rate, since a second of a fast rate may be years of a slow one.
     private func usage(of bucket: OwnedBucket, at tag: LimitTag, axis: AxisTime) -> (start: AxisTime, time: Int64) {
-        let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis)
+        let all: Int64 = max(0, shownTat(of: bucket, axis: axis) - axis - turns.waitingTime(of: bucket.id, axis: axis))
         let cost: Int64 = min(all, crashCosts.time(of: bucket.id, at: axis))
         return (axis + min(cost, tags[bucket.record.tag].convert(cost, to: tag)), all - cost)
     }
 
-    /// The bucket's `tat`, converted to the rate of `tag`. The bucket's terms must belong to that tag. The last `time`
-    /// nanoseconds of the usage are left out.
+    /// The bucket's `tat`, converted to the rate of `tag`. The bucket's terms must belong to that tag.
+    func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> AxisTime {
+        let end: AxisTime = convertedEnd(of: bucket, to: tag, axis: axis)
+        return Turns.convert(turns[bucket.id], from: tags[bucket.record.tag], to: tag, start: end, axis: axis).last?.end
+            ?? end
+    }
+
+    /// Where a bucket's usage ends at the rate of `tag`, without waiting turns and the last `time` nanoseconds.
     ///
     /// Short allowances may never have been used, and cannot come back. So they can empty the bucket, but cause no
     /// debt.
-    func convertedTat(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime) -> AxisTime {
+    private func convertedEnd(of bucket: OwnedBucket, to tag: LimitTag, without time: Int64 = 0, axis: AxisTime)
+        -> AxisTime
+    {
         let (old, usage) = (tags[bucket.record.tag], usage(of: bucket, at: tag, axis: axis))
         let (used, short): (Int64, UnreportedTime?) = (
             max(0, usage.time - time), unreportedTime(of: bucket, axis: axis)
@@ -42,9 +50,9 @@ extension Tenure {
     /// Where a bucket's allowances lie at the rate of `tag`: at the end of its usage.
     private func convertedLoans(of bucket: OwnedBucket, to tag: LimitTag, axis: AxisTime) -> EarlierLoans {
         let (old, long): (LimitTag, Int64) = (tags[bucket.record.tag], lentTime(of: bucket.id, axis: axis))
-        let start: AxisTime = convertedTat(of: bucket, to: tag, without: long, axis: axis)
+        let start: AxisTime = convertedEnd(of: bucket, to: tag, without: long, axis: axis)
         var loans = EarlierLoans(
-            rate: old, span: AxisSpan(start: start, end: convertedTat(of: bucket, to: tag, axis: axis)))
+            rate: old, span: AxisSpan(start: start, end: convertedEnd(of: bucket, to: tag, axis: axis)))
         if let earlier = earlierLoans[bucket.id] {
             // Under a faster rate, there is room again for what was deferred.
             let isFaster: Bool =
@@ -85,23 +93,28 @@ extension Tenure {
         let old = bucket.record
         let loans: EarlierLoans = convertedLoans(of: bucket, to: tag, axis: axis)
         let lent: AxisSpan = loans.span
-        var new = BucketRecord(tat: lent.end, loweredAt: old.loweredAt)
+        var queue: [Handover.Turn] = turns[bucket.id]
+        if axis < turns.incompleteUntil, let unknown = unknownTurn(of: bucket, log: log, axis: axis) {
+            queue = queue.filter { $0.time > 0 } + [unknown]
+        }
+        let waiting: [Handover.Turn] = Turns.convert(queue, from: tags[old.tag], to: tag, start: lent.end, axis: axis)
+        var new = BucketRecord(tat: waiting.last?.end ?? lent.end, loweredAt: old.loweredAt)
         (new.carriedOver, new.mayFall) = (old.carriedOver, true)
         let start: AxisTime = usage(of: bucket, at: tag, axis: axis).start
-        // Turns count as spent from now on, whatever is known of the usage before them.
-        let waiting: Int64 = turns[bucket.id].reduce(0) { $0 + ($1.lag == 0 && $1.due > axis ? $1.end - $1.start : 0) }
+        // Inherited turns that have come count as spent, whatever is known of the usage before them.
         let inherited: Int64 = turns[bucket.id].reduce(0) {
-            $0 + ($1.lag > 0 ? max(0, $1.end - max($1.start, axis)) : 0)
+            $0 + ($1.lag > 0 && $1.due <= axis ? max(0, $1.end - max($1.start, axis)) : 0)
         }
         let spent: AxisTime =
-            start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + waiting + inherited, to: tag)
-        let isKnown: Bool = !old.isEstimate || loans.short.until > .never
+            start + tags[old.tag].convert(spentTime(of: bucket, axis: axis) + inherited, to: tag)
+        let isKnown: Bool = (!old.isEstimate || loans.short.until > .never) && waiting.allSatisfy { $0.time > 0 }
         (new.spentStart, new.spentEnd) = (start, isKnown ? lent.start : min(spent, lent.start))
         new.isEstimate = old.isEstimate && axis < earlier.crashedUntil && !old.hasLent
-        let own: Int64 = ownSpentTime(of: bucket, axis: axis) + waiting
+        let own: Int64 = ownSpentTime(of: bucket, axis: axis)
         earlier.convert(bucket.id, endingAt: new.spentEnd - tags[old.tag].convert(own, to: tag))
         crashCosts.end(of: bucket.id, by: start)
-        _ = turns.take(of: bucket.id) { _ in true }
+        turns.replace(of: bucket.id, with: waiting)
+        for turn in waiting where turn.time > 0 { earlier.add(turn.place, of: bucket.id) }
         awaitLoans(loans, of: bucket.id, axis: axis)
         new.tag = tags.add(tag)
         tags.remove(old.tag)
@@ -111,7 +124,7 @@ extension Tenure {
         // The next bound is not its first one.
         if hasBound { bucket.record.proposed = max(old.proposed, axis) }
         if hasBound || new.tat > axis + parameters.slack(of: bucket.terms) {
-            dropQueue(of: bucket.id, log: log)
+            endQueue(of: bucket.id, at: waiting.last?.end ?? .never, log: log)
             lowerBound(of: bucket.id, &bucket.record)
         }
         buckets[buckets.find(bucket.id)!] = bucket.record

@@ -57,7 +57,7 @@ extension Tenure {
         }
         guard !freed.isEmpty, log.queues[bucket.id] != nil else { return time }
         if axis >= turns.incompleteUntil, turns[bucket.id].allSatisfy({ $0.due <= axis }) {
-            dropQueue(of: bucket.id, log: log)
+            endQueue(of: bucket.id, log: log)
         }
         lowerBound(of: bucket.id, &bucket.record)
         return time

@@ -2,7 +2,7 @@ import MillraceClusterState
 import MillraceHolders
 import MillraceLimiterCore
 
-/// The turns that waiting requests have got in one tenure. A turn never moves.
+/// The turns that waiting requests have got in one tenure. A turn's time never changes.
 ///
 /// If the caller of a key's last turn leaves, the tokens go back to the bucket. If a later turn waits, the abandoned
 /// turn is *dead* instead: its tokens stay used, and the next request that may wait can get it.
@@ -25,6 +25,29 @@ struct Turns {
     /// Whether a known turn of the key has yet to come.
     func areWaiting(at key: BucketID, axis: AxisTime) -> Bool { self[key].last { $0.waits(at: axis) } != nil }
 
+    /// How much of a key's time from `axis` on is in the places of waiting turns.
+    func waitingTime(of key: BucketID, axis: AxisTime) -> Int64 {
+        self[key].reduce(0) { $0 + ($1.waits(at: axis) ? $1.end - max($1.start, axis) : 0) }
+    }
+
+    /// Gives a key's waiting turns places under another rate, from `start` on. No turn's tokens lie before it is due,
+    /// so its place may begin with a gap. Unknown turns leave their tokens in the key's usage, and become only a gap.
+    ///
+    /// They get the longest lag, since a turn that one rate has given may be too early for a request under another.
+    static func convert(_ turns: [Handover.Turn], from old: LimitTag, to new: LimitTag, start: AxisTime, axis: AxisTime)
+        -> [Handover.Turn]
+    {
+        let latest: AxisTime = max(start, axis + Limit.maximumTolerance)
+        var end: AxisTime = start
+        return turns.filter { $0.due > axis }.map { (waiting: Handover.Turn) -> Handover.Turn in
+            var turn: Handover.Turn = waiting
+            (turn.start, turn.end) = (end, min(max(end, turn.due) + old.convert(waiting.time, to: new), latest))
+            (turn.id, turn.lag) = (turn.id == Handover.Turn.unknown ? 0 : turn.id, AxisLag.longest)
+            end = turn.end
+            return turn
+        }
+    }
+
     mutating func add(_ turn: Handover.Turn) {
         guard count < Turns.maximumCount else {
             incompleteUntil = max(incompleteUntil, turn.due)
@@ -40,7 +63,7 @@ struct Turns {
     mutating func giveUp(_ id: UInt64, of key: BucketID, axis: AxisTime) -> (time: Int64, freed: [AxisSpan])? {
         guard let at = self[key].lastIndex(where: { $0.id == id && $0.hasName && $0.end > axis }) else { return nil }
         return update(key) { list in
-            let time: Int64 = list[at].place.length
+            let time: Int64 = list[at].time
             guard !list[(at + 1)...].contains(where: { $0.waits(at: axis) }) else {
                 list[at].id = Handover.Turn.dead
                 return (list[at].due > axis ? time : 0, [])
@@ -66,6 +89,9 @@ struct Turns {
     mutating func revive(_ dead: Handover.Turn, as id: UInt64) {
         update(dead.key) { $0[$0.firstIndex(of: dead)!].id = id }
     }
+
+    /// Replaces a key's turns, even in a full table: the gaps of those that it left out would count as tokens.
+    mutating func replace(of key: BucketID, with turns: [Handover.Turn]) { update(key) { $0 = turns } }
 
     mutating func take(of key: BucketID, where isTaken: (Handover.Turn) -> Bool) -> [Handover.Turn] {
         update(key) { list in
@@ -107,6 +133,8 @@ extension Handover.Turn {
     var hasName: Bool { id != 0 && id < Self.dead }
     fileprivate var isDead: Bool { id == Self.dead }
     var place: AxisSpan { AxisSpan(start: start, end: end) }
+    /// The virtual time of its tokens; 0 if it stands for turns that are not known.
+    var time: Int64 { id == Self.unknown ? 0 : end - max(start, due) }
 
     fileprivate func waits(at axis: AxisTime) -> Bool { due > axis && id != Self.unknown }
 }
