@@ -280,4 +280,15 @@ struct KeptWindowTests {
             }
         }
     }
+
+    @Test(arguments: [0, 4] as [Int64]) func aResetLeavesTheEndedMonthOfALostPeriod(february: Int64) {
+        let log = RateLog(rule(quota(100)))
+        log.take(30)
+        log.wait(until: date(2, 2))
+        log.take(february)
+        log.follow([rule(quota(100, .calendar(.day)))])
+        log.edit(.reset)
+        log.follow([rule(quota(100))])
+        #expect(log.rows().map(\.used) == [30])
+    }
 }

@@ -24,12 +24,37 @@ struct NoticeTests {
         #expect(log.shares == [80, 100, 80, 100])
     }
 
-    @Test func aRefusalUnderASmallerPlanCausesNone() {
-        let log = RateLog(rule(rate(), quota(100), plans: shopPlans, blockFor: second).keeping(notifyAt: [80]))
+    @Test func aQuotaThatRefusesHasReachedItsEndAndTheLogHearsOfThatOnce() {
+        for _ in 0..<2 { log.take(30) }
+        let needsLog = { [log] in !log.ledger.table.ruling(on: log.permit(50), drift: .standard).isReadOnly }
+        #expect(needsLog() && log.take(101).admitted == 0 && log.shares == [])
+        #expect(log.take(50).admitted == 0 && log.shares == [80, 100] && !needsLog())
+        log.take(40)
+        #expect(log.shares == [80, 100])
+    }
+
+    @Test func aRefusalThatAReservationOrAShadowRuleCausesTellsNothing() {
+        log.call([log.permit(70)], reserving: 1)
+        #expect(log.take(40).admitted == 0 && log.shares == [])
+        log.end(1, actual: 70)
+        #expect(log.ask(log.permit(40, need: .optional)).admitted == 0 && log.shares == [])
+    }
+
+    @Test func creditsTellAsTheyFallAndAPurchaseArmsThemAgain() {
+        log.follow([rule(quota(0)).notifying(atCredits: 100, 20, 0)])
+        var levels: [Int64?] { log.notices().notices.map(\.notice.credits) }
+        log.take(1)
+        log.edit(.credit(50))
+        log.call([log.permit(40)], reserving: 1)
+        #expect(levels == [])
+        log.end(1, actual: 42)
+        log.take(2)
+        #expect(levels == [20] && log.take(9).admitted == 0 && levels == [20, 0])
+        log.edit(.refund(30))
         log.take(30)
-        #expect(log.take(1, plan: "trial").blockedUntil > 0)
-        log.wait(2 * second)
-        #expect(log.take(1).admitted == 1 && log.shares == [])
+        log.edit(.credit(500))
+        log.take(508)
+        #expect(levels == [20, 0, 100, 20, 0])
     }
 
     @Test func aCallThatFollowsAPrecedentIsTold() {
@@ -39,12 +64,23 @@ struct NoticeTests {
         #expect(follows && log.shares == [80])
     }
 
-    @Test(arguments: [.refund(50), .grant(10), .reset, .plan("pro"), .used(0, per: nil)] as [KeyRequest.Action])
-    func nothingMakesItComeTwice(action: KeyRequest.Action) {
-        log.take(80)
+    @Test(
+        arguments: [
+            (.refund(50), 1), (.grant(10), 1), (.grant(30), 2), (.reset, 2), (.plan("pro"), 2), (.used(0, per: nil), 2),
+            (.used(85, per: nil), 1),
+        ] as [(KeyRequest.Action, Int)])
+    func aShareComesAgainIfItLiesAheadAfterAChangeButNoRefund(action: KeyRequest.Action, times: Int) {
+        log.take(90)
         log.edit(action)
         _ = log.takeAll()
-        #expect(log.shares == [80, 100])
+        #expect(log.shares == Array(repeating: 80, count: times) + [100])
+    }
+
+    @Test func aLargerQuotaInTheRuleArmsThemToo() {
+        log.take(100)
+        log.follow([rule(quota(1_000)).keeping(notifyAt: [5, 80, 100])])
+        log.take(900)
+        #expect(log.shares == [80, 100, 80, 100])
     }
 
     @Test func aNewWindowHasItsOwnEvenWithTheSameEnd() {

@@ -115,4 +115,16 @@ struct PlanEndTests {
         }
         #expect(ends.map { ($0! + second / 2) / second } == [date(8, 1) / second, date(11, 1) / second])
     }
+
+    @Test func aTrialCanEndIntoANewWindow() {
+        let log = RateLog(rule(quota(100), plans: shopPlans))
+        #expect(log.edit(.plan("trial"), .until(.at(date(15, 1)), then: "pro"), .thenNewWindow) == .done(nil))
+        log.take(20)
+        log.wait(until: date(20, 1))
+        log.take(7)
+        let rows: [WindowUsage] = log.rows()
+        #expect(
+            rows.map(\.used) == [20, 7] && rows.map(\.plan) == ["trial", "pro"] && rows.map(\.limit) == [20, 1_000])
+        #expect(rows[0].end == date(15, 1) && rows[1].start == date(15, 1))
+    }
 }

@@ -16,6 +16,10 @@ struct RandomLog: ~Copyable {
     /// The answers whose tokens may come back, and the reservations that were asked for.
     private var counted: [(request: AccountRequest, answer: AccountAnswer)] = []
     private var reservations: [(id: UInt64, permits: Int)] = []
+    /// The calls that can be undone.
+    private var invoked: [(call: Invoked, rule: String)] = []
+    private var cursor: JournalPage.Cursor?
+    private(set) var law = JournalLaw()
     /// The long period of the run. Short ones make windows end often.
     private let period: Period
 
@@ -35,6 +39,7 @@ struct RandomLog: ~Copyable {
             if random.below(70) == 0 { try changeRules() }
             moveClocks()
             apply((0...random.below(3)).flatMap { operations(call: UInt32($0 + 1)) })
+            if format >= 14 { readJournal() }
             guard step % 20 == 0 else { continue }
             absorb(ledger.bytes)
             if format >= 12 { absorbExports() }
@@ -96,8 +101,9 @@ struct RandomLog: ~Copyable {
             .with(quotas: quotas, plans: plans, blockFor: random.pick([nil, nil, nil, 5 * second]))
         guard format >= 13 else { return rule }
         let byDay: Bool = long.unit == .month && one(in: 2)
-        return rule.keeping(
+        let kept: Rule = rule.keeping(
             random.pick([nil, nil, 1, 6]), by: byDay ? .day : nil, notifyAt: random.pick([[], [20, 60]]))
+        return format < 14 || one(in: 8) ? kept : kept.notifying(atCredits: 50, 0).journaling(long)
     }
 
     private mutating func one(in count: Int) -> Bool { random.below(count) == 0 }
@@ -105,6 +111,7 @@ struct RandomLog: ~Copyable {
     // MARK: Operations
 
     private mutating func operations(call: UInt32) -> [AccountOperation] {
+        if format >= 14, one(in: 6) { return invocation() }
         switch random.below(format >= 12 ? 100 : 66) {
         case 0..<40: return [.request(request(isWhole: format >= 13 && !one(in: 8)))]
         case 40..<46: return [.request(requestOfCaller())]
@@ -167,6 +174,27 @@ struct RandomLog: ~Copyable {
         return request
     }
 
+    /// A call with an attempt, an undo, or progress.
+    private mutating func invocation() -> [AccountOperation] {
+        if one(in: 3), !invoked.isEmpty, case let (call, rule) = random.pick(Array(invoked.suffix(4))) {
+            return [call.undo(ledger, rule: rule)]
+        }
+        if one(in: 4), let id = reservations.last?.id {
+            return [.progress(reservation: id, used: .all(random.pick([1, 7])))]
+        }
+        var request: AccountRequest = permit(isWhole: true)
+        guard let key = request.key, request.cost > 0 else { return [] }
+        let call = Invoked(
+            cost: request.cost, keys: [String(decoding: key.array, as: UTF8.self)], id: "job \(random.below(40))",
+            attempt: random.pick([1, 2, 3]))
+        let asked: PendingRequest = call.request(ledger) { Call(taking: $0) }
+        (request.id, request.note, request.terms!.maximumWait) = (
+            CallID(of: asked), asked.note, random.pick([0, 9 * second])
+        )
+        invoked.append((call, request.limits.rule == ledger.limits().rule ? "api" : "team"))
+        return [.request(request)]
+    }
+
     private mutating func callerWindow() -> CallerWindow {
         let ends: [CallerWindow.End] = [
             .after(5 * second), .after(5 * second), .aligned(hour), .at(ledger.wall + second),
@@ -212,9 +240,10 @@ struct RandomLog: ~Copyable {
             return .request(request)
         }
         guard !isCharge, !one(in: 3) else { return operations }
-        let reserved = Reserved(
+        var reserved = Reserved(
             id: random.next() >> 8, life: random.pick([3 * second, hour, 40 * day]), caller: 0,
             cost: parts.map(\.cost).max()!, parts: parts)
+        reserved.billsProgress = format >= 14 && one(in: 3)
         reservations.append((reserved.id, parts.count))
         operations.append(.reserve(reserved, call: call))
         return operations
@@ -305,13 +334,26 @@ struct RandomLog: ~Copyable {
             case .notEnded(.notOpen(let end)): writer.write(end?.rawValue ?? 0)
             case .notEnded(.wrongLength(let permits)): writer.write(Int64(permits))
             case .notEnded(.replayed(let results)): for result in results { writer.write(result.firstResult) }
-            case .notEnded(.expired), .progressed, .undone, .journal: preconditionFailure("it makes no such operations")
+            case .notEnded(.expired(let billed)), .progressed(.noted(let billed)): writer.write("\(billed)")
+            case .undone(let outcome): writer.write(outcome.rawValue)
+            case .progressed, .journal: writer.write("other")
             case .plain(let results):
                 for result in results { writer.write("\([result.number, result.left, result.other]) \(result.isDone)") }
             case .unheard: preconditionFailure("each batch is answered")
             }
         }
         absorb(writer.bytes)
+    }
+
+    /// Lines stay unacknowledged, so snapshots have them too.
+    private mutating func readJournal() {
+        guard case .page(let page) = ledger.table.journal.page(after: cursor, top: .max, in: 1) else { return }
+        cursor = page.next
+        for entry in page.entries { law.read(entry) }
+        var query = KeyQuery()
+        (query.usage, query.per) = (.since(0), ledger.rules[0].bookkeeping.journal)
+        guard query.per != nil, case .listed(let export) = ledger.table.page(query, ofRule: "api") else { return }
+        for key in export.keys { law.check(key, rows: key.usage, of: "api") }
     }
 
     private mutating func absorbExports() {

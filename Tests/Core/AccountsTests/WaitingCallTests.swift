@@ -86,4 +86,15 @@ struct WaitingCallTests {
         log.take(30)
         #expect(log.shares == (callerLeaves ? [80] : [80, 100]))
     }
+
+    @Test func aTurnFromBeforeAResetTakesNothingOffTheWindowThatHasEndedSince() {
+        let log = RateLog(rule(rate(1, burst: 5), quota(13)))
+        log.take(1)
+        let waiting: AccountAnswer = log.take(5, within: hour)
+        log.edit(.reset)
+        log.take(5)
+        log.edit(.newWindow)
+        log.giveUp(waiting)
+        #expect(log.rows().map(\.used) == [5])
+    }
 }

@@ -1,0 +1,41 @@
+import MillraceLimiterCore
+import Testing
+
+/// Checks from the lines alone that each continues the one before, and that a window's last one is its row.
+struct JournalLaw {
+    private struct Key: Hashable {
+        let rule: String
+        let name: [UInt8]
+    }
+
+    private var used: [Key: [Int64: Int64]] = [:]
+    private var credits: [Key: Int64] = [:]
+    private(set) var checkedRows: Int = 0
+
+    mutating func read(_ entry: JournalPage.Entry) {
+        let line: JournalLine = entry.line
+        guard let figures = line.figures else {
+            let isUntouched = { (key: Key) in
+                !line.rule.isEmpty && key.rule != line.rule || line.key ?? key.name != key.name
+            }
+            (used, credits) = (used.filter { isUntouched($0.key) }, credits.filter { isUntouched($0.key) })
+            return
+        }
+        guard let key = line.key.map({ Key(rule: line.rule, name: $0) }) else { return }
+        let before: Int64? = used[key, default: [:]].updateValue(figures.usedAfter, forKey: figures.window)
+        let balance: Int64? = credits.updateValue(figures.creditsAfter, forKey: key)
+        #expect(before.map { $0 + figures.tokens == figures.usedAfter } != false, "\(entry) after \(before ?? 0)")
+        #expect(balance.map { $0 + figures.credits == figures.creditsAfter } != false, "\(entry) after \(balance ?? 0)")
+    }
+
+    /// `rows` are those of the journal's period.
+    mutating func check(_ key: KeyPage.Entry, rows: [WindowUsage], of rule: String) {
+        let name = Key(rule: rule, name: key.key)
+        #expect(credits[name] ?? key.state.terms.credits == key.state.terms.credits)
+        for (start, same) in Dictionary(grouping: rows, by: { JournalLine.Figures.rounded($0.start) }) {
+            guard let last = used[name]?[start], same.count == 1 else { continue }
+            #expect(last == same[0].used, "\(same[0])")
+            checkedRows += 1
+        }
+    }
+}

@@ -1,0 +1,102 @@
+import MillraceLimiterCore
+
+@testable import MillraceAccounts
+@testable import MillraceJudge
+
+extension Rule {
+    func journaling(_ period: Period? = .calendar(.month)) -> Rule { try! keeping(bookkeeping.journaling(period)) }
+
+    func notifying(atCredits levels: Int64...) -> Rule { try! keeping(bookkeeping.notifying(atCredits: levels)) }
+}
+
+/// One invocation of an acquire or a reservation, with the id "job" unless it says otherwise.
+struct Invoked {
+    var cost: Int64 = 30
+    var keys: [String] = ["k"]
+    var id = "job"
+    var attempt: UInt64? = 1
+    var labels: [String: String] = [:]
+
+    func request(_ ledger: borrowing Ledger, _ make: ([JointCall.Permit]) -> Call) -> PendingRequest {
+        let directory = RuleDirectory(
+            rules: [VersionedRule(rule: rule(quota(1)), version: 1)], hash: Ledger.hash, drift: .standard)
+        let name = Array("api".utf8)
+        let permits: [JointCall.Permit] = keys.map { text in
+            let key = Array(text.utf8)
+            return .init(bucket: directory.bucket(rule: name.span.bytes, key: key.span.bytes)!, key: key, cost: cost)
+        }
+        let note = try! CallNote(id: Array(id.utf8), labels: labels.map { (Array($0.utf8), Array($1.utf8)) })
+        return make(permits).idempotent(by: IdempotencyKey(id)).attempted(as: attempt.map(Attempt.init(random:)))
+            .noted(note).request
+    }
+
+    func undo(_ ledger: borrowing Ledger, rule: String = "api") -> AccountOperation {
+        let asked = request(ledger) { Call(undoing: $0, key: IdempotencyKey(id)!, attempt: Attempt(random: attempt!)) }
+        var all: [Undo.Key] = []
+        for key in keys {
+            all.append(.init(account: ledger.account(key, rule: rule), rule: ledger.table.hash(ofRule: rule)))
+        }
+        return .undo(Undo(of: asked, keys: all))
+    }
+}
+
+extension RateLog {
+    /// The answer to the first permit.
+    @discardableResult
+    func acquire(_ call: Invoked = Invoked(), within wait: Int64 = 0) -> AccountAnswer {
+        let asked: PendingRequest = call.request(ledger) { Call(taking: $0) }
+        return apply(operations(of: call, asked, number: call.keys.count > 1 ? 1 : 0, wait: wait))[0].answer
+    }
+
+    /// The reservation lasts a minute.
+    @discardableResult
+    func reserve(_ call: Invoked = Invoked(), as id: UInt64 = 1, billsProgress: Bool = false) -> AccountAnswer {
+        let asked: PendingRequest = call.request(ledger) { Call(reserving: $0, id: id, life: 60 * second) }
+        let parts: [Reserved.Part] = call.keys.map { key in
+            var part = Reserved.Part(account: ledger.account(key), rule: ledger.limits().rule!, cost: call.cost)
+            part.limits = ledger.limits()
+            return part
+        }
+        var reserved = Reserved(id: id, life: 60 * second, caller: 0, cost: call.cost, parts: parts)
+        reserved.billsProgress = billsProgress
+        return apply(operations(of: call, asked, number: 1, wait: 0) + [.reserve(reserved, call: 1)])[0].answer
+    }
+
+    private func operations(of call: Invoked, _ asked: PendingRequest, number: UInt32, wait: Int64)
+        -> [AccountOperation]
+    {
+        call.keys.map { key in
+            var request: AccountRequest = permit(call.cost, key: key)
+            (request.call, request.id, request.note, request.terms!.maximumWait) = (
+                number, CallID(of: asked), asked.note, wait
+            )
+            return .request(request)
+        }
+    }
+
+    /// Nil for a conflict.
+    @discardableResult
+    func undo(_ call: Invoked = Invoked()) -> UndoOutcome? {
+        if case .undone(let outcome) = apply([call.undo(ledger)])[0] { outcome } else { nil }
+    }
+
+    @discardableResult
+    func progress(_ used: ActualCosts, of id: UInt64 = 1) -> AccountOutcome {
+        apply([.progress(reservation: id, used: used)])[0]
+    }
+
+    func journal(after cursor: JournalPage.Cursor? = nil, top: Int = 10_000, in cluster: UInt64 = 1) -> JournalPage {
+        guard case .page(let page) = ledger.table.journal.page(after: cursor, top: top, in: cluster) else {
+            preconditionFailure("no page")
+        }
+        return page
+    }
+
+    /// The waiting lines but for breaks, each as "kind tokens usedAfter credits creditsAfter".
+    var lines: [String] {
+        journal().entries.map(\.line).filter { $0.kind != .break }.map { line in
+            "\(line.kind)"
+                + (line.figures.map { " \($0.tokens) \($0.usedAfter) \($0.credits) \($0.creditsAfter)" } ?? "")
+        }
+    }
+}

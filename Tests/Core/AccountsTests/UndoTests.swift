@@ -1,0 +1,156 @@
+import MillraceLimiterCore
+import Testing
+
+@testable import MillraceAccounts
+@testable import MillraceJudge
+
+struct UndoTests {
+    private let log = RateLog(rule(rate(), quota(100), plans: [try! Plan(name: "free", isUnlimited: true)]))
+    private let other = Invoked(attempt: 2)
+
+    @Test func aCallComesOffTheBillOnceAndLeavesItsRateAndFreesItsID() {
+        log.take(5)
+        log.acquire()
+        #expect(log.undo() == .undone && log.undo() == .undone && log.billed() == 5 && log.used() >= 34)
+        #expect(log.acquire().refusal == .conflict && log.billed() == 5)
+        #expect(log.acquire(other).admitted == 1 && log.undo() == .undone && log.billed() == 35)
+    }
+
+    @Test func anAttemptThatComesAfterItsUndoCountsNothingEvenWithAPrecedent() {
+        log.take(1)
+        log.take(1)
+        #expect(log.undo() == .unknown && log.acquire().refusal == .conflict && log.undo() == .unknown)
+        #expect(log.billed() == 2)
+    }
+
+    @Test func onlyTheLastInvocationThatWasToldTakesItBack() {
+        for call in [Invoked(), Invoked(), other, other] { log.acquire(call) }
+        #expect(log.undo(Invoked(attempt: 3)) == .unknown && log.undo() == .replayed && log.undo() == .replayed)
+        #expect(log.billed() == 30 && log.undo(other) == .undone && log.billed() == 0)
+    }
+
+    @Test(arguments: [[nil, 1], [1, nil]] as [[UInt64?]])
+    func aCallerWithoutAnAttemptKeepsItForGood(attempts: [UInt64?]) {
+        for attempt in attempts { log.acquire(Invoked(attempt: attempt)) }
+        #expect(log.undo() == .replayed && log.billed() == 30)
+    }
+
+    @Test func anotherCostIsAConflictAndChangesNothing() {
+        log.acquire()
+        #expect(log.undo(Invoked(cost: 31)) == nil && log.billed() == 30)
+        #expect(log.undo() == .undone && log.undo(Invoked(cost: 31)) == nil)
+    }
+
+    @Test func tokensAndCreditsGoBackToTheMonthThatHasEnded() {
+        log.edit(.credit(50))
+        log.take(90)
+        log.wait(until: date(1, 2) - second)
+        log.acquire()
+        log.wait(60 * second)
+        log.take(7)
+        #expect(log.undo() == .undone && log.state?.terms.credits == 50)
+        #expect(log.rows().map { [$0.used, $0.fromCredits] } == [[90, 0], [7, 0]])
+    }
+
+    @Test func afterARefundItMakesNoCreditsAndLeavesReservationsAlone() {
+        log.edit(.credit(50), .quotas([quota(0)]))
+        log.acquire()
+        log.reserve(Invoked(cost: 10, id: "open"))
+        log.edit(.refund(30))
+        #expect(log.undo() == .undone && log.billed() == 10 && log.state?.terms.credits == 40)
+    }
+
+    @Test(arguments: [.reset, .used(3, per: nil), .erase] as [KeyRequest.Action], [false, true])
+    func itTakesNothingOffWhatCameAfterAReset(action: KeyRequest.Action, endsWindow: Bool) {
+        log.acquire()
+        log.edit(action)
+        log.take(40)
+        if endsWindow { log.edit(.newWindow) }
+        let before: [WindowUsage] = log.rows()
+        #expect(log.undo() == .reset && log.rows() == before)
+    }
+
+    @Test func aCallUnderAnUnlimitedPlanTakesNothingOffAnother() {
+        log.take(40)
+        log.edit(.plan("free"))
+        log.acquire()
+        log.edit(.plan(nil))
+        #expect(log.undo() == .undone && log.billed() == 40)
+    }
+
+    @Test func aFinalRowAndAnHourKeepIt() throws {
+        log.follow([try rule(quota(100, .calendar(.minute))).rememberingIds(for: day)])
+        log.acquire()
+        log.acquire(Invoked(id: "older"))
+        log.wait(100 * second)
+        #expect(log.undo() == .final && log.acquire(other).refusal == .replayed)
+        log.wait(hour)
+        #expect(log.undo(Invoked(id: "older")) == .tooLate)
+    }
+
+    @Test func aSlidingQuotaAndAllKeysOfACallGetTheirTokens() {
+        log.follow([rule(quota(100, .sliding(hour)))])
+        let call = Invoked(keys: ["k", "team", "k"])
+        log.acquire(call)
+        #expect(log.billed() == 60 && log.undo(call) == .undone && log.billed() == 0)
+        #expect(log.ask(log.permit(0, key: "team")).windows[0].used == 0)
+    }
+
+    @Test func aTurnThatStillWaitsIsGivenUp() {
+        log.follow([rule(rate(), quota(1_000))])
+        log.take(100)
+        #expect(log.acquire(within: hour).wait ?? 0 > 2_000)
+        #expect(log.undo() == .undone && log.billed() == 100 && log.used() <= 100)
+    }
+
+    @Test func itFollowsAStepOfTheClock() {
+        log.acquire()
+        log.leap(by: 3 * day)
+        log.apply([.setClock])
+        #expect(log.undo() == .undone && log.billed() == 0)
+    }
+
+    // MARK: Reservations
+
+    @Test(
+        arguments: [(nil, false, .undone, 0), (nil, true, .undone, 0), (20, false, .committed, 20)]
+            as [(Int64?, Bool, UndoOutcome, Int64)])
+    func aReservationIsTakenBackUnlessItWasCommitted(actual: Int64?, expires: Bool, outcome: UndoOutcome, bill: Int64) {
+        let call = Invoked(keys: ["k", "team"])
+        log.reserve(call)
+        if let actual { log.end(1, actual: actual) }
+        if expires { log.wait(90 * second) }
+        #expect(log.undo(call) == outcome && log.billed() == bill && log.ledger.table.holds.count == 0)
+    }
+
+    @Test func aJobReservesAnewAfterACancelAndOtherReplaysSayHowItHasEnded() {
+        log.reserve()
+        #expect(log.reserve(as: 2).fate == nil)
+        log.end(1, actual: 0)
+        #expect(log.reserve(as: 3).fate == .cancelled && log.reserve(Invoked(attempt: nil), as: 3).fate == .cancelled)
+        #expect(log.reserve(other, as: 4).admitted == 1 && log.reserve(as: 5).refusal == .conflict)
+        log.end(4, actual: 9)
+        let replay: AccountAnswer = log.reserve(Invoked(attempt: 3), as: 6)
+        #expect(replay.fate == .committed && replay.firstResult == 4 && log.billed() == 9)
+    }
+
+    @Test func anExpiryBillsTheHighestProgress() {
+        log.edit(.credit(50), .quotas([quota(0)]))
+        log.reserve(billsProgress: true)
+        #expect(
+            log.progress(.all(7)) == .progressed(.noted([7])) && log.progress(.each([2])) == .progressed(.noted([7])))
+        #expect(log.progress(.all(31)) == .progressed(.aboveReserved(permit: 0, reserved: 30)))
+        #expect(log.progress(.each([8, 8])) == .notEnded(.wrongLength(permits: 1)) && log.billed() == 30)
+        log.wait(90 * second)
+        #expect(log.billed() == 7 && log.state?.terms.credits == 43 && log.ledger.table.holds.expiredCount == 1)
+        #expect(log.apply([.end(reservation: 1, actual: .all(20))]) == [.notEnded(.expired(billed: [7]))])
+        #expect(log.undo() == .committed && log.reserve(other, as: 2).fate == .expired)
+    }
+
+    @Test func otherReservationsTakeNoProgress() {
+        log.reserve()
+        #expect(log.progress(.all(7)) == .progressed(.notWanted))
+        log.wait(90 * second)
+        #expect(log.billed() == 30 && log.progress(.all(7)) == .notEnded(.notOpen(.expired)))
+    }
+}
