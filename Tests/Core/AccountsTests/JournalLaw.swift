@@ -10,18 +10,21 @@ struct JournalLaw {
 
     private var used: [Key: [Int64: Int64]] = [:]
     private var credits: [Key: Int64] = [:]
+    /// The keys with two windows that the lines cannot tell apart.
+    private var unclear: Set<Key> = []
     private(set) var checkedRows: Int = 0
 
     mutating func read(_ entry: JournalPage.Entry) {
         let line: JournalLine = entry.line
         guard let figures = line.figures else {
+            if line.reason == .window, let key = line.key { unclear.insert(Key(rule: line.rule, name: key)) }
             let isUntouched = { (key: Key) in
                 !line.rule.isEmpty && key.rule != line.rule || line.key ?? key.name != key.name
             }
             (used, credits) = (used.filter { isUntouched($0.key) }, credits.filter { isUntouched($0.key) })
             return
         }
-        guard let key = line.key.map({ Key(rule: line.rule, name: $0) }) else { return }
+        guard let key = line.key.map({ Key(rule: line.rule, name: $0) }), !unclear.contains(key) else { return }
         let before: Int64? = used[key, default: [:]].updateValue(figures.usedAfter, forKey: figures.window)
         let balance: Int64? = credits.updateValue(figures.creditsAfter, forKey: key)
         #expect(before.map { $0 + figures.tokens == figures.usedAfter } != false, "\(entry) after \(before ?? 0)")

@@ -45,6 +45,11 @@ package struct Journal: Sendable {
         (line.keyBytes, line.note, line.by) = (key, cause.note, cause.by)
         var credits: Int64 = new.credits - old.credits
         for movement in new.movements(since: old, orIn: cause.counted ?? (credits == 0 ? nil : now.time), at: now) {
+            if movement.repeatsStart {
+                var warning = JournalLine(.break, at: now.time, rule: line.rule)
+                (warning.keyBytes, warning.reason) = (key, .window)
+                add(warning, of: new.id)
+            }
             let lent: Int64 = min(cause.lent, max(0, movement.tokens))
             line.figures = JournalLine.Figures(
                 window: movement.start, tokens: movement.tokens - lent, usedAfter: movement.usedAfter - lent,
@@ -56,9 +61,6 @@ package struct Journal: Sendable {
             (loan.figures!.tokens, loan.figures!.usedAfter) = (lent, movement.usedAfter)
             add(loan, of: new.id)
         }
-        guard cause.kind == .set, new.repeatsWindowStart(of: old, at: now) else { return }
-        (line.kind, line.reason, line.figures, line.note) = (.break, .window, nil, nil)
-        add(line, of: new.id)
     }
 
     /// `account` is nil if an erasure must leave the line alone.

@@ -242,6 +242,7 @@ package struct KeyChanges {
             return used > 0 ? try! Quota(tokens: min(used, Quota.maximumTokens), per: period.plain) : nil
         }
         account = account.erased(at: now.time)
+        if !usage.isEmpty, !now.semantics.forgetsResets { account.resetAt = now.time }
         if account.policy?.hasRates == true { KeyRate.reset(&account, at: now) }
         account.effects.append(.changeHolds(.erase(marks: !now.semantics.erasesInPart)))
         let erasure = KeyRequest.Item(key: [], action: .erase)

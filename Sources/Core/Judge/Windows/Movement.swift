@@ -8,6 +8,8 @@ package struct Movement: Sendable {
     package let start: Int64
     package let tokens: Int64
     package let usedAfter: Int64
+    /// Whether it is the first usage of a window that has begun in the same second as an earlier one.
+    package var repeatsStart: Bool = false
 }
 
 extension Account {
@@ -16,31 +18,28 @@ extension Account {
     package func movements(since old: Account, orIn counted: Int64?, at now: Moment) -> [Movement] {
         var (before, after): ([KeptWindow], [KeptWindow]) = (old.latestRows(at: now), latestRows(at: now))
         if hasChanged(.kept) || counted ?? .max < after[0].billed.start {
-            (before, after) = (old.keptRows + before, keptRows + after)
+            (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
         }
-        var changed: [Movement] = []
-        // A window without usage has no row. But one that the rule no longer keeps has only expired.
-        for row in before where row.used > 0 && !after.contains(where: { $0.billed.start == row.billed.start }) {
-            guard policy!.keeps(row, at: now.clock) else { continue }
-            changed.append(Movement(start: row.billed.start, tokens: -row.used, usedAfter: 0))
+        // A window without usage has no row.
+        var changed: [Movement] = before.filter { row in
+            row.used > 0 && !after.contains { $0.billed.start == row.billed.start }
         }
-        for row in after {
-            let tokens: Int64 = row.used - (before.last { $0.billed.start == row.billed.start }?.used ?? 0)
-            if tokens != 0 { changed.append(Movement(start: row.billed.start, tokens: tokens, usedAfter: row.used)) }
+        .map { Movement(start: $0.billed.start, tokens: -$0.used, usedAfter: 0) }
+        for (i, row) in after.enumerated() {
+            let (start, used): (Int64, Int64) = (row.billed.start, before.last { $0.billed.start == row.billed.start }?.used ?? 0)
+            guard row.used != used else { continue }
+            let second: Int64 = JournalLine.Figures.rounded(start)
+            let repeats: Bool = used == 0 && i > 0 && JournalLine.Figures.rounded(after[i - 1].billed.start) == second
+            changed.append(Movement(start: start, tokens: row.used - used, usedAfter: row.used, repeatsStart: repeats))
         }
         guard changed.isEmpty, let counted else { return changed }
         let row: KeptWindow = after.last { $0.billed.start <= counted && counted < $0.billed.end } ?? after.last!
         return [Movement(start: row.billed.start, tokens: 0, usedAfter: row.used)]
     }
 
-    /// Whether a window has begun since `old` that the journal cannot tell from the one that it has ended.
-    package func repeatsWindowStart(of old: Account, at now: Moment) -> Bool {
-        let (ended, begun): (KeptWindow, KeptWindow) = (old.latestRows(at: now).last!, latestRows(at: now).last!)
-        return ended.used > 0 && ended.billed.start != begun.billed.start
-            && JournalLine.Figures.rounded(ended.billed.start) == JournalLine.Figures.rounded(begun.billed.start)
+    private func keptRows(at now: Moment) -> [KeptWindow] {
+        (kept?.all ?? []).filter { $0.counter == policy!.journal && $0.used > 0 && policy!.keeps($0, at: now.clock) }
     }
-
-    private var keptRows: [KeptWindow] { (kept?.all ?? []).filter { $0.counter == policy!.journal && $0.used > 0 } }
 
     /// The windows of the journal's period that its counter has, as an export shows them. The present one comes last.
     private func latestRows(at now: Moment) -> [KeptWindow] {
@@ -54,6 +53,8 @@ extension Account {
         if window.counter.previousUsed > 0 {
             rows.append(KeptWindow(counter: period, used: window.counter.previousUsed, billed: bill.previous))
         }
+        // That a window expires is no movement.
+        rows.removeAll { !policy!.keeps($0, at: now.clock) }
         return rows + [KeptWindow(counter: period, used: window.counter.used, billed: bill.current)]
     }
 }
