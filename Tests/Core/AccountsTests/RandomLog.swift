@@ -244,9 +244,21 @@ struct RandomLog: ~Copyable {
             id: random.next() >> 8, life: random.pick([3 * second, hour, 40 * day]), caller: 0,
             cost: parts.map(\.cost).max()!, parts: parts)
         reserved.billsProgress = format >= 14 && one(in: 3)
+        if format >= 14, id != nil { operations = named(operations, asReservation: reserved) }
         reservations.append((reserved.id, parts.count))
         operations.append(.reserve(reserved, call: call))
         return operations
+    }
+
+    /// Gives a reservation's requests an id of that kind, with an attempt.
+    private mutating func named(_ operations: [AccountOperation], asReservation reserved: Reserved) -> [AccountOperation] {
+        let call = Invoked(cost: reserved.cost, id: "job \(random.below(40))", attempt: random.pick([nil, 1, 2]))
+        let asked: PendingRequest = call.request(ledger) { Call(reserving: $0, id: reserved.id, life: reserved.life) }
+        return operations.map { operation in
+            guard case .request(var request) = operation else { return operation }
+            (request.id, request.note) = (CallID(of: asked), asked.note)
+            return .request(request)
+        }
     }
 
     private mutating func end() -> [AccountOperation] {

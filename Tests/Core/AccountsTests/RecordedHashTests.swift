@@ -47,6 +47,6 @@ struct RecordedHashTests {
         let hashes: [UInt64] = try (0..<6).map {
             try hash(ofGroup: $0, format: format, restarts: format > 11 && $0 == 0)
         }
-        #expect(hashes == Self.recorded[format])
+        #expect(hashes == Self.recorded[format], "\(hashes.map { String($0, radix: 16) })")
     }
 }
