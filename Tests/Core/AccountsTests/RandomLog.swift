@@ -251,7 +251,9 @@ struct RandomLog: ~Copyable {
     }
 
     /// Gives a reservation's requests an id of that kind, with an attempt.
-    private mutating func named(_ operations: [AccountOperation], asReservation reserved: Reserved) -> [AccountOperation] {
+    private mutating func named(_ operations: [AccountOperation], asReservation reserved: Reserved)
+        -> [AccountOperation]
+    {
         let call = Invoked(cost: reserved.cost, id: "job \(random.below(40))", attempt: random.pick([nil, 1, 2]))
         let asked: PendingRequest = call.request(ledger) { Call(reserving: $0, id: reserved.id, life: reserved.life) }
         return operations.map { operation in

@@ -20,18 +20,20 @@ extension Account {
         if hasChanged(.kept) || counted ?? .max < after[0].billed.start {
             (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
         }
-        // A window without usage has no row.
-        var changed: [Movement] = before.filter { row in
-            row.used > 0 && !after.contains { $0.billed.start == row.billed.start }
-        }
-        .map { Movement(start: $0.billed.start, tokens: -$0.used, usedAfter: 0) }
+        var changed: [Movement] = []
         for (i, row) in after.enumerated() {
-            let (start, used): (Int64, Int64) = (row.billed.start, before.last { $0.billed.start == row.billed.start }?.used ?? 0)
+            let start: Int64 = row.billed.start
+            let used: Int64 = before.firstIndex { $0.billed.start == start }.map { before.remove(at: $0).used } ?? 0
             guard row.used != used else { continue }
             let second: Int64 = JournalLine.Figures.rounded(start)
             let repeats: Bool = used == 0 && i > 0 && JournalLine.Figures.rounded(after[i - 1].billed.start) == second
             changed.append(Movement(start: start, tokens: row.used - used, usedAfter: row.used, repeatsStart: repeats))
         }
+        // A window without usage has no row.
+        changed.insert(
+            contentsOf: before.filter { $0.used > 0 }.map {
+                Movement(start: $0.billed.start, tokens: -$0.used, usedAfter: 0)
+            }, at: 0)
         guard changed.isEmpty, let counted else { return changed }
         let row: KeptWindow = after.last { $0.billed.start <= counted && counted < $0.billed.end } ?? after.last!
         return [Movement(start: row.billed.start, tokens: 0, usedAfter: row.used)]
