@@ -12,6 +12,7 @@ struct JournalLaw {
     private var credits: [Key: Int64] = [:]
     /// The keys with two windows that the lines cannot tell apart.
     private var unclear: Set<Key> = []
+    private var stories: [Key: [String]] = [:]
     private(set) var checkedRows: Int = 0
 
     mutating func read(_ entry: JournalPage.Entry) {
@@ -27,8 +28,11 @@ struct JournalLaw {
         guard let key = line.key.map({ Key(rule: line.rule, name: $0) }), !unclear.contains(key) else { return }
         let before: Int64? = used[key, default: [:]].updateValue(figures.usedAfter, forKey: figures.window)
         let balance: Int64? = credits.updateValue(figures.creditsAfter, forKey: key)
-        #expect(before.map { $0 + figures.tokens == figures.usedAfter } != false, "\(entry) after \(before ?? 0)")
-        #expect(balance.map { $0 + figures.credits == figures.creditsAfter } != false, "\(entry) after \(balance ?? 0)")
+        stories[key, default: []].append("\(line.kind) at \(line.at): \(figures)")
+        let addsUp: Bool =
+            before.map { $0 + figures.tokens == figures.usedAfter } != false
+            && balance.map { $0 + figures.credits == figures.creditsAfter } != false
+        #expect(addsUp, "\(stories[key]!.suffix(8).joined(separator: "\n"))")
     }
 
     /// `rows` are those of the journal's period.

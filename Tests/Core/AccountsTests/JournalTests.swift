@@ -80,7 +80,7 @@ struct JournalTests {
             log.edit(.newWindow)
             log.take(1)
         }
-        log.leap(by: 3 * day)
+        log.leap(by: -2 * hour)
         log.apply([.setClock])
         log.follow([])
         #expect(reasons == [.started, .period, .window, .clock, .stopped])

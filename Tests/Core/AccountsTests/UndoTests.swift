@@ -104,8 +104,9 @@ struct UndoTests {
     }
 
     @Test func itFollowsAStepOfTheClock() {
+        log.wait(day)
         log.acquire()
-        log.leap(by: 3 * day)
+        log.leap(by: -2 * hour)
         log.apply([.setClock])
         #expect(log.undo() == .undone && log.billed() == 0)
     }

@@ -8,7 +8,7 @@ package struct Movement: Sendable {
     package let start: Int64
     package let tokens: Int64
     package let usedAfter: Int64
-    /// Whether it is the first usage of a window that has begun in the same second as an earlier one.
+    /// Whether its window had no usage yet, and has begun in the same second as an earlier one.
     package var repeatsStart: Bool = false
 }
 
@@ -20,23 +20,19 @@ extension Account {
         if hasChanged(.kept) || counted ?? .max < after[0].billed.start {
             (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
         }
-        var changed: [Movement] = []
-        for (i, row) in after.enumerated() {
+        let all: [Movement] = after.enumerated().map { i, row in
             let start: Int64 = row.billed.start
             let used: Int64 = before.firstIndex { $0.billed.start == start }.map { before.remove(at: $0).used } ?? 0
-            guard row.used != used else { continue }
             let second: Int64 = JournalLine.Figures.rounded(start)
             let repeats: Bool = used == 0 && i > 0 && JournalLine.Figures.rounded(after[i - 1].billed.start) == second
-            changed.append(Movement(start: start, tokens: row.used - used, usedAfter: row.used, repeatsStart: repeats))
+            return Movement(start: start, tokens: row.used - used, usedAfter: row.used, repeatsStart: repeats)
         }
         // A window without usage has no row.
-        changed.insert(
-            contentsOf: before.filter { $0.used > 0 }.map {
-                Movement(start: $0.billed.start, tokens: -$0.used, usedAfter: 0)
-            }, at: 0)
+        let emptied: [Movement] = before.filter { row in row.used > 0 && !all.contains { $0.start == row.billed.start }
+        }.map { Movement(start: $0.billed.start, tokens: -$0.used, usedAfter: 0) }
+        let changed: [Movement] = emptied + all.filter { $0.tokens != 0 }
         guard changed.isEmpty, let counted else { return changed }
-        let row: KeptWindow = after.last { $0.billed.start <= counted && counted < $0.billed.end } ?? after.last!
-        return [Movement(start: row.billed.start, tokens: 0, usedAfter: row.used)]
+        return [all[after.lastIndex { $0.billed.start <= counted && counted < $0.billed.end } ?? all.count - 1]]
     }
 
     private func keptRows(at now: Moment) -> [KeptWindow] {
