@@ -175,6 +175,7 @@ import Testing
             #"{"rule":"api","key":"user:42","cost":1}"#, #"{"rule":"a\u00e9","key":"\ud83d\ude00","waitMs":500}"#,
             #"{"permits":[{"rule":"a","key":"k","cost":2},{"rule":"b","key":"k"}],"priority":"critical"}"#,
             #"{"rule":"llm","key":"té","cost":4000,"ttlMs":60000}"#, #"{"actual":812}"#,
+            #"{"rule":"llm","key":"k","onExpiry":"progress","labels":{"model":"l\u00e9","n":""}}"#,
         ]
         let words = [
             #"\u"#, #"\ud83d"#, "\"", "{", "}", "[", "]", ",", ":", "\u{0}", "é", "1e5", "-", "null", "permits",
