@@ -94,9 +94,14 @@ def test_calls_and_erasures_during_the_check_are_no_difference(february, archive
         if copies:
             archive.copy()
 
+    def after_the_export():
+        go_on("bob")
+        february.call("ann")
+        february.after["journal"] = lambda: go_on("new")
+
     february.page_size = 2
     february.before["usage"] = lambda: go_on("cy")
-    february.after["usage"] = lambda: (go_on("bob"), february.after.update(journal=lambda: go_on("new")))
+    february.after["usage"] = after_the_export
     output = archive.verify("--timeout", "600")
     assert ("behind the cluster" in output) != copies
     assert "gap" not in output
