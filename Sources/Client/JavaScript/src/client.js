@@ -232,11 +232,21 @@ export class Client {
     const id = idempotencyKey ?? (needsId ? crypto.randomUUID() : undefined);
     const body = { ...fields, ...subject };
     const receipt = id === undefined ? undefined : new Receipt(this.#cluster, id, body);
-    const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body, receipt };
-    const sending = { idempotencyKey: id, waitMs, signal, timeoutMs, failFast: failFast && permit };
     let answer;
     try {
-      answer = await this.#cluster.ask({ ...call, ...sending });
+      // Spreading objects here would cost each call some microseconds.
+      answer = await this.#cluster.ask({
+        method: "POST",
+        path: "/v1/acquire",
+        expects: ["allowed"],
+        body,
+        receipt,
+        idempotencyKey: id,
+        waitMs,
+        signal,
+        timeoutMs,
+        failFast: failFast && permit,
+      });
       return undoable(decisionOf(answer), receipt);
     } finally {
       if (answer?.status !== 200) receipt?.disown();
