@@ -92,7 +92,6 @@ extension Model {
     /// Takes spent tokens off the open windows, credits first. Returns the most that any window gave.
     private mutating func refund(_ cost: Int, to name: Name, _ limits: Limits) -> Int {
         var most: (tokens: Int, credits: Int) = (0, 0)
-        arm(name)
         for (period, tokens) in limits.periods where !period.slides {
             var window: Window = window(of: name, period, tokens: tokens)
             let open: [Reservation] = held(of: name, in: window, period).values.filter { !$0.isSpent }

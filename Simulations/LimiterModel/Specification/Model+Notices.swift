@@ -60,7 +60,7 @@ extension Model {
     }
 
     /// Lets the shares come again that lie ahead of a window's usage, if its limit has grown since its last notice, or
-    /// if an operator has `replaced` its usage. It must precede whatever changes the spent tokens.
+    /// if an operator has `replaced` its usage. It must precede whatever spends tokens.
     mutating func arm(_ name: Name, under asked: Limits? = nil, replaced: [Period.Counter] = []) {
         keepOptionalNotices(of: name) { notice in notice.credits == nil && replaced.contains { $0.text == notice.per } }
         guard !self[name].told.isEmpty, let limits = asked ?? usualLimits(of: name) else { return }

@@ -19,6 +19,7 @@ extension Model {
         guard earlier == nil else { return answer }
         let before: Model = self
         answer.undo = withdraw(attempt, under: id, from: names)
+        for name in names { review(name) }
         noteLines(of: .undo(id: id, call, attempt: attempt), id: id, since: before)
         bury(attempt, of: call, under: id, as: answer.undo!)
         return answer
@@ -71,7 +72,6 @@ extension Model {
     /// A window gives only what is spent, as in a refund. A refund may have taken these very tokens.
     private mutating func takeOffBills(_ part: Reservation) {
         let name: Name = part.permit.name
-        arm(name)
         for (counter, opened) in part.openWindows(at: now) {
             guard let (used, fromCredits) = self[name].windows[counter]?.usage(ofWindowOpened: opened) else { continue }
             let open: [Reservation] = reservations.values.filter {

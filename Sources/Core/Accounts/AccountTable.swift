@@ -140,7 +140,7 @@ package struct AccountTable: ~Copyable {
         if hasChangedRules { followChangedRules() }
         retention.continueReview(&books)
         // Tokens count as spent if nobody has returned them in time.
-        for reserved in expired { for part in reserved.parts { books.notify(part.account) } }
+        for reserved in expired { books.notify(ofEnd: reserved, actual: reserved.billedAtExpiry) }
         guard awaitsLoans, before.steady >> 30 != clock.steady >> 30 else { return }
         let awaiting: [BucketID] = books.store.awaitingNotices.sorted()
         books.store.awaitingNotices = []
@@ -213,7 +213,12 @@ package struct AccountTable: ~Copyable {
             outcomes += answers.map { .answer($0) }
         default:
             let changed: [BucketID] = books.rules.hasNotices ? accounts(of: operation) : []
+            var ending: (reserved: Reserved, actual: ActualCosts)?
+            if !changed.isEmpty, case .end(let id, let actual, _) = operation { ending = (books.holds[id]!, actual) }
             outcomes.append(apply(other: operation, at: index, drift: drift))
+            if let ending, !books.holds.contains(ending.reserved.id) {
+                return books.notify(ofEnd: ending.reserved, actual: ending.actual)
+            }
             for id in changed { books.notify(id) }
         }
     }

@@ -65,7 +65,9 @@ struct Books: Sendable {
 
     /// Tells a key what its reservations hold.
     func noteHolds(of account: inout Account) {
-        if holds.hasAny(of: account.id) { account.noteHolds(at: now, holds.held) }
+        if holds.hasAny(of: account.id) {
+            account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held)
+        }
     }
 
     /// Call it before a loan, a turn or a `giveBack` returns tokens, so that they free none that reservations hold.
@@ -118,17 +120,26 @@ struct Books: Sendable {
     // MARK: Notices
 
     /// Adds the notices that a key is due to its effects. It is `mutating` only so that callers do not copy the books.
-    mutating func notify(_ account: inout Account, counted: Int64 = 0) {
+    mutating func notify(_ account: inout Account, spending tokens: Int64 = 0) {
         guard account.policy?.bookkeeping.hasNotices == true else { return }
         noteHolds(of: &account)
-        Notifier.notify(&account, counted: counted, at: now)
+        Notifier.notify(&account, spending: tokens, at: now)
     }
 
     /// Gives a key the notices that it is due.
-    mutating func notify(_ id: BucketID, counted: Int64 = 0) {
+    mutating func notify(_ id: BucketID, spending tokens: Int64 = 0) {
         guard rules.hasNotices, var account = load(named: id) else { return }
-        notify(&account, counted: counted)
+        notify(&account, spending: tokens)
         save(account)
+    }
+
+    /// Gives the keys of a reservation that has just ended the notices that they are due.
+    mutating func notify(ofEnd reserved: Reserved, actual: ActualCosts) {
+        let parts: [Reserved.Part] = reserved.parts
+        for (i, part) in parts.enumerated() where !parts[..<i].contains(where: { $0.account == part.account }) {
+            let own = parts.indices.lazy.filter { parts[$0].account == part.account }
+            notify(part.account, spending: own.reduce(Amount.zero) { $0 + min(actual[$1], parts[$1].cost) }.value)
+        }
     }
 
     /// Adds the notices that a ruling's refusal causes to a key's effects.
@@ -138,7 +149,9 @@ struct Books: Sendable {
         guard ruling.verdict == .overQuota, account.policy?.bookkeeping.hasNotices == true, case .rule = request.limits,
             request.terms?.need != .optional, request.cost > 0, !now.semantics.notifiesOnlyOnce
         else { return }
-        if holds.hasAny(of: account.id) { account.noteHolds(at: now, holds.held) }
+        if holds.hasAny(of: account.id) {
+            account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held)
+        }
         Notifier.notify(&account, of: ruling, cost: request.cost, at: now)
     }
 }

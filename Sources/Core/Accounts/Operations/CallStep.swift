@@ -48,7 +48,7 @@ struct CallStep {
             (result.word.refusal, result.word.admitted) = (.quota, 1)
         }
         books.drop(decision.dropped)
-        notify(of: requests, keys: keys, result, &accounts, &books)
+        notify(of: requests, keys: keys, reserves: reserved != nil, result, &accounts, &books)
         accounts.span.forEachInPlace { key, account in
             books.save(account, as: cause(ofKey: key, among: keys, requests, result.answers, reserves: reserved != nil))
         }
@@ -67,15 +67,17 @@ struct CallStep {
     /// Nothing may follow from a look, since a node may answer that by itself. It asks the log about a refusal that
     /// causes a notice.
     private func notify(
-        of requests: [AccountRequest], keys: [Int], _ result: Result, _ accounts: inout [Account], _ books: inout Books
+        of requests: [AccountRequest], keys: [Int], reserves: Bool, _ result: Result, _ accounts: inout [Account],
+        _ books: inout Books
     ) {
         guard books.rules.hasNotices else { return }
         let isCutOff: Bool =
             result.decision.verdict.isDecision && result.decision.verdict != .admitted && !result.decision.isHopeless
         for i in keys.indices {
             if result.answers[i].counted > 0 || result.answers[i].lent > 0 {
-                let own: [AccountAnswer] = keys.indices.filter { keys[$0] == keys[i] }.map { result.answers[$0] }
-                books.notify(&accounts[keys[i]], counted: own.reduce(Amount.zero) { $0 + $1.counted + $1.lent }.value)
+                let own = keys.indices.lazy.filter { keys[$0] == keys[i] && !reserves }
+                let spent: Amount = own.reduce(Amount.zero) { $0 + result.answers[$1].counted }
+                books.notify(&accounts[keys[i]], spending: spent.value)
             }
             guard isCutOff else { continue }
             books.notify(&accounts[keys[i]], of: result.decision.rulings[i], on: requests[i], at: books.now)

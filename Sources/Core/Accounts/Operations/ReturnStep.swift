@@ -94,11 +94,11 @@ enum ReturnStep {
 
     /// Bills a reservation whose time has run out: its progress, or else all its tokens.
     static func expire(_ reserved: Reserved, _ books: inout Books, _ calls: inout CallMemory) {
-        let billed: [Int64] = reserved.parts.map(reserved.billsProgress ? \.progress : \.cost)
+        let billed: ActualCosts = reserved.billedAtExpiry
         let ending: RememberedCalls.Ending =
-            !reserved.billsProgress ? .expired : billed.contains { $0 > 0 } ? .expiredAfterProgress : .cancelled
+            !reserved.billsProgress ? .expired : billed.list!.contains { $0 > 0 } ? .expiredAfterProgress : .cancelled
         calls.noteEnd(of: reserved, ending, at: books.now)
-        if !books.now.semantics.lacksUndo { _ = putBack(reserved, actual: .each(billed), as: .expire, &books) }
+        if !books.now.semantics.lacksUndo { _ = putBack(reserved, actual: billed, as: .expire, &books) }
     }
 
     private static func putBack(

@@ -9,9 +9,10 @@ package struct Holds: Sendable {
     private(set) var past = PastReservations()
     /// How many have expired since log format 14.
     package private(set) var expiredCount: UInt64 = 0
-    /// These two follow from ``open``.
+    /// These three follow from ``open``.
     private var byCounter: [BucketID: HeldTokens] = [:]
     private var erasedParts: [BucketID: Int] = [:]
+    private var creditsByAccount: [BucketID: Int128] = [:]
 
     /// The number of permits in all open reservations.
     package var count: Int { open.count }
@@ -25,6 +26,11 @@ package struct Holds: Sendable {
     /// What reservations hold of a counter's window that began at `start`.
     func held(in counter: BucketID, since start: Int64) -> Held {
         byCounter.isEmpty ? (0, 0) : byCounter[counter]?.total(since: start) ?? (0, 0)
+    }
+
+    /// The credits that a key's reservations have taken, in any window.
+    func credits(of account: BucketID) -> Int64 {
+        creditsByAccount.isEmpty ? 0 : Int64(clamping: creditsByAccount[account] ?? 0)
     }
 
     /// The steady time at which the first of those reservations expires; nil if there is none.
@@ -108,6 +114,10 @@ package struct Holds: Sendable {
     private mutating func tally(_ reserved: Reserved, until deadline: Int64, isOpen: Bool) {
         for part in reserved.parts {
             if part.isErased { erasedParts.add(isOpen ? 1 : -1, to: part.account) }
+            if part.credits > 0 {
+                let sum: Int128 = creditsByAccount[part.account, default: 0] + Int128(part.credits) * (isOpen ? 1 : -1)
+                creditsByAccount[part.account] = sum == 0 ? nil : sum
+            }
             for case (let place, let counter?) in part.counters.enumerated() {
                 let share = HeldTokens.Share(
                     time: part.time, tokens: part.cost, credits: place == 0 ? part.credits : 0, deadline: deadline)
@@ -122,7 +132,7 @@ package struct Holds: Sendable {
 
     /// In the order of their times, each share goes to the end of its list.
     private mutating func tallyAll() {
-        (byCounter, erasedParts) = ([:], [:])
+        (byCounter, erasedParts, creditsByAccount) = ([:], [:], [:])
         for entry in open.all.sorted(by: { $0.value.parts.first?.time ?? 0 < $1.value.parts.first?.time ?? 0 }) {
             tally(entry.value, until: entry.deadline, isOpen: true)
         }

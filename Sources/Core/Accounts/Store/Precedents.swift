@@ -32,7 +32,7 @@ struct Precedents {
                 calls.remember(request, under: precedent.policy, receipt: receipt, at: books.now)
             }
             if let period = precedent.policy.journal { addLine(of: request, in: period, &books) }
-            if after.used >= precedent.firstShare { books.notify(request.account, counted: request.cost) }
+            if after.used >= precedent.firstShare { books.notify(request.account, spending: request.cost) }
         }
 
         private func addLine(of request: borrowing AccountRequest, in period: UInt64, _ books: inout Books) {

@@ -101,6 +101,9 @@ public struct Reserved: Hashable, Sendable {
         case erase(marks: Bool)
     }
 
+    /// What its expiry bills: its progress, or else all its tokens.
+    package var billedAtExpiry: ActualCosts { .each(parts.map(billsProgress ? \.progress : \.cost)) }
+
     package mutating func apply(_ change: Change, to account: BucketID) {
         for i in parts.indices where parts[i].account == account {
             switch change {

@@ -78,8 +78,8 @@ package struct Returns {
 
     // MARK: Undo
 
-    /// Takes a call off the bill. Its rate gets back only a turn that still waits. Call ``Account/noteHolds(at:_:)``
-    /// first.
+    /// Takes a call off the bill. Its rate gets back only a turn that still waits. Call
+    /// ``Account/noteHolds(at:credits:_:)`` first.
     package func undo(_ receipt: Receipt, of account: inout Account) -> UndoOutcome {
         if account.bucket?.hasTurns == true { account.bucket!.giveUp(turn: UInt64(receipt.time)) }
         guard receipt.tokens > 0 else { return .undone }

@@ -52,6 +52,8 @@ package struct Account: Sendable {
     package internal(set) var effects: [Effect] = []
     /// The most by which its credits may have grown since it was loaded, without leaving a bill.
     var newCredits: Amount = .zero
+    /// The credits that its open reservations have taken. See ``noteHolds(at:credits:_:)``.
+    private(set) var reservedCredits: Int64 = 0
     private var changedParts: UInt16 = 0
     private let inPlace = InPlace()
 
@@ -163,7 +165,10 @@ package struct Account: Sendable {
     }
 
     /// Notes what open reservations hold of each window. Refunds and notices need that.
-    package mutating func noteHolds(at now: Moment, _ held: (_ counter: BucketID, _ since: Int64) -> Held) {
+    package mutating func noteHolds(
+        at now: Moment, credits: Int64, _ held: (_ counter: BucketID, _ since: Int64) -> Held
+    ) {
+        reservedCredits = credits
         for terms in counters(under: .rule(setting.rule, plan: .none), at: now.clock) {
             let start: Int64 = window(terms, at: now).counter.start
             self[counter: terms.id].held = held(terms.id, start)

@@ -18,7 +18,8 @@ package struct KeyChanges {
     }
 
     /// Makes one change of a key whose requests name `plan`. A reset and an erasure need the tallies of the `other`
-    /// periods in which the key may have counters, and a refund or credits need ``Account/noteHolds(at:_:)``.
+    /// periods in which the key may have counters, and a refund or credits need
+    /// ``Account/noteHolds(at:credits:_:)``.
     package func apply(_ item: KeyRequest.Item, to account: inout Account, requesting plan: PlanID, other: [Period])
         -> [Record]
     {

@@ -2,7 +2,7 @@ import MillraceLimiterCore
 
 /// Gives a key a notice when it reaches a share of a quota, or a balance of credits (docs/internals/log.md, "Notices").
 ///
-/// The notices go into the account's effects. Call ``Account/noteHolds(at:_:)`` first.
+/// The notices go into the account's effects. Call ``Account/noteHolds(at:credits:_:)`` first.
 package enum Notifier {
     /// The tokens from which on a share of a limit is reached.
     package static func tokens(reaching percent: Int, of limit: Int64) -> Int64 {
@@ -10,8 +10,8 @@ package enum Notifier {
     }
 
     /// Gives the notices for what a key has spent. Call it whenever the key may have spent more, or got another limit.
-    /// `counted` are the tokens of the call that has just passed.
-    package static func notify(_ account: inout Account, counted: Int64 = 0, at now: Moment) {
+    /// `new` are the tokens that it has just spent.
+    package static func notify(_ account: inout Account, spending new: Int64 = 0, at now: Moment) {
         guard let settings = account.policy?.bookkeeping, let plan = account.name?.plan else { return }
         var payer: Window?
         for terms in account.counters(requesting: plan, at: now.time) where terms.hasWindows {
@@ -19,7 +19,7 @@ package enum Notifier {
             if terms.takesCredits { payer = window }
             guard let limit = window.limit, limit > 0 else { continue }
             let used: Int64 = window.counter.used
-            let told: Int = share(toldOf: window, having: used - counted, in: &account, at: now)
+            let told: Int = share(toldOf: window, before: new, in: &account, at: now)
             for percent in settings.notifyAt where percent > told {
                 let tokens: Int64 = tokens(reaching: percent, of: limit)
                 guard used >= tokens else { break }
@@ -35,7 +35,7 @@ package enum Notifier {
         }
         guard let payer, let next = armedLevels(of: account).first, account.credits <= next else { return }
         let balance: Int64 = (Amount(account.credits) + Unsettled.credits(of: account, at: now)).value
-        if balance > account.credits, Unsettled(in: payer, of: account, at: now).waiting > 0 {
+        if balance - account.reservedCredits > account.credits {
             account.awaitsNotice = true
         }
         tell(levelsFrom: balance, payer, in: &account, at: now)
@@ -46,12 +46,16 @@ package enum Notifier {
         guard let settings = account.policy?.bookkeeping, account.name != nil, !ruling.neverPasses else { return }
         // Tokens that may come back make a refusal last only for a moment.
         let refusing: [Window] = ruling.windows.filter { window in
-            window.terms.hasWindows
-                && cost - window.room! - (window.terms.credits ?? 0)
-                    > Unsettled(in: window, of: account, at: now).tokens
+            guard window.terms.hasWindows, let limit = window.limit else { return false }
+            let open = Unsettled(in: window, of: account, at: now)
+            let ofQuota: Int64 = open.spent(of: window.counter.used) - max(0, window.fromCredits - open.credits)
+            let credits: Amount =
+                window.terms.takesCredits
+                ? Amount(window.terms.credits ?? 0) + Unsettled.credits(of: account, at: now) : .zero
+            return cost > (credits + max(0, limit - max(0, ofQuota))).value
         }
         for window in refusing where window.limit! > 0 {
-            let told: Int = share(toldOf: window, having: window.counter.used, in: &account, at: now)
+            let told: Int = share(toldOf: window, before: 0, in: &account, at: now)
             for percent in settings.notifyAt where percent > told && percent <= 100 {
                 tell(percent, of: window, in: &account, at: now)
             }
@@ -61,12 +65,16 @@ package enum Notifier {
 
     // MARK: Shares
 
-    /// The highest share that a window needs no notice for. If its limit has grown, `used` is its usage at that time.
-    private static func share(toldOf window: Window, having used: Int64, in account: inout Account, at now: Moment)
+    /// The highest share that a window needs no notice for. Its limit may have grown before its last `new` tokens were
+    /// spent. Then the shares are armed that lay ahead at that time.
+    private static func share(toldOf window: Window, before new: Int64, in account: inout Account, at now: Moment)
         -> Int
     {
         guard let told = account[counter: window.terms.id].told, told.end == window.counter.end else { return 0 }
-        if window.limit! > told.limit { arm(window, above: used, in: &account, at: now) }
+        if window.limit! > told.limit {
+            let spent: Int64 = Unsettled(in: window, of: account, at: now).spent(of: window.counter.used)
+            arm(window, above: spent - new, in: &account, at: now)
+        }
         return account[counter: window.terms.id].told!.percent
     }
 

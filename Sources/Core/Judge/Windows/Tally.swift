@@ -45,7 +45,7 @@ package struct Tally: Sendable {
     package var sharedBill: Bill? { didSet { changes.insert(.sharedBill) } }
     package var slide: Slide? { didSet { changes.insert(.slide) } }
     package var told: Told? { didSet { changes.insert(.told) } }
-    /// See ``Account/noteHolds(at:_:)``.
+    /// See ``Account/noteHolds(at:credits:_:)``.
     var held: Held = (0, 0)
     package private(set) var changes = Changes()
     private let inPlace = InPlace()

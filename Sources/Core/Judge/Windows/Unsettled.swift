@@ -11,7 +11,7 @@ package struct Unsettled {
     /// The credits that the reserved and the waiting tokens have taken.
     let credits: Int64
 
-    /// Call ``Account/noteHolds(at:_:)`` first.
+    /// Call ``Account/noteHolds(at:credits:_:)`` first.
     package init(in window: Window, of account: Account, at now: Moment) {
         let (counter, held): (Counter, Held) = (window.counter, account[counter: window.terms.id].held)
         if counter.lentUntil > 0, now.clock.steady < counter.lentUntil + AccountAnswer.returningTime {
@@ -30,12 +30,10 @@ package struct Unsettled {
 
     /// The credits of a key that may still come back by themselves.
     static func credits(of account: Account, at now: Moment) -> Int64 {
-        account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock).reduce(Amount.zero) {
-            $0 + Unsettled(in: account.window($1, at: now), of: account, at: now).credits
-        }.value
+        let turns = (account.bucket?.pledges.turns ?? []).lazy.filter { !$0.isDead }
+        return turns.reduce(Amount(account.reservedCredits)) { $0 + ($1.counted?.credits ?? 0) }.value
     }
 
-    var tokens: Int64 { (Amount(lent) + reserved + waiting).value }
     var isKnown: Bool { lent < .max && waiting < .max }
 
     /// What remains of a usage without these tokens.
