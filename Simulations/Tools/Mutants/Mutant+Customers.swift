@@ -37,7 +37,7 @@ extension Mutant {
         Mutant(
             "model.notice-comes-twice",
             "A window gets a notice again with each further call.",
-            .expression("percent > told", becomes: "percent >= told", in: notices)),
+            .expression("percent > told", becomes: "percent >= told", within: "percent > told {", in: notices)),
         Mutant(
             "model.erased-key-keeps-its-windows",
             "An erased key that comes back has its earlier windows again.",

@@ -1,6 +1,7 @@
 extension Mutant {
     private static let accountCalls: String = "Sources/Core/Judge/Calls/Judge.swift"
     private static let reservations: String = "Sources/Core/Judge/Calls/Returns.swift"
+    private static let examiner: String = "Sources/Core/Judge/Calls/Examiner.swift"
     private static let accountStore: String = "Sources/Core/Accounts/Store/AccountStore.swift"
     private static let counterTerms: String = "Sources/Core/Judge/Windows/CounterTerms.swift"
 
@@ -66,6 +67,27 @@ extension Mutant {
                 "tried[permit.key]", becomes: "(isAlone ? tried : accounts)[permit.key]",
                 within: "examine(permit, of: tried[permit.key]", in: accountCalls)),
         Mutant(
+            "model.rate-refusal-counts-in-quotas",
+            "A call that only its rate refuses counts in its quotas (statement 1).",
+            .remove(
+                "ruling.answer.counted = min(ruling.answer.counted, (Amount(request.cost) * Int64(fitting)).value)",
+                in: examiner)),
+        Mutant(
+            "model.last-quota-decides",
+            "Of a key's quotas, only the last one can refuse (statement 1).",
+            .expression(
+                "min(room, window.room.map { $0 + credits } ?? .max)",
+                becomes: "window.room.map { $0 + credits } ?? room",
+                in: "Sources/Core/Judge/Calls/QuotaSurvey.swift")),
+        Mutant(
+            "model.refused-permit-sets-no-rate",
+            "A refused call of several permits leaves its keys under their earlier rates (statement 4).",
+            .expression("penalty.verdict != .blocked", becomes: "false", in: accountCalls)),
+        Mutant(
+            "model.late-charge-brings-a-name-back",
+            "A charge for a job from before an erasure counts, and names the key again (statement 14).",
+            .expression("account.setting.outlivesErasure", becomes: "false", in: examiner)),
+        Mutant(
             "model.save-forgets-terms",
             "The store does not save the credits that a call has spent (statement 5).",
             .expression(
@@ -109,7 +131,7 @@ extension Mutant {
             "model.permits-forget-their-id",
             "The log does not keep the idempotency key of a call for several permits (statement 8).",
             .remove(
-                "if verdict == .admitted { calls.remember(request, under: policy, at: now) }",
+                "if verdict == .admitted { calls.remember(request, under: policy, receipt: receipt, at: now) }",
                 in: "Sources/Core/Accounts/Operations/CallStep.swift")),
         Mutant(
             "model.grant-forgets-its-id",

@@ -1,0 +1,71 @@
+extension Mutant {
+    private static let undoStep: String = "Sources/Core/Accounts/Operations/UndoStep.swift"
+    private static let returnStep: String = "Sources/Core/Accounts/Operations/ReturnStep.swift"
+    private static let callMemory: String = "Sources/Core/Accounts/Records/CallMemory.swift"
+    private static let journal: String = "Sources/Core/Accounts/Journal/Journal.swift"
+    private static let notifier: String = "Sources/Core/Judge/Windows/Notifier.swift"
+
+    /// Bugs in undo, progress, the notices of refusals and the journal (docs/internals/model.md).
+    static let ledger: [Mutant] = undos + laterNotices + lines
+
+    private static let undos: [Mutant] = [
+        Mutant(
+            "model.late-attempt-counts",
+            "An attempt that arrives after its undo is counted (statement 15).",
+            .remove("if case .undone = standing { return .known(.conflict, firstResult: 0) }", in: callMemory)),
+        Mutant(
+            "model.any-caller-undoes",
+            "An undo takes a call back although another invocation was told that it has passed (statement 15).",
+            .expression("claim.callers == 1", becomes: "true", in: undoStep)),
+        Mutant(
+            "model.undo-keeps-credits",
+            "An undo does not return the credits that its call has paid (statement 15).",
+            .remove("account.addCredits(freed)", in: "Sources/Core/Judge/Calls/Returns.swift")),
+        Mutant(
+            "model.undo-frees-reserved-tokens",
+            "After a refund, an undo takes off tokens that a reservation holds (statement 15).",
+            .remove("books.noteHolds(of: &account)", in: undoStep)),
+        Mutant(
+            "model.expiry-ignores-progress",
+            "An expiry bills all reserved tokens, although its reservation has asked for its progress (statement 16).",
+            .expression(
+                "billed", becomes: "ActualCosts.each(reserved.parts.map(\\.cost))", within: "actual: billed",
+                in: returnStep)),
+    ]
+
+    private static let laterNotices: [Mutant] = [
+        Mutant(
+            "model.refusal-gives-no-notice",
+            "A key that a quota refuses gets no notice while a few tokens are left (statement 13).",
+            .expression("percent <= 100", becomes: "false", in: notifier)),
+        Mutant(
+            "model.upgrade-arms-nothing",
+            "A window that has had its notices gets none under a larger quota (statement 13).",
+            .expression("window.limit! > told.limit", becomes: "false", in: notifier)),
+    ]
+
+    private static let lines: [Mutant] = [
+        Mutant(
+            "model.credits-have-no-line",
+            "A change of the balance alone has no line in the journal.",
+            .expression("credits == 0 ? nil : now.time", becomes: "Int64?.none", in: journal)),
+        Mutant(
+            "model.erasure-has-no-line",
+            "The journal does not say that a key begins at 0 again.",
+            .remove("add(line, of: nil)", within: "(line.key, line.by) = (key, author) add(line, of: nil)", in: journal)
+        ),
+        Mutant(
+            "quotas.loan-has-no-line",
+            "The journal lacks the tokens that a holder borrows.",
+            .remove("add(loan, of: new.id)", in: journal)),
+        Mutant(
+            "quotas.line-loses-its-id",
+            "A call's line has neither its id nor its labels.",
+            .expression("cause.note", becomes: "CallNote?.none", in: journal)),
+        Mutant(
+            "quotas.acknowledgement-frees-a-line-too-many",
+            "An acknowledgement also frees the next line, which the reader may not have.",
+            .statements(
+                "outbox.free(through: last)", become: "outbox.free(through: min(last + 1, outbox.count))", in: journal)),
+    ]
+}
