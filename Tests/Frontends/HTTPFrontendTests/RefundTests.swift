@@ -19,6 +19,7 @@ import Testing
             _ = try await bench.call("POST", "/v1/refund", #"{"rule":"api","key":"a","plan":null}"#)
             var first = KeyRequest(rule: "api", key: [0x61], action: .refund(5), plan: "pro")
             first.idempotencyKey = IdempotencyKey("r")
+            first.note = try CallNote(id: Array("r".utf8))
             #expect(
                 bench.control.state.withLock { $0.keyRequests.map(\.request) } == [
                     first, KeyRequest(rule: "api", key: [0x61], action: .refund(1)),

@@ -14,7 +14,7 @@ extension JournalLine {
         let start: Int = writer.count
         writer.write(UInt64(0))
         writer.write(mark)
-        writer.write(false)
+        writer.write(isErased)
         if let keyBytes { keyBytes.withBytes { writer.write(short: $0) } } else { writer.write(varying: 0) }
         CallNote.write(note, into: &writer)
         writer.patch(UInt32(writer.count - start - JournalLine.headerBytes), at: start + 4)

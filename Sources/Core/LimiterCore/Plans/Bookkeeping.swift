@@ -57,7 +57,8 @@ public struct Bookkeeping: Hashable, Sendable {
     /// The same with another ``journal``. The rule checks that it has this period.
     public func journaling(_ period: Period?) -> Bookkeeping {
         var new: Bookkeeping = self
-        new.journal = period?.plain
+        // A rules file names a period only by its unit or its length.
+        new.journal = if case .aligned(let length)? = period { .duration(length) } else { period?.plain }
         return new
     }
 

@@ -3,7 +3,7 @@ import HummingbirdCore
 import MillraceLimiterCore
 import NIOCore
 
-/// Makes reservations, and takes their progress and their end. The cluster holds the tokens until it learns how many were used.
+/// Answers the calls about reservations. The cluster holds the tokens until it learns how many were used.
 struct Reserver: Sendable {
     let acquirer: Acquirer
 
