@@ -36,6 +36,11 @@ import Testing
             // Requests that wait, and several permits.
             acquire(#"{"rule":"slow","key":"k","cost":4}"#) + acquire(#"{"rule":"slow","key":"k","cost":1}"#) + plain,
             acquire(#"{"permits":[{"rule":"api","key":"m"},{"rule":"api","key":"n"}]}"#) + plain,
+            String(
+                repeating: acquire(
+                    #"{"permits":[{"rule":"api","key":"o","cost":3},{"rule":"shadow","key":"o"}],"details":true}"#),
+                count: 2),
+            acquire(#"{"permits":[{"rule":"api","key":"q","cost":3},{"rule":"api","key":"q","cost":3}]}"#) + plain,
             // Proxies.
             String(repeating: "HEAD /v1/auth-request/api HTTP/1.1\r\nX-Forwarded-For: ::1, 192.0.2.7\r\n\r\n", count: 5)
                 + "GET /v1/check/api/a?b HTTP/1.1\r\nX-Forwarded-For: 192.0.2.7\r\nAccept: application/problem+json\r\n\r\n",

@@ -38,6 +38,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private var request: PlainRequest?
     /// The request that the runtime decides.
     private var asked: (answer: DecisionAnswer, form: ResponseText.Form)?
+    /// Its permits, if it has a list.
+    private var permits: ResolvedCall?
     /// That request, if it has an idempotency key.
     private var repeatable: PlainRequest?
     /// The number of requests that Hummingbird has not answered yet.
@@ -302,9 +304,22 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             asked = (answer, request.form)
             repeatable = request.invocation == nil ? nil : request
             mailbox.submit(pending, for: self)
-        case .undecided, .permits, nil:
+        case .permits(let resolved): decide(resolved, of: request, context)
+        case .undecided, nil:
             // Nothing has been spent, so it may be decided again.
             passWhole(request, context)
+        }
+    }
+
+    private func decide(_ resolved: ResolvedCall, of request: PlainRequest, _ context: ChannelHandlerContext) {
+        switch try? router.acquirer.begin(resolved, by: request.invocation) {
+        case .answered(let answer) where answer.decision.outcome != .unavailable:
+            write(resolved.text(answer, form: request.form, date: date.now))
+        case .pending(let pending):
+            (asked, permits) = ((resolved.parts[0].answer, request.form), resolved)
+            repeatable = request.invocation == nil ? nil : request
+            mailbox.submit(pending, for: self)
+        case .answered, nil: passWhole(request, context)
         }
     }
 
@@ -314,11 +329,12 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     }
 
     /// Answers the request that the runtime has decided.
-    func decided(_ decision: Decision) {
+    func decided(_ decision: Decision, joint: JointAnswer?) {
         // Only the repeat of a call can have a turn here. Another handler asks again, and waits.
         router.acquirer.path.abandon(turn: decision.turnNumber)
         // The client may have disconnected meanwhile.
         guard let context, let (answer, form) = asked.take() else { return }
+        let resolved: ResolvedCall? = permits.take()
         if let request = repeatable.take(), decision.dueIn > 0 {
             passWhole(request, context)
         } else if decision.outcome == .unavailable {
@@ -327,6 +343,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             if isClosing { problem.headers.append(HTTPField(name: .connection, value: "close")) }
             write(problem.text(form: form, date: date.now))
             if isClosing { close(context: context, mode: .output, promise: nil) }
+        } else if let resolved {
+            write(resolved.text(Call.Answer(decision, joint: joint), form: form, date: date.now))
         } else {
             write(answer.text(decision, form: form, date: date.now))
         }

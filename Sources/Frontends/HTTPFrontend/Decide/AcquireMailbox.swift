@@ -1,12 +1,16 @@
 import MillraceConnections
 import MillraceLimiterCore
 import NIOCore
+import Synchronization
 
 /// The requests of one event loop that wait for a decision of the runtime: at most one for each connection. It also
 /// knows the connections whose answers have not been flushed yet.
 final class AcquireMailbox: LoopMailbox, @unchecked Sendable {
     private var waiting: [UInt64: AcquireHandler] = [:]
     private var lastNumber: UInt64 = 0
+    /// The answers about several permits. They arrive just before their decisions, on the runtime's thread.
+    private let arrived = Mutex<[(number: UInt64, answer: JointAnswer)]>([])
+    private var joint: [UInt64: JointAnswer] = [:]
     private var unflushed: [AcquireHandler] = []
 
     /// Flushes a connection at the end of this turn of the event loop. A client with several connections then gets its
@@ -27,7 +31,13 @@ final class AcquireMailbox: LoopMailbox, @unchecked Sendable {
         submit([request])
     }
 
+    override func deliver(joint answers: [(number: UInt64, answer: JointAnswer)]) { arrived.withLock { $0 += answers } }
+
     override func receive(_ decisions: [(number: UInt64, decision: Decision)]) {
-        for (number, decision) in decisions { waiting.removeValue(forKey: number)?.decided(decision) }
+        for (number, answer) in arrived.withLock({ $0.takeAll() }) { joint[number] = answer }
+        for (number, decision) in decisions {
+            let permits: JointAnswer? = joint.isEmpty ? nil : joint.removeValue(forKey: number)
+            waiting.removeValue(forKey: number)?.decided(decision, joint: permits)
+        }
     }
 }

@@ -50,12 +50,17 @@ struct Acquirer: Sendable {
     private func acquire(_ resolved: ResolvedCall, for head: HTTPRequest, client channel: any Channel) async throws
         -> Response
     {
-        let call = Call(taking: resolved.permits, describesAll: resolved.wantsDetails)
-        var answer: Call.Answer = try await submit(call, of: resolved, by: Invocation(undoable: head))
+        var answer: Call.Answer = await self.answer(to: try begin(resolved, by: Invocation(undoable: head)))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         // Only the repeat of a call without permits can have a turn.
         answer.decision = try await waitForTurn(answer.decision, client: channel)
         return resolved.response(answer, to: head)
+    }
+
+    /// Decides a call for several permits from the table if possible, without suspension.
+    func begin(_ resolved: ResolvedCall, by invocation: Invocation?) throws(Problem) -> Submission {
+        let call = Call(taking: resolved.permits, describesAll: resolved.wantsDetails)
+        return try begin(call.made(by: invocation, note: note(for: resolved, by: invocation)))
     }
 
     /// Submits a call with its caller's idempotency key and labels, and waits for its answer.
@@ -75,12 +80,18 @@ struct Acquirer: Sendable {
     }
 
     /// Submits a call, and waits for its answer.
-    func submit(_ call: Call) async throws(Problem) -> Call.Answer {
-        guard let directory = path.directory else { return Call.Answer(.unavailable(.starting, limit: 0)) }
+    func submit(_ call: Call) async throws(Problem) -> Call.Answer { await answer(to: try begin(call)) }
+
+    private func begin(_ call: Call) throws(Problem) -> Submission {
+        guard let directory = path.directory else { return .answered(Call.Answer(.unavailable(.starting, limit: 0))) }
         do { try directory.checkMoves(by: call.request) } catch { throw .forbidden(error) }
-        switch path.submit(call, drift: directory.drift, now: path.clock()) {
-        case .answered(let answer): return answer
-        case .pending(let request): return await pending.decide(request, by: handler)
+        return path.submit(call, drift: directory.drift, now: path.clock())
+    }
+
+    private func answer(to submission: Submission) async -> Call.Answer {
+        switch submission {
+        case .answered(let answer): answer
+        case .pending(let request): await pending.decide(request, by: handler)
         }
     }
 

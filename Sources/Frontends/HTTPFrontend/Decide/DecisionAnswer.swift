@@ -80,13 +80,13 @@ struct DecisionAnswer {
             body: ResponseBody(byteBuffer: body.buffer))
     }
 
-    /// The same response as text, for a request that neither waited nor had several permits.
-    func text(_ decision: Decision, form: ResponseText.Form, date: String) -> ByteBuffer {
+    /// The same response as text, for a request that has not waited.
+    func text(_ decision: Decision, form: ResponseText.Form, date: String, with extras: Extras? = nil) -> ByteBuffer {
         if let problem = impossibility(decision) { return problem.text(form: form, date: date) }
         let isProblem = !decision.isAllowed && form.acceptsProblem
         var text = ResponseText(decision.isAllowed ? .ok : refusal)
         addFields(of: decision, isProblem: isProblem, to: &text)
-        return text.end(body(decision, isProblem: isProblem), form: form, date: date)
+        return text.end(body(decision, isProblem: isProblem, with: extras), form: form, date: date)
     }
 
     /// The decision about one permit of a list, as an entry of the field `permits`.

@@ -2,6 +2,7 @@ import HTTPTypes
 import HummingbirdCore
 import MillraceLimiterCore
 import MillraceRuleFiles
+import NIOCore
 
 /// A call whose rules and keys have been found. It names either one key, or a list of permits.
 struct ResolvedCall {
@@ -52,6 +53,16 @@ struct ResolvedCall {
             permit: isList ? answer.deciding : nil, reservation: reservation, fate: answer.joint?.fate,
             details: details(of: answer))
         return deciding.response(answer.decision, to: head, with: extras)
+    }
+
+    /// The same as text, for a list of permits that is no reservation.
+    func text(_ answer: Call.Answer, form: ResponseText.Form, date: String) -> ByteBuffer {
+        let deciding: DecisionAnswer = parts[answer.deciding].answer
+        if let impossible = deciding.impossibility(answer.decision) {
+            return problem(impossible, ofPermit: answer.deciding).text(form: form, date: date)
+        }
+        let extras = DecisionAnswer.Extras(permit: answer.deciding, details: details(of: answer))
+        return deciding.text(answer.decision, form: form, date: date, with: extras)
     }
 
     /// The field that `details` has asked for: the limits of the one key, or the answer for each permit.
