@@ -18,7 +18,7 @@ extension Mutant {
         Mutant(
             "model.ended-plan-stays-on-the-bill",
             "The open window of a silent key is billed under a plan that has ended.",
-            .remove("books.update(&account, as: customer)", in: planEnds)),
+            .remove("bookkeeper.update(&account, as: customer)", in: planEnds)),
         Mutant(
             "model.later-plan-keeps-the-end",
             "A plan that is stored later still ends when the one before would have.",

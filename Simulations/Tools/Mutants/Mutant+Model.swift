@@ -91,7 +91,7 @@ extension Mutant {
             "model.save-forgets-terms",
             "The store does not save the credits that a call has spent (statement 5).",
             .expression(
-                "account.terms", becomes: "(books.terms[id] ?? account.terms)", within: "books.store(account.terms",
+                "account.terms", becomes: "(details.terms[id] ?? account.terms)", within: "details.store(account.terms",
                 in: accountStore)),
         Mutant(
             "model.load-returns-an-ended-block",

@@ -40,7 +40,7 @@ package struct AccountImage: Sendable {
         }
         books.holds.encode(into: &writer)
         plain.encode(into: &writer, at: clock)
-        books.store.books.encode(into: &writer, namesOf: keys, at: now)
+        books.store.details.encode(into: &writer, namesOf: keys, at: now)
         calls.encode(into: &writer, at: clock)
         writer.write(now.closing.haltedAt)
         writer.write(now.closing.heldUntil)
@@ -91,7 +91,7 @@ extension AccountTable {
         }
         try books.holds.read(from: &reader)
         try plain.read(from: &reader)
-        try books.store.readBooks(from: &reader, semantics)
+        try books.store.readDetails(from: &reader, semantics)
         try calls.read(from: &reader)
         (books.now.closing.haltedAt, books.now.closing.heldUntil) = try (reader.readTime(), reader.read())
         try books.store.loans.read(from: &reader)

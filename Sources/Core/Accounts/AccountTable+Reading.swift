@@ -100,7 +100,9 @@ extension AccountTable {
     /// Whether any key may be blocked.
     package var hasBlocks: Bool { books.store.blocks.count > 0 }
     /// Whether ``forgetPlans(ofRules:)`` could free anything.
-    package var hasPlansOrTerms: Bool { counts.plans + books.store.books.terms.count + books.store.planEnds.count > 0 }
+    package var hasPlansOrTerms: Bool {
+        counts.plans + books.store.details.terms.count + books.store.planEnds.count > 0
+    }
 
     package func mayBeBlocked(_ id: BucketID) -> Bool { books.store.blocks[id]?.until ?? 0 > clock.time }
 
@@ -146,7 +148,7 @@ extension AccountTable {
     }
 
     /// The time zones that keys have had as their own, by name.
-    package var zonesOfKeys: [TimeZoneRules] { books.store.books.zones.values.sorted { $0.name < $1.name } }
+    package var zonesOfKeys: [TimeZoneRules] { books.store.details.zones.values.sorted { $0.name < $1.name } }
 
     /// The last changes of keys, newest first.
     package var pastChanges: [PastKeyChange] { history.all.reversed() }

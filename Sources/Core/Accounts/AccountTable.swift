@@ -77,7 +77,9 @@ package struct AccountTable: ~Copyable {
 
     /// Replaces the offsets of the time zones that keys have. Open windows keep their ends.
     package mutating func renew(_ zones: [TimeZoneRules]) {
-        for zone in zones where books.store.books.zones[zone.name] != nil { books.store.books.zones[zone.name] = zone }
+        for zone in zones where books.store.details.zones[zone.name] != nil {
+            books.store.details.zones[zone.name] = zone
+        }
     }
 
     /// Forgets the nodes' batches and the readers' cursors, because the accounts go from this cluster to a new one.
@@ -116,7 +118,11 @@ package struct AccountTable: ~Copyable {
             }
             let call: UInt32 = operations.inPlace(at: first) { $0.call }
             let end: Int = call == 0 ? first + 1 : batch.operations[first...].prefix { $0.call == call }.endIndex
-            if call != 0, admitQuickly(batch.operations[first..<end], drift: drift, into: &outcomes) { continue }
+            if call != 0,
+                admitQuickly(batch.operations[first..<end], drift: drift, isAnswered: isAnswered, into: &outcomes)
+            {
+                continue
+            }
             apply(batch.operations[first..<end], at: index, drift: drift, into: &outcomes)
         }
         return outcomes
@@ -152,11 +158,7 @@ package struct AccountTable: ~Copyable {
         -> AccountOutcome?
     {
         if let followed = precedents.follow(request, books, calls, at: books.now.clock) {
-            assert(
-                followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong precedent"
-            )
-            followed.admit(request, &books, &calls)
-            return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
+            return admit(request, by: followed, drift: drift, isAnswered: isAnswered)
         }
         guard let increment = Increment(for: request, books, plain, at: books.now.clock) else { return nil }
         assert(
@@ -167,7 +169,7 @@ package struct AccountTable: ~Copyable {
 
     /// Admits a call for several keys if a precedent admits each of them. Returns false if it needs the judge.
     private mutating func admitQuickly(
-        _ call: ArraySlice<AccountOperation>, drift: DriftBound, into outcomes: inout [AccountOutcome]
+        _ call: ArraySlice<AccountOperation>, drift: DriftBound, isAnswered: Bool, into outcomes: inout [AccountOutcome]
     ) -> Bool {
         var permits: [(request: AccountRequest, followed: Precedents.Followed)] = []
         permits.reserveCapacity(call.count)
@@ -178,14 +180,20 @@ package struct AccountTable: ~Copyable {
             else { return false }
             permits.append((request, followed))
         }
-        for (request, followed) in permits {
-            assert(
-                followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong precedent"
-            )
-            followed.admit(request, &books, &calls)
-            outcomes.append(.answer(followed.answer(to: request, at: books.now.clock)))
+        permits.span.forEachInPlace {
+            outcomes.append(admit($1.request, by: $1.followed, drift: drift, isAnswered: isAnswered))
         }
         return true
+    }
+
+    @inline(__always)
+    private mutating func admit(
+        _ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed, drift: DriftBound,
+        isAnswered: Bool
+    ) -> AccountOutcome {
+        assert(followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong precedent")
+        books.checking(request.account, rule: request.limits.rule) { followed.admit(request, &$0, &calls) }
+        return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
     }
 
     /// Applies one operation, or the operations of one call.
@@ -409,10 +417,10 @@ package struct AccountTable: ~Copyable {
             if case .request(let request) = operation { wanted[i] = (request.account, request.limits.rule != nil) }
         }
         for i in wanted.indices {
-            if let key = wanted[i] { books.store.keys.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
+            if let key = wanted[i] { books.store.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
         }
         for i in wanted.indices {
-            if let key = wanted[i] { books.store.keys.prefetch(key.account, isOfRule: key.isOfRule, .page) }
+            if let key = wanted[i] { books.store.prefetch(key.account, isOfRule: key.isOfRule, .page) }
         }
     }
 }

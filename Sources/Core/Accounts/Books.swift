@@ -77,7 +77,7 @@ struct Books: Sendable {
 
     /// `cause` is needed only under a rule with a journal.
     mutating func save(_ account: Account, as cause: @autoclosure () -> Journal.Cause = Journal.Cause(.set)) {
-        let old: Account? = checksAccounts.load(ordering: .relaxed) ? reloaded(account) : nil
+        let old: Account? = checksAccounts.load(ordering: .relaxed) ? reloaded(account, isBefore: true) : nil
         if account.policy?.journal != nil { addLines(of: account, cause()) }
         store.save(account, at: now.clock)
         for effect in account.effects {
@@ -88,9 +88,20 @@ struct Books: Sendable {
             case .shareBill, .namePlan: break
             }
         }
-        guard let old, case let new = reloaded(account),
-            let fault = account.brokenInvariant(saved: new, since: old, at: now)
-        else { return }
+        if let old { check(account, since: old) }
+    }
+
+    /// Lets a short way write a key into the tables, and then checks it as ``save(_:as:)`` does.
+    @inline(__always)
+    mutating func checking(_ id: BucketID, rule: UInt64?, _ write: (inout Books) -> Void) {
+        guard checksAccounts.load(ordering: .relaxed) else { return write(&self) }
+        let old: Account = reloaded(load(id, rule: rule), isBefore: true)
+        write(&self)
+        check(old, since: old)
+    }
+
+    private func check(_ account: Account, since old: Account) {
+        guard let fault = account.brokenInvariant(saved: reloaded(account), since: old, at: now) else { return }
         preconditionFailure("the account \(account.id) is broken: \(fault)")
     }
 
@@ -101,10 +112,17 @@ struct Books: Sendable {
             account, since: store.load(account.id, in: account.setting, counters: [], at: clock), cause, at: now)
     }
 
-    private func reloaded(_ account: Account) -> Account {
+    /// A call keeps its reservation before it saves its keys. That does not count for what a key `isBefore`.
+    private func reloaded(_ account: Account, isBefore: Bool = false) -> Account {
         var stored: Account = store.load(
             account.id, in: account.setting, counters: account.tallies.map(\.id), at: now.clock)
-        noteHolds(of: &stored)
+        guard holds.hasAny(of: account.id) else { return stored }
+        stored.noteHolds(at: now) { counter, start in
+            let (all, new): (Held, Held) = (
+                holds.held(in: counter, since: start), holds.held(in: counter, since: max(start, now.time))
+            )
+            return isBefore ? (all.tokens - new.tokens, all.credits - new.credits) : all
+        }
         return stored
     }
 

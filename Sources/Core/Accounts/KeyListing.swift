@@ -116,7 +116,8 @@ struct KeyListing {
         var line = WindowUsage(period: period, start: billed.start, end: billed.end, used: row.used)
         (line.fromCredits, line.limit) = (billed.fromCredits, billed.limit < 0 ? nil : billed.limit)
         line.plan =
-            policy.index(of: billed.plan).flatMap { policy.tiers[$0].name } ?? books.store.books.planNames[billed.plan]
+            policy.index(of: billed.plan).flatMap { policy.tiers[$0].name }
+            ?? books.store.details.planNames[billed.plan]
         line.isFinal =
             now.closing.isClosedToReservations(billed.end, of: period, at: now.clock)
             || now.closing.isClosed(billed.end, of: period, at: now.clock)

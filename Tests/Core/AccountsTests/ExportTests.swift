@@ -86,7 +86,7 @@ struct ExportTests {
         try ledger.restart()
         let page = ledger.page { $0.usage = .previous }
         let limits = Dictionary(uniqueKeysWithValues: zip(page.names, page.keys.map { $0.usage[0].limit }))
-        let bills = ledger.table.books.store.books.bills.count
+        let bills = ledger.table.books.store.details.bills.count
         #expect(limits == ["a": 100, "b": 100, "down": 1_000] && bills == 4)
     }
 

@@ -60,7 +60,7 @@ struct ChangeStep {
     }
 
     private func refusal(_ books: Books) -> KeyAnswer? {
-        let check = KeyChangeCheck(of: request, under: policy, zones: books.store.books.zones, at: books.now)
+        let check = KeyChangeCheck(of: request, under: policy, zones: books.store.details.zones, at: books.now)
         if let reason = check.refusal(loading: { books.load(accounts[$0], rule: rule) }) { return .refused(reason) }
         guard case .refund = request.items[0].action,
             !KeyChanges(at: books.now).knowsWhatIsSpent(by: books.load(accounts[0], rule: rule))

@@ -9,7 +9,7 @@ extension AccountStore {
     /// About the size of its encoding, and rather more.
     var expectedBytes: Int {
         68 * keys.counterCount + 148 * keys.customers.count + keys.customers.names.excessBytes
-            + 52 * keys.otherRates.count + 29 * blocks.count + 32 * plans.count + books.expectedBytes
+            + 52 * keys.otherRates.count + 29 * blocks.count + 32 * plans.count + details.expectedBytes
             + kept.expectedBytes + 48 * planEnds.count + 32 * told.count
     }
 
@@ -78,8 +78,8 @@ extension AccountStore {
         }
     }
 
-    mutating func readBooks(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
-        try books.read(from: &reader, namesInto: &keys, semantics)
+    mutating func readDetails(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
+        try details.read(from: &reader, namesInto: &keys, semantics)
     }
 
     func encodeBuckets(of keys: KeyImage, into writer: inout ByteWriter, at now: Moment) {

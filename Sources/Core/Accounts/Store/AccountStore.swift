@@ -11,7 +11,7 @@ import MillraceTables
 struct AccountStore: Sendable {
     var keys = KeyStore()
     var pledges = PledgeTable()
-    var books = KeyBooks()
+    var details = KeyDetails()
     var kept = KeptWindowTable()
     var planEnds = PlanEnds()
     var loans = OpenLoans()
@@ -32,7 +32,7 @@ struct AccountStore: Sendable {
 
     /// Its part of the budget. Loans and pledges have fixed limits instead.
     var places: Int {
-        keys.places + blocks.count + plans.count + books.places + kept.places + planEnds.count + erasures.count
+        keys.places + blocks.count + plans.count + details.places + kept.places + planEnds.count + erasures.count
             + (told.count + awaitingNotices.count + resets.count) / 2
     }
 
@@ -53,11 +53,11 @@ struct AccountStore: Sendable {
         for other in others where !tallies.contains(where: { $0.id == other }) {
             tallies.append(tally(other, of: id, in: open, at: clock))
         }
-        let (terms, now): (StoredTerms?, Int64) = (books.terms[id], clock.refill.time)
+        let (terms, now): (StoredTerms?, Int64) = (details.terms[id], clock.refill.time)
         let name: AccountName? = open.flatMap { $0.shape.name(in: $0.cell, from: keys.customers.names) }
         return Account(
             id: id, setting: setting, name: name.filter { !clock.isPast($0.keptUntil) }, plan: plans[id],
-            planEnd: planEnds[id], terms: terms, zone: terms?.terms.timeZone.flatMap { books.zones[$0.name] },
+            planEnd: planEnds[id], terms: terms, zone: terms?.terms.timeZone.flatMap { details.zones[$0.name] },
             block: blocks[id].filter { $0.until > clock.time },
             bucket: keys.rate(of: id, in: open).flatMap {
                 $0.keptUntil > now ? LoggedBucket($0, pledges[id], at: now) : nil
@@ -74,9 +74,19 @@ struct AccountStore: Sendable {
     {
         let counter: Counter? = keys.counter(id, of: account, in: open).filter { !$0.isOver(at: clock) }
         return Tally(
-            id: id, counter: counter, ownBill: books.bill(id, at: clock),
-            sharedBill: counter?.sharedBill.flatMap { books.bill($0, at: clock) },
-            slide: books.slides[id].filter { !clock.isPast($0.keptUntil) }, told: told[id])
+            id: id, counter: counter, ownBill: details.bill(id, at: clock),
+            sharedBill: counter?.sharedBill.flatMap { details.bill($0, at: clock) },
+            slide: details.slides[id].filter { !clock.isPast($0.keptUntil) }, told: told[id])
+    }
+
+    /// Makes a later look-up of a key faster. A real customer also has a plan, a start day and the counter of a day.
+    @inline(__always)
+    func prefetch(_ id: BucketID, isOfRule: Bool, _ step: LookUpStep) {
+        keys.prefetch(id, isOfRule: isOfRule, step)
+        guard isOfRule, plans.count > 0 else { return }
+        plans.prefetch(id, step)
+        details.terms.prefetch(id, step)
+        keys.otherCounters.prefetch(CounterTerms.id(of: .day, in: id), step)
     }
 
     // MARK: Saving
@@ -90,8 +100,8 @@ struct AccountStore: Sendable {
             case .name: keys.customers.setName(of: id, to: account.name)
             case .plan: store(account.plan, as: id)
             case .planEnd: planEnds.set(account.planEnd, of: id)
-            case .terms: books.store(account.terms, as: id)
-            case .zone: if let zone = account.zone { books.zones[zone.name] = zone }
+            case .terms: details.store(account.terms, as: id)
+            case .zone: if let zone = account.zone { details.zones[zone.name] = zone }
             case .block: store(account.block, as: id)
             case .bucket: store(account.bucket, as: id)
             case .loans: loans[id] = account.loans
@@ -108,9 +118,9 @@ struct AccountStore: Sendable {
             tally.changes.forEachPart { part in
                 switch part {
                 case .counter: keys.setCounter(tally.id, of: id, to: tally.counter)
-                case .ownBill: books.bills.set(tally.id, to: shared.contains(tally.id) ? nil : tally.ownBill)
-                case .sharedBill: books.bills.set(tally.counter!.sharedBill!, to: tally.sharedBill)
-                case .slide: books.store(tally.slide, as: tally.id)
+                case .ownBill: details.bills.set(tally.id, to: shared.contains(tally.id) ? nil : tally.ownBill)
+                case .sharedBill: details.bills.set(tally.counter!.sharedBill!, to: tally.sharedBill)
+                case .slide: details.store(tally.slide, as: tally.id)
                 case .told: told.set(tally.id, to: tally.told)
                 }
             }
@@ -127,8 +137,10 @@ struct AccountStore: Sendable {
             case .shareBill(let bill, let counter, let id):
                 shared.removeAll { $0 == id }
                 // A later change may have replaced the bill.
-                if books.share(bill, of: counter, at: clock), account[counter: id].ownBill == bill { shared.append(id) }
-            case .namePlan(let plan): books.name(plan, in: account.policy)
+                if details.share(bill, of: counter, at: clock), account[counter: id].ownBill == bill {
+                    shared.append(id)
+                }
+            case .namePlan(let plan): details.name(plan, in: account.policy)
             case .notice, .changeHolds: break
             }
         }
@@ -163,22 +175,44 @@ struct AccountStore: Sendable {
     /// know its account. So one outside of a cell comes as a key of its own, and so does a shared bill.
     var everythingTimed: [(id: BucketID, counters: [BucketID])] {
         var inCells: [BucketID: BucketID] = [:]
-        var all: [BucketID] = waitingCalls.ids
-        keys.customers.cells.forEach { id, cell in
-            all.append(id)
-            inCells[id] = keys.customers.shapes[cell.shape].counterID(in: id)
-        }
-        all += keys.otherCounters.ids + books.bills.ids + books.slides.ids + told.ids
-        all += blocks.ids + planEnds.entries.ids + kept.cells.ids + erasures.ids + resets.ids
+        keys.customers.cells.forEach { inCells[$0] = keys.customers.shapes[$1.shape].counterID(in: $0) }
+        let all: [BucketID] = Account.Part.allCases.filter(\.hasTimes).flatMap(ids) + Tally.Part.allCases.flatMap(ids)
         let counters: Set<BucketID> = Set(inCells.values)
         return Set(all).subtracting(counters).sorted().map { id in (id, inCells[id].map { [id, $0] } ?? [id]) }
+    }
+
+    /// The keys that have a part, unless it lies within another.
+    private func ids(with part: Account.Part) -> [BucketID] {
+        switch part {
+        case .name: keys.customers.cells.ids
+        case .plan: plans.ids
+        case .planEnd: planEnds.entries.ids
+        case .terms, .zone: details.terms.ids
+        case .block: blocks.ids
+        case .bucket: keys.otherRates.ids
+        case .loans: loans.ids
+        case .waitingCalls: waitingCalls.ids
+        case .kept: kept.cells.ids
+        case .erasedAt: erasures.ids
+        case .resetAt: resets.ids
+        case .awaitsNotice: Array(awaitingNotices)
+        }
+    }
+
+    private func ids(with part: Tally.Part) -> [BucketID] {
+        switch part {
+        case .counter: keys.otherCounters.ids
+        case .ownBill, .sharedBill: details.bills.ids
+        case .slide: details.slides.ids
+        case .told: told.ids
+        }
     }
 
     /// The keys for which one of these rules holds a plan, terms or a name.
     func keys(heldBy rules: Set<UInt64>) -> [(id: BucketID, rule: UInt64)] {
         var found: [BucketID: UInt64] = [:]
         plans.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
-        books.terms.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
+        details.terms.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
         planEnds.entries.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
         _ = keys.customers.scanNames(after: nil) { id, name in
             if rules.contains(name.rule), name.heldUntil == .max { found[id] = name.rule }
@@ -189,18 +223,27 @@ struct AccountStore: Sendable {
 
     /// Removes some of what has expired since the last batch.
     mutating func sweep(_ steps: Int, from before: ClusterClock, to clock: ClusterClock) {
-        keys.sweep(steps, at: clock)
-        blocks.sweep(steps, where: { $0.until <= clock.time }, removed: { blocksByLimit.add(-1, to: $0.limit) })
-        books.sweep(steps, at: clock)
-        kept.sweep(steps, at: clock)
-        told.sweep(steps, where: { $0.end <= clock.time }) { _ in }
-        erasures.sweep(steps, where: { clock.time - $0 > AccountStore.lifeOfErasures }) { _ in }
-        resets.sweep(steps, where: { clock.time - $0 > AccountStore.lifeOfErasures }) { _ in }
-        // These three are in snapshots as they are, so all replicas sweep them at the same entries.
-        loans.sweep(from: before.steady, to: clock.steady)
-        waitingCalls.sweep(from: before.time, to: clock.time)
-        guard before.refill.time >> 34 != clock.refill.time >> 34 else { return }
-        for id in pledges.ids { store(load(id, in: Account.Setting(), counters: [], at: clock).bucket, as: id) }
+        let isOld = { (time: Int64) in clock.time - time > AccountStore.lifeOfErasures }
+        for part in Account.Part.allCases {
+            switch part {
+            // A name's cell has its counter and its rate, and the details have the rest of a tally.
+            case .name:
+                keys.sweep(steps, at: clock)
+                details.sweep(steps, at: clock)
+                told.sweep(steps, where: { $0.end <= clock.time }) { _ in }
+            case .block: blocks.sweep(steps, where: { $0.until <= clock.time }) { blocksByLimit.add(-1, to: $0.limit) }
+            case .kept: kept.sweep(steps, at: clock)
+            case .erasedAt: erasures.sweep(steps, where: isOld) { _ in }
+            case .resetAt: resets.sweep(steps, where: isOld) { _ in }
+            // These three are in snapshots as they are, so all replicas sweep them at the same entries.
+            case .loans: loans.sweep(from: before.steady, to: clock.steady)
+            case .waitingCalls: waitingCalls.sweep(from: before.time, to: clock.time)
+            case .bucket:
+                guard before.refill.time >> 34 != clock.refill.time >> 34 else { break }
+                for id in pledges.ids { store(load(id, in: Account.Setting(), counters: [], at: clock).bucket, as: id) }
+            case .plan, .planEnd, .terms, .zone, .awaitsNotice: break
+            }
+        }
     }
 }
 

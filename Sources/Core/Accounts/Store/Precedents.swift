@@ -62,7 +62,7 @@ struct Precedents {
             request.count == 1, request.cost > 0, request.want == 0, request.wait == 0,
             books.store.isUsual(request.account, at: time), books.rules.overrides.place(of: request.account) == nil
         else { return nil }
-        let (stored, own) = (books.store.plans[request.account], books.store.books.terms[request.account])
+        let (stored, own) = (books.store.plans[request.account], books.store.details.terms[request.account])
         if let own, !own.isOnlyCalendar || books.now.semantics.movesWindowEnds { return nil }
         guard stored?.rule ?? rule == rule else { return nil }
         return Precedent.Case(
@@ -101,7 +101,7 @@ struct Precedents {
     ) -> CustomerCell? {
         let id: BucketID = CounterTerms.id(of: precedent.unit, in: request.account)
         guard request.mayOpen, !books.store.keys.otherCounters.contains(id),
-            !books.store.keys.otherRates.contains(request.account), !books.store.books.bills.contains(id),
+            !books.store.keys.otherRates.contains(request.account), !books.store.details.bills.contains(id),
             let key = request.key, key.withBytes({ books.now.account(of: $0.bytes, rule: rule) }) == request.account
         else { return nil }
         return CustomerCell(shape: precedent.shape, usedUntil: precedent.keptUntil, start: clock.time)
@@ -119,7 +119,7 @@ struct Precedents {
         keep(new, for: usual, in: &books.store.keys)
         // The call may also have shown that a new key gets this shape, and shares its bill.
         guard ruling.windows[0].stored == nil, usual.stored == nil, !usual.hasCalendar, new.second == nil,
-            !books.store.books.bills.contains(ruling.windows[0].terms.id)
+            !books.store.details.bills.contains(ruling.windows[0].terms.id)
         else { return }
         usual.shape = nil
         keep(new, for: usual, in: &books.store.keys)

@@ -279,14 +279,14 @@ package struct Examiner {
 
     /// Writes a ruling into the account: its windows, its bucket, the credits and loans, and its block.
     package func enter(_ ruling: Ruling, about permit: Permit, in account: inout Account) {
-        let books = Bookkeeper(at: now)
+        let bookkeeper = Bookkeeper(at: now)
         var customer: Customer? = permit.request.limits.rule.map { _ in Customer(key: permit.request.key) }
         if case .rule(_, let plan) = permit.request.limits { customer?.plan = plan }
-        if ruling.bringsName, let customer { books.update(&account, as: customer) }
+        if ruling.bringsName, let customer { bookkeeper.update(&account, as: customer) }
         ruling.windows.span.forEachInPlace { _, window in
             guard window.isChanged else { return }
-            guard permit.request.purpose != .reset else { return books.remove(window, of: customer, in: &account) }
-            books.store(window, of: customer, in: &account)
+            guard permit.request.purpose != .reset else { return bookkeeper.remove(window, of: customer, in: &account) }
+            bookkeeper.store(window, of: customer, in: &account)
         }
         if ruling.rate?.isChanged == true {
             var bucket: LoggedBucket = ruling.rate!.bucket
@@ -302,7 +302,7 @@ package struct Examiner {
         account.block = block
         // Exports and notices go by the plan of the last request that has counted.
         if !now.semantics.blockNamesPlan { customer.plan = nil }
-        books.name(&account, as: customer)
+        bookkeeper.name(&account, as: customer)
     }
 
     private func noteWhatMayReturn(_ ruling: Ruling, wait: Int64, in account: inout Account) {

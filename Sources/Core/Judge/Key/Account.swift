@@ -3,10 +3,9 @@ package import MillraceLimiterCore
 
 /// One key as a value: the store loads it, the judge changes it, and the store saves it.
 ///
-/// A new part needs a ``Part`` and an argument of the initialiser. The compiler then names loading, saving, erasing and
-/// setting the clock. It does not check the part's `didSet`, the parts that ``moved(by:from:)`` marks, the snapshots,
-/// or the functions of `AccountStore` that name tables: `places`, `hasOnlyCellAndPlan`, `everythingTimed`,
-/// `keys(heldBy:)` and `sweep`.
+/// A new part needs a ``Part`` and an argument of the initialiser. The compiler then names loading, saving, sweeping,
+/// erasing and setting the clock. It also names `AccountPartTests`, which checks the snapshots and the precedents for
+/// each part. Only `AccountStore.places` must be thought of.
 package struct Account: Sendable {
     /// The parts that are stored apart from each other, beside the tallies. `changedParts` has room for 16.
     package enum Part: UInt8, CaseIterable, Sendable {

@@ -6,7 +6,7 @@ package struct KeyChanges {
     package typealias Record = (item: KeyRequest.Item, forgotten: [Quota])
 
     private let now: Moment
-    private var books: Bookkeeper { Bookkeeper(at: now) }
+    private var bookkeeper: Bookkeeper { Bookkeeper(at: now) }
 
     package init(at now: Moment) { self.now = now }
 
@@ -41,7 +41,7 @@ package struct KeyChanges {
             for terms in counters where terms.hasWindows {
                 var window: Window = account.window(terms, at: now)
                 window.counter.granted = min(Quota.maximumTokens, window.counter.granted + tokens)
-                books.store(window, of: customer, in: &account)
+                bookkeeper.store(window, of: customer, in: &account)
             }
         case .credit, .setCredits, .startDay, .timeZone, .quotas: changeTerms(of: &account, by: item.action)
         case .used(let tokens, let period):
@@ -95,7 +95,7 @@ package struct KeyChanges {
             let counters = account.counters(requesting: account.name?.plan ?? .none, at: now.time)
             beginWindows(counters, of: customer, in: &account)
         }
-        books.update(&account, as: customer)
+        bookkeeper.update(&account, as: customer)
     }
 
     /// Frees what a key has kept for a rule that no rollback can bring back.
@@ -121,7 +121,9 @@ package struct KeyChanges {
     // MARK: Usage
 
     private func beginWindows(_ counters: ShortList<CounterTerms>, of customer: Customer, in account: inout Account) {
-        for terms in counters where !terms.period!.isSliding { books.beginWindow(terms, of: customer, in: &account) }
+        for terms in counters where !terms.period!.isSliding {
+            bookkeeper.beginWindow(terms, of: customer, in: &account)
+        }
     }
 
     /// Notes that a window's usage is replaced: nothing from before comes back to it, and its shares may lie ahead again.
@@ -142,7 +144,7 @@ package struct KeyChanges {
         // Credits have paid for the last tokens, so those go first.
         window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
         (window.counter.used, window.counter.start) = (used, now.time)
-        books.store(window, of: customer, in: &account)
+        bookkeeper.store(window, of: customer, in: &account)
         return replaced
     }
 
@@ -177,7 +179,7 @@ package struct KeyChanges {
             let freed: Int64 = max(0, min(taken, tokens - credits, window.fromCredits - open.credits))
             window.counter.used -= taken
             window.fromCredits -= freed
-            books.store(window, of: customer, in: &account)
+            bookkeeper.store(window, of: customer, in: &account)
             (returned, credits) = (max(returned, taken), credits + freed)
         }
         account.addCredits(credits)
@@ -212,9 +214,9 @@ package struct KeyChanges {
             if !isInPlace { window.counter.lentUntil = 0 }
             // The window before stays, for its bill.
             if window.counter.previousUsed > 0, terms.isFixed || !isInPlace {
-                books.store(window, of: customer, in: &account)
+                bookkeeper.store(window, of: customer, in: &account)
             } else {
-                books.remove(window, of: customer, in: &account)
+                bookkeeper.remove(window, of: customer, in: &account)
             }
         }
         return forgotten

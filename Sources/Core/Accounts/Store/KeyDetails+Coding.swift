@@ -2,8 +2,8 @@ import MillraceTables
 import MillraceBasics
 import MillraceLimiterCore
 
-extension KeyBooks {
-    /// A snapshot has the names of `keys` among the books.
+extension KeyDetails {
+    /// A snapshot has the names of `keys` among the details.
     func encode(into writer: inout ByteWriter, namesOf keys: KeyImage, at now: Moment) {
         let clock: ClusterClock = now.clock
         writer.write(each: planNames.values.sorted()) { $0.write($1) }
@@ -37,7 +37,7 @@ extension KeyBooks {
     mutating func read(from reader: inout ByteReader, namesInto keys: inout KeyStore, _ semantics: Semantics)
         throws(DecodingFailure)
     {
-        for _ in 0..<(try reader.readCount(limit: KeyBooks.maximumPlanNames, bytesEach: 5)) {
+        for _ in 0..<(try reader.readCount(limit: KeyDetails.maximumPlanNames, bytesEach: 5)) {
             let name: String = try reader.readString(limit: Rule.maximumNameLength)
             planNames[PlanID(name: name)] = name
         }

@@ -2,7 +2,7 @@ import MillraceTables
 import MillraceLimiterCore
 
 /// What the keys of rules have beside their names, counters, rates, blocks and plans.
-struct KeyBooks: Sendable {
+struct KeyDetails: Sendable {
     /// Terms are found by the account, and bills and slides by the counter. See also ``Counter/sharedBill``.
     var terms: ShardedTable<StoredTerms> = ShardedTable()
     var bills: ShardedTable<Bill> = ShardedTable()
@@ -44,7 +44,7 @@ struct KeyBooks: Sendable {
     }
 
     mutating func name(_ plan: PlanID, in policy: AccountPolicy?) {
-        guard planNames[plan] == nil, planNames.count < KeyBooks.maximumPlanNames else { return }
+        guard planNames[plan] == nil, planNames.count < KeyDetails.maximumPlanNames else { return }
         planNames[plan] = policy?.tiers.first { $0.id == plan }?.name
     }
 
