@@ -38,6 +38,7 @@ final class Shop {
                 let cost: Int = customers[name]!.appetite + (served + number) % 3
                 let id: String = "request-\(requests + 1)"
                 guard try serve(name, cost: cost, reserving: number == 1) else {
+                    customers[name]!.refuse()
                     refused += 1
                     continue
                 }

@@ -45,6 +45,9 @@ struct ShopCustomer {
         noteMails()
     }
 
+    /// A refusal counts as the whole quota, even if some tokens are left.
+    mutating func refuse() { noteMails(reached: quota) }
+
     mutating func refund(_ cost: Int, on day: String) {
         let paid: Int = min(cost, open.fromCredits)
         (open.used, open.fromCredits, credits) = (open.used - cost, open.fromCredits - paid, credits + paid)
@@ -74,8 +77,8 @@ struct ShopCustomer {
         (invoices, mailedPercent) = (invoices + [Invoice(end: end, plan: plan)], 0)
     }
 
-    private mutating func noteMails() {
-        for percent in [80, 100] where percent > mailedPercent && 100 * open.used >= percent * quota {
+    private mutating func noteMails(reached: Int? = nil) {
+        for percent in [80, 100] where percent > mailedPercent && 100 * (reached ?? open.used) >= percent * quota {
             mails.append("\(open.end) \(percent)")
             mailedPercent = percent
         }
