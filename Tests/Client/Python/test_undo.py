@@ -9,6 +9,7 @@ import pickle
 import subprocess
 import sys
 import threading
+import uuid
 
 import pytest
 from test_visitors import ASGI, WSGI, limited, receiving
@@ -175,6 +176,20 @@ def test_each_process_finishes_its_own_undos_before_it_exits(mock):
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python")}
     subprocess.run([sys.executable, "-c", EXITING, mock.addresses[0]], env=environment, check=True, timeout=300)
     assert sorted(undo.id for undo in mock.undos) == 3 * ["child"] + 3 * ["parent"]
+
+
+def test_a_process_that_gets_no_thread_undoes_when_it_closes(mock, monkeypatch):
+    def start(thread, original=threading.Thread.start):
+        if thread.name == "millrace-backlog":
+            raise RuntimeError("can't create new thread at interpreter shutdown")
+        original(thread)
+
+    monkeypatch.setattr(threading.Thread, "start", start)
+    mock.answers = [DROP, REFUSED]
+    with Client(mock.addresses, exactly_once=True, timeout=90, attempt_timeout=30) as limiter:
+        assert not limiter.acquire("api", "ann")
+    assert len(mock.undos) == 1
+    assert uuid.UUID(mock.undos[0].id).version == 4
 
 
 def test_an_application_takes_its_own_call_back(connect, mock):

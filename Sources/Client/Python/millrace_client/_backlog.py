@@ -67,7 +67,9 @@ class Crew:
 
     def drain(self, deadline: float) -> Steps[None]:
         while self.entries and now() < deadline:
-            if self._threads == 0:
+            with self._lock:
+                has_no_thread = self._threads == 0
+            if has_no_thread:
                 with suppress(Empty):
                     self._try(self._queue.get_nowait(), max(0.01, deadline - now()))
                     continue

@@ -395,10 +395,13 @@ class Calls:
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
-    return {"rule": rule, "key": checked_key(key), "cost": checked_count("cost", cost)} | present(plan=plan)
+    permit = {"rule": rule, "key": checked_key(key), "cost": checked_count("cost", cost)}
+    return permit if plan is None else permit | {"plan": plan}
 
 
 def _options(priority: Priority | None, details: bool, labels: Mapping[str, str] | None) -> dict[str, Any]:
+    if priority is None and not details and labels is None:
+        return {}
     return present(priority=priority, details=details or None, labels=checked_labels(labels))
 
 

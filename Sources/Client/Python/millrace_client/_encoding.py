@@ -2,8 +2,8 @@
 
 import math
 import operator
+import os
 import re
-import uuid
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import date, datetime, timedelta
@@ -77,9 +77,10 @@ def duration_text(name: str, duration: str | float | timedelta | None) -> str | 
 
 
 def call_id(given: str | None) -> str:
-    """The caller's idempotency key, or a new one."""
+    """The caller's idempotency key, or a random UUID."""
     if given is None:
-        return str(uuid.uuid4())
+        text = os.urandom(16).hex()  # The module `uuid` takes several times as long.
+        return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-8{text[17:20]}-{text[20:]}"
     if not _is_text(given, MAXIMUM_ID_BYTES) or not given.isprintable() or given != given.strip():
         raise InvalidCall(
             f"an idempotency key must be a printable str of 1 to {MAXIMUM_ID_BYTES} bytes, with no space at either end"

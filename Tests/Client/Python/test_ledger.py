@@ -1,0 +1,98 @@
+"""Undo, progress, notices of credits and the journal, on real nodes."""
+
+import pytest
+from test_undo import awaited
+
+from millrace_client import InvalidCall, Permit
+from mock_nodes import eventually
+from real_nodes import RealNodes
+
+pytestmark = pytest.mark.system
+
+RULES = """
+rules:
+  - {name: api, quota: 100/720h}
+  - {name: prepaid, quota: 0/720h, notifyAtCredits: [10]}
+  - {name: noted, quota: 1000/720h, journal: 720h}
+  - {name: trial, quota: 1/720h, plans: {trial: {quota: 5/720h}}}
+"""
+
+
+@pytest.fixture(scope="module")
+def nodes(tmp_path_factory):
+    with RealNodes(tmp_path_factory.mktemp("ledger"), 1, rules=RULES) as nodes:
+        nodes.wait_until_ready()
+        yield nodes
+
+
+@pytest.fixture
+def limiter(connect, nodes):
+    return connect(nodes.addresses, exactly_once=True)
+
+
+def quota(limiter, key, rule="api"):
+    (limit,) = limiter.key_state(rule, key).limits
+    return limit.used, limit.reserved
+
+
+def test_credits_come_back_and_their_fall_has_a_notice(limiter, key):
+    limiter.grant("prepaid", key, 50, lasting=True)
+    decision = limiter.acquire("prepaid", key, 45, details=True, wait=1, priority="normal", labels={"a": "b"})
+    assert [awaited(limiter, decision.undo()).outcome for _ in range(2)] == ["undone", "undone"]
+    assert limiter.key_state("prepaid", key).credits == 50
+    notices = [notice for notice in limiter.notices("prepaid", follow=False) if notice.key == key]
+    assert [(notice.credits, notice.percent) for notice in notices] == [(10, 0)]
+
+
+def test_a_call_stays_billed_while_one_of_its_invocations_stands(limiter, key):
+    first, second = (limiter.acquire_all([Permit("api", key, 5)], idempotency_key=key) for _ in range(2))
+    assert (awaited(limiter, first.undo()).reason, quota(limiter, key)) == ("replayed", (5, 0))
+    assert (awaited(limiter, second.undo()).outcome, quota(limiter, key)) == ("undone", (0, 0))
+
+
+def test_a_job_reserves_anew_after_a_cancel_but_not_after_a_commit(limiter, key):
+    limiter.reserve("api", key, 90, idempotency_key=key).cancel()
+    with limiter.reserve("api", key, 90, idempotency_key=key) as reservation:
+        assert (reservation.ended, quota(limiter, key)) == (None, (90, 90))
+        reservation.commit(7)
+    with limiter.reserve("api", key, 90, idempotency_key=key) as reservation:
+        assert (reservation.ended, quota(limiter, key)) == ("committed", (7, 0))
+
+
+def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter, key):
+    permits = [Permit("api", key, 1), Permit("noted", key, 800)]
+    with limiter.reserve_all(permits, ttl=3, on_expiry="progress") as reservation:
+        reservation.progress([1, 70])
+        eventually(lambda: quota(limiter, key, "noted")[1] == 0)
+        assert quota(limiter, key, "noted") == (70, 0)
+        reservation.progress([1, 900])
+    assert (quota(limiter, key), quota(limiter, key, "noted")) == ((1, 0), (900, 0))
+
+
+def test_an_expired_reservation_can_be_undone(limiter, key):
+    reservation = limiter.reserve("api", key, 90, ttl=0.1)
+    eventually(lambda: quota(limiter, key) == (90, 0))
+    with pytest.raises(InvalidCall):
+        reservation.cancel()
+    assert (awaited(limiter, reservation.decision.undo()).outcome, quota(limiter, key)) == ("undone", (0, 0))
+
+
+def test_the_journal_explains_a_key(limiter, key):
+    key, labels = key + r"\x41", {"model": r"large\x41"}
+    start = limiter.journal(after="now").next
+    awaited(limiter, limiter.acquire("noted", key, 5, labels=labels, idempotency_key=key).undo())
+    limiter.reserve("noted", key, 10, labels=labels).commit(12)
+    page = limiter.journal(after=start, wait=60)
+    assert [(line.kind, line.tokens, line.used_after) for line in page.lines] == [
+        ("call", 5, 5),
+        ("undo", -5, 0),
+        ("reserve", 10, 10),
+        ("charge", 2, 12),
+        ("commit", 0, 12),
+    ]
+    assert (page.lines[0].id, [(line.key, line.labels) for line in page.lines]) == (key, 5 * [(key, labels)])
+    assert (limiter.acknowledge_journal(page.next), limiter.journal().lines) == (0, ())
+
+
+def test_a_plan_can_end_into_a_new_window(limiter, key):
+    assert limiter.set_key("trial", key, plan="trial", until="14d", then_new_window=True).then_new_window

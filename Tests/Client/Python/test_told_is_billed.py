@@ -1,0 +1,162 @@
+"""Under faults, each key's row equals what the application was told, to the token."""
+
+import asyncio
+import random
+import signal
+import threading
+import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+
+import pytest
+from delaying_proxy import DelayingProxy
+
+from millrace_client import AsyncClient, Client, Refused, Unavailable, _backlog
+from mock_nodes import eventually
+from real_nodes import RealNodes
+
+pytestmark = pytest.mark.system
+
+# A customer's four visitors each ask for 30 tokens about once a second, which is twice its rate.
+RULES = "rules: [{name: api, rate: {tokens: 60, per: 1s}, quota: 100000000/720h}]"
+VISITORS = 4 * ["ann", "bob"]
+SETTINGS = {"exactly_once": True, "timeout": 3}
+STREAM = {"on_expiry": "progress", "ttl": 2}
+
+
+class HungUp(Exception):
+    pass
+
+
+class Application:
+    """It notes the tokens of each call that it is told is allowed, and of each chunk that it delivers."""
+
+    def __init__(self):
+        self.told, self.events, self.stop = Counter(), Counter(), threading.Event()
+        self._lock = threading.Lock()
+
+    def note(self, event, key=None, tokens=0):
+        with self._lock:
+            self.events[event] += 1
+            if tokens:
+                self.told[key] += tokens
+
+    def served(self, key, decision):
+        """A fifth of the work fails, and is taken back."""
+        if not decision:
+            self.note("refused")
+        elif random.random() < 0.2:
+            decision.undo()
+            self.note("undone")
+        else:
+            self.note("allowed", key, 30)
+
+    def chunks(self, key, reservation):
+        """Some streams need more than their reservation, and some outlast it. Yields the pause before each chunk."""
+        for count in range(1, 6):
+            yield 2.5 if random.random() < 0.02 else 0.01
+            self.note("chunk", key, 7)
+            reservation.progress(7 * count)
+
+    def blocking_request(self, limiter, key):
+        if random.random() < 0.5:
+            return self.served(key, limiter.acquire("api", key, 30))
+        with limiter.reserve("api", key, 30, **STREAM) as reservation:
+            for pause in self.chunks(key, reservation):
+                time.sleep(pause)
+                if random.random() < 0.1:
+                    raise HungUp
+        return None
+
+    async def async_request(self, limiter, key):
+        if random.random() < 0.5:
+            return self.served(key, await limiter.acquire("api", key, 30, wait=random.choice([None, 0.2])))
+        async with limiter.reserve("api", key, 30, **STREAM) as reservation:
+            for pause in self.chunks(key, reservation):
+                await asyncio.sleep(pause)
+        return None
+
+    def run_blocking(self, addresses):
+        def visit(customer):
+            while not self.stop.wait(random.uniform(0, 1.5)):
+                try:
+                    self.blocking_request(limiter, f"blocking-{customer}")
+                except (Refused, Unavailable, HungUp) as error:
+                    self.note(type(error).__name__)
+
+        with Client(addresses, **SETTINGS) as limiter, ThreadPoolExecutor(len(VISITORS)) as threads:
+            list(threads.map(visit, VISITORS))
+
+    async def run_async(self, addresses):
+        async def visit(customer):
+            """Visitors hang up at any moment, also while their call is under way."""
+            while not self.stop.is_set():
+                try:
+                    async with asyncio.timeout(random.choice([None, None, random.uniform(0, 0.1)])):
+                        await self.async_request(limiter, f"async-{customer}")
+                except (Refused, Unavailable) as error:
+                    self.note(type(error).__name__)
+                except TimeoutError:
+                    self.note("HungUp")
+                await asyncio.sleep(random.uniform(0, 1.5))
+
+        async with AsyncClient(addresses, **SETTINGS) as limiter:
+            await asyncio.gather(*map(visit, VISITORS))
+
+
+def disturb(nodes, application):
+    def let_it_serve():
+        goal = application.events["allowed"] + 3
+        eventually(lambda: application.events["allowed"] >= goal, within=120)
+
+    def leader():
+        found = []
+        eventually(lambda: found.append(nodes.ask(0, "GET", "/v1/cluster")[1].get("leader")) or found[-1])
+        return found[-1] - 1
+
+    # Whatever the machine's speed, each kind of request comes before the faults.
+    eventually(lambda: application.events.keys() >= {"refused", "Refused", "undone", "chunk", "HungUp"}, within=120)
+    for shift in (1, 0):  # A follower, and then the leader.
+        paused = nodes.processes[(leader() + shift) % 3]
+        paused.send_signal(signal.SIGSTOP)
+        time.sleep(5)
+        paused.send_signal(signal.SIGCONT)
+        let_it_serve()
+    killed = [first := leader(), (first + 1) % 3]
+    for node in killed:
+        nodes.kill(node)
+    goal = application.events["Unavailable"] + 10
+    eventually(lambda: application.events["Unavailable"] >= goal)
+    for node in killed:
+        nodes.start(node)
+    let_it_serve()
+
+
+def test_the_bill_is_what_the_application_was_told(tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 120)
+    application = Application()
+    with RealNodes(tmp_path, 3, rules=RULES) as nodes, ExitStack() as stack:
+        nodes.wait_until_ready()
+        proxies = [stack.enter_context(closing(DelayingProxy(node, seconds=3.5))) for node in nodes.addresses]
+        addresses = [proxy.address for proxy in proxies]
+        with ThreadPoolExecutor(2) as threads:
+            runs = [
+                threads.submit(application.run_blocking, addresses),
+                threads.submit(asyncio.run, application.run_async(addresses)),
+            ]
+            try:
+                for proxy in proxies:
+                    proxy.share = 0.08
+                disturb(nodes, application)
+            finally:
+                application.stop.set()
+                for proxy in proxies:
+                    proxy.share = 0
+        for run in runs:
+            run.result()
+        eventually(lambda: not any(proxy.under_way for proxy in proxies))
+        nodes.wait_until_ready()
+        assert nodes.export("api") == application.told, application.events
+    assert caplog.messages == []
+    print(application.events)
