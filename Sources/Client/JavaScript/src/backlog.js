@@ -3,8 +3,8 @@ import { pause } from "./signals.js";
 
 /** The number of chores that may wait. */
 const LIMIT = 10_000;
-/** How many chores are sent at a time while the nodes answer. Otherwise one probes for all. */
-const ROUND = 64;
+/** The most chores that are sent at a time. */
+const LARGEST_ROUND = 64;
 /** After an hour, the cluster takes nothing back. */
 const LIFETIME_MS = 3_600_000;
 /** How long after the latest chore the pauses keep the process alive. */
@@ -58,15 +58,18 @@ export class Backlog {
   }
 
   async #work() {
-    let failures = 0;
+    let [size, failures] = [1, 0];
     do {
-      const round = this.#waiting.splice(0, failures > 0 ? 1 : ROUND);
+      const round = this.#waiting.splice(0, size);
       const isDone = await Promise.all(round.map((entry) => this.#try(entry)));
       // A chore that no node can decide goes to the back, so that it holds up no other.
       const failed = round.filter((_, i) => !isDone[i]);
       this.#waiting.push(...failed);
-      this.#count -= round.length - failed.length;
-      failures = failed.length < round.length ? 0 : failures + 1;
+      const done = round.length - failed.length;
+      this.#count -= done;
+      // A slow cluster gets only as many as it has managed. In an outage, one chore probes for all.
+      size = failed.length > 0 ? Math.max(1, done) : Math.min(size * 2, LARGEST_ROUND);
+      failures = done > 0 ? 0 : failures + 1;
       if (failures > 0) {
         const ms = Math.min(FIRST_PAUSE_MS * 2 ** (failures - 1), LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
         await pause(ms, this.#hurry.signal, performance.now() + ms > this.#addedAt + GRACE_MS).catch(() => {

@@ -6,12 +6,12 @@ import { all, eventually, serve } from "../support/helpers.mjs";
 import { Client, express, Refused, rateLimit, Unavailable } from "../support/package.mjs";
 import { delayingProxy } from "../support/proxy.mjs";
 
-/** Each customer calls five times a second, which is twice its rate. */
-const INTERVAL_MS = 200;
+/** Each customer calls at twice its rate. */
+const INTERVAL_MS = 400;
 const rules = `
 rules:
-  - {name: api, rate: {tokens: 15, per: 2s}, burst: 6, quota: 100000000/1000d}
-  - {name: llm, rate: {tokens: 150, per: 1s}, burst: 200, quota: 100000000/1000d}
+  - {name: api, rate: {tokens: 15, per: 4s}, burst: 6, quota: 100000000/1000d}
+  - {name: llm, rate: {tokens: 75, per: 1s}, burst: 200, quota: 100000000/1000d}
   - {name: brief, quota: 100000000/1000d}`;
 
 /** An application that writes down what it is told, and the customers who call it. */
@@ -85,7 +85,7 @@ test("through stops, a kill and late attempts, each row equals what the applicat
   const cluster = await Cluster.start({ rules });
   t.after(() => cluster.stop());
   const proxies = [];
-  for (const node of cluster.addresses) proxies.push(await delayingProxy(t, node, { every: 20, delayMs: 1_500 }));
+  for (const node of cluster.addresses) proxies.push(await delayingProxy(t, node, { every: 15, delayMs: 1_500 }));
   const client = new Client(
     proxies.map((proxy) => proxy.address),
     { exactlyOnce: true, timeoutMs: 3_000 },
