@@ -60,7 +60,7 @@ function showNodes() {
 // How far the journal's reader is behind.
 function backlogOf({waitingLines, oldestAgeSeconds, outboxUsed, droppedLines}) {
   const backlog = waitingLines === 0 ? 'its reader has all lines.'
-    : `its reader is ${plural(waitingLines, 'line')} and ${span(1000 * oldestAgeSeconds)} behind. `
-      + `The outbox is ${outboxUsed > 0 ? Math.round(100 * outboxUsed) : '<\u00a01'}\u00a0% full.`;
+    : `its reader is ${plural(waitingLines, 'line')} and ${span(1000 * oldestAgeSeconds)} behind.`
+      + (outboxUsed > 0 ? ` The outbox is ${Math.round(100 * outboxUsed)}\u00a0% full.` : '');
   return backlog + (droppedLines > 0 ? ` A full outbox has dropped ${plural(droppedLines, 'line')} so far.` : '');
 }

@@ -17,7 +17,7 @@ function plansOf(rule) {
 function limitOf(rule) {
   const parts = limitsOf(rule);
   if (rule.blockFor) parts.push(`a refusal blocks for ${lasting(rule.blockFor)}`);
-  if (rule.journal) parts.push(`a journal per ${period(rule.journal)}`);
+  if (rule.journal) parts.push('with a journal');
   if (rule.concurrency) parts.push(`${exact(rule.concurrency)} at a time`);
   if (rule.methods) parts.push(`only ${rule.methods.join(' and ')} at proxies`);
   const overrides = Object.keys(rule.overrides ?? {}).length;
