@@ -35,7 +35,8 @@ extension SystemTests {
                     // It leaves files in the folder where it runs.
                     program: "/usr/bin/env",
                     [
-                        "-C", cluster.folder.path, program,
+                        "-C", cluster.folder.path, "PYTHONDONTWRITEBYTECODE=1",
+                        "SCHEMATHESIS_HOOKS=" + Repository.file("Tests/Fixtures/schemathesis-hooks.py").path, program,
                         "--config-file", settings, "run", url, "--no-color", "--max-examples", "12",
                         // With two threads, Python 3.11 sometimes fails to parse (python/cpython#106905).
                         "--generation-database", "none", "--seed", "14", "--workers", "1",

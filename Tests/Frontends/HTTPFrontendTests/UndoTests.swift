@@ -81,6 +81,7 @@ import Testing
                 ("undo", Till.call(5), nil, "1", 400, "lacks 'Idempotency-Key'"),
                 ("undo", Till.call(5), "a", nil, 400, "lacks 'Millrace-Attempt'"),
                 ("undo", Till.call(0), "a", "1", 400, "a cost of 0"),
+                ("undo", Till.call(5, #","ttlMs":3600001"#), "a", "1", 400, "'ttlMs' is 3600001"),
                 ("undo", Till.call(6), "a", "1", 422, "idempotency-key-reused"),
                 ("undo", #"{"rule":"sol","key":"k"}"#, "a", "1", 404, "did you mean 'sold'"),
                 ("undo", "{", "a", "1", 400, "body, byte 1"), ("undo", Till.call(5), "a", long, 400, "1 to 64 bytes"),

@@ -34,15 +34,9 @@ struct Reserver: Sendable {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
-        guard request.waitMs == nil else { throw .malformed("a reservation never waits", remedy: "omit 'waitMs'") }
-        let ttl = request.ttlMs ?? Call.defaultTTL
-        guard (1...Call.maximumTTL).contains(ttl) else {
-            throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(Call.maximumTTL) milliseconds")
-        }
+        let ttl: Int64 = try Reserver.checkedTTL(of: request)
         let resolved = try ResolvedCall(request, in: bytes) { permit throws(Problem) in
-            guard permit.cost > 0 else {
-                throw .malformed("a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
-            }
+            guard permit.cost > 0 else { throw Reserver.holdsNothing }
             return try acquirer.part(permit, priority: request.priority, in: bytes)
         }
         // Before log format 13, it could not be committed with a list.
@@ -50,6 +44,16 @@ struct Reserver: Sendable {
             throw Acquirer.problem(.notUpgraded)
         }
         return (resolved, ttl, request.onExpiry == .progress)
+    }
+
+    /// The life of a reservation, in milliseconds. Throws if its times are invalid.
+    static func checkedTTL(of request: AcquireBody) throws(Problem) -> Int64 {
+        guard request.waitMs == nil else { throw .malformed("a reservation never waits", remedy: "omit 'waitMs'") }
+        let ttl: Int64 = request.ttlMs ?? Call.defaultTTL
+        guard (1...Call.maximumTTL).contains(ttl) else {
+            throw .malformed("'ttlMs' is \(ttl)", remedy: "use 1 to \(Call.maximumTTL) milliseconds")
+        }
+        return ttl
     }
 
     // MARK: Progress
@@ -143,6 +147,9 @@ struct Reserver: Sendable {
     }
 
     // MARK: Problems
+
+    static let holdsNothing: Problem = .malformed(
+        "a reservation of 0 tokens holds nothing", remedy: "reserve at least 1")
 
     private static func exceeded(_ reserved: Int64, by actual: Int64, ofPermit permit: Int?) -> Problem {
         Problem(

@@ -24,11 +24,14 @@ struct Undoer: Sendable {
     }
 
     /// Finds the buckets of a call. Its rule may have changed since, so any plan and cost will do.
-    func resolve(_ body: ByteBuffer) throws(Problem) -> ResolvedCall {
+    private func resolve(_ body: ByteBuffer) throws(Problem) -> ResolvedCall {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do { request = try AcquireScanner.scan(bytes) } catch { throw Acquirer.problem(error) }
+        let isReservation: Bool = request.ttlMs != nil || request.onExpiry != nil
+        if isReservation { _ = try Reserver.checkedTTL(of: request) }
         let resolved = try ResolvedCall(request, in: bytes) { permit throws(Problem) in
+            if isReservation, permit.cost == 0 { throw Reserver.holdsNothing }
             var look: AcquireBody = permit
             (look.cost, look.plan) = (0, nil)
             var part: ResolvedCall.Part = try acquirer.part(look, priority: request.priority, in: bytes)
