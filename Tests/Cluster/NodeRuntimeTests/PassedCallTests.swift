@@ -149,8 +149,9 @@ struct PassedCallTests {
     @Test func aChargeWithoutAReplyIsNeverAllowed() throws {
         let client = try Client()
         client.submit(Call(charging: [client.permit("lax"), client.permit("lax")]))
+        client.submit(Call(charging: 1, to: client.permit("lax").bucket, key: [1]).idempotent(by: IdempotencyKey("a")))
         client.pass(2 * second)
-        #expect(client.outcomes == [.unavailable])
+        #expect(client.outcomes == [.unavailable, .unavailable])
     }
 
     /// The rate and the quota have the same figures, so only the node can say which has refused.

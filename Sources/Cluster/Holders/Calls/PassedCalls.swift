@@ -221,11 +221,13 @@ struct PassedCalls {
     }
 
     private mutating func fail(_ call: inout Pending, _ cause: Decision.Cause, now: ClockTime) {
-        let decisions: [Decision] = (call.caller?.request.joint?.permits ?? []).map { permit in
-            guard cause == .timeout, permit.bucket.onIsolation == .allow, call.call.kind != .charge else {
-                return .unavailable(cause, limit: permit.bucket.burst)
+        guard let request = call.caller?.request else { return }
+        let isCharge: Bool = call.call.kind == .charge || request.purpose == .charge
+        let decisions: [Decision] = (request.joint?.permits.map(\.bucket) ?? [request.bucket]).map { bucket in
+            guard cause == .timeout, bucket.onIsolation == .allow, !isCharge else {
+                return .unavailable(cause, limit: bucket.burst)
             }
-            var decision = Decision(outcome: .allowed, limit: permit.bucket.burst)
+            var decision = Decision(outcome: .allowed, limit: bucket.burst)
             decision.isIsolated = true
             return decision
         }
