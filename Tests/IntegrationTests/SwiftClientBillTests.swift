@@ -70,7 +70,7 @@ extension SystemTests {
 
         @Test func eachRowIsWhatWasToldAlthoughANodeHangs() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
-                try cluster.apply(#"{"rules":[{"name":"api","rate":"20/s","burst":10,"quota":"1000000/720h"}]}"#)
+                try cluster.apply(#"{"rules":[{"name":"api","rate":"4/s","burst":10,"quota":"1000000/720h"}]}"#)
                 let roaming = try Application(nodes: cluster.nodes)
                 let id: UInt32? = try start {
                     try await roaming.client.waitUntilReady()

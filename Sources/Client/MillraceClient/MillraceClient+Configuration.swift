@@ -25,7 +25,7 @@ extension MillraceClient {
         public var startTimeout: Duration = .seconds(5)
         /// The maximum number of open reservations.
         public var maximumReservations = 65_536
-        /// How long a client that shuts down waits for its calls, commits and undos, and tries to report its last usage.
+        /// How long a client that shuts down waits for its calls, commits and undos, and to report its last usage.
         public var shutdownTimeout: Duration = .seconds(1)
         /// Called first for each new connection to a node, for example to add TLS (see <doc:Settings>).
         public var prepareConnection: (@Sendable (any Channel) throws -> Void)?

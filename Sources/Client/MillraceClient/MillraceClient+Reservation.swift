@@ -56,7 +56,7 @@ extension MillraceClient {
         /// Notes how many tokens were used so far. It does not wait, so call it as often as you like.
         ///
         /// ```swift
-        /// let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(300), onExpiry: .progress)
+        /// let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90), onExpiry: .progress)
         /// guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
         /// defer { try? reservation.commit() }
         /// for try await chunk in stream {
@@ -99,8 +99,8 @@ extension MillraceClient {
         /// limit, and `actualAboveReserved` if more tokens were used than reserved; in both cases all of them count as
         /// used. So they do after the client has shut down: then it throws `stopped`.
         ///
-        /// With ``OnExpiry/progress``, a commit after the time limit does not throw. The expiry has billed the progress,
-        /// and the client charges the rest.
+        /// With ``OnExpiry/progress``, a commit after the time limit does not throw. The expiry has billed the
+        /// progress, and the client charges the rest.
         ///
         /// With several permits, each has used `actual` tokens.
         public func commit(_ actual: Int) throws(MillraceClientError) {

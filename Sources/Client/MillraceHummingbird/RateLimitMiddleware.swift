@@ -98,7 +98,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         self.maximumWait = maximumWait
     }
 
-    /// Bills a request only if `counts` accepts the status of its response. Other requests are undone in the background.
+    /// Bills a request only if `counts` accepts the status of its response. Others are undone in the background.
     ///
     /// ```swift
     /// router.add(middleware: RateLimitMiddleware(client, rule: "api", key: key).counting { $0.code < 500 })

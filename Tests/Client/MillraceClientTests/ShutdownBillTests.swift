@@ -59,8 +59,8 @@ import Testing
                     guard case .reserved(let reservation) = result else { throw CancellationError() }
                     return reservation
                 }
-                try await reserve("a").cancel()
-                try #require(await eventually { try await used("sold", by: client) == 0 })
+                try await reserve("a").commit(1)
+                try #require(await eventually { try await used("sold", by: client) == 1 })
                 #expect(await code { try await reserve("a").commit(5) } == .alreadySettled)
                 return try await reserve("b")
             }

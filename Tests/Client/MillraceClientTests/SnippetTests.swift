@@ -233,7 +233,7 @@ private func streaming(
     _ client: MillraceClient, team: String, stream: AsyncThrowingStream<Chunk, any Error>,
     send: (Chunk) async throws -> Void
 ) async throws {
-    let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(300), onExpiry: .progress)
+    let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90), onExpiry: .progress)
     guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
     defer { try? reservation.commit() }
     for try await chunk in stream {
