@@ -79,11 +79,10 @@ class MockJournal:
 
     def _usage(self, query):
         since = max(query["since"], self.export_fields.get("missingUntil", ""))
-        ends = {JANUARY: FEBRUARY, FEBRUARY: MARCH}
         rows = [
             {"key": key.replace("\\x00", "\0"), "start": start, "used": used}
             for (key, start), used in self.used.items()
-            if used and ends[start] > since
+            if used and (FEBRUARY if start == JANUARY else MARCH) > since
         ]
         return 200, {"usage": rows, "next": None, **self.export_fields}
 

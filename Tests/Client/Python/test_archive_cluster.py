@@ -65,6 +65,12 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
         while not stop.wait(0.005):
             limiter.acquire("busy", "dan", exactly_once=False)
 
+    def verify(*options):
+        """A break of the clock would excuse a wrong sum."""
+        assert [
+            line for line in archive.verify(*options).splitlines() if "key '" in line and "one second" not in line
+        ] == []
+
     with dev(*rules) as nodes:
         limiter, archive = nodes.client(exactly_once=True, timeout=90), Archive(database, nodes.addresses)
         (caller := threading.Thread(target=call_on)).start()
@@ -74,13 +80,13 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
                 for skip in ("2h", "1d", "17d", "1m"):
                     for _ in range(150):
                         change()
-                    assert "the line" not in archive.verify()
+                    verify()
                     nodes.skip(skip)
         finally:
             stop.set()
             caller.join()
         archive.copy()
-        assert "the line" not in archive.verify("--since", "2027-02-01")
+        verify("--since", "2027-02-01")
     kinds = {"call", "charge", "reserve", "commit", "cancel", "undo", "refund", "credits", "set", "erase"}
     assert kinds <= set(archive.select("kind"))
 

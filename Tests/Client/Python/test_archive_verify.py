@@ -161,16 +161,16 @@ def test_a_break_excuses_only_what_lies_across_it(february, archive):
     assert difference.startswith("differs: rule api, key 'bob'")
 
 
-def test_two_windows_that_began_in_one_second_add_up_together(february, archive):
-    february.write("break", rule="api", key="bob", reason="window")
-    for tokens, used in [(5, 5), (-10, 20), (1, 6)]:
-        february.call("bob", tokens)
-        february.lines[-1]["usedAfter"] = used
+def test_two_windows_that_began_in_one_second_are_a_note(february, archive):
+    february.write("break", rule="api", key="ann", reason="window")
+    february.call("ann", 5, window="2027-02-01T00:00:01Z", silently=True)
+    february.write(**{**february.lines[2], "number": 7, "tokens": 5, "usedAfter": 5, "credits": 0})
     archive.copy()
-    assert "note" not in archive.verify()
-    february.call("bob", 1, silently=True)
-    assert "the export has 27, and the lines end at 26" in archive.verify(code=1)
-    archive.verify("--since", "2027-02-02")
+    *notes, _ = archive.verify().splitlines()
+    assert [note.endswith("(position 6: two windows began in one second)") for note in notes] == [True, True]
+    february.call("ann", 1, silently=True, window=JANUARY)
+    february.call("ann", 1, silently=True, window="2027-02-01T00:00:03Z")
+    assert archive.verify(code=1).endswith("2 differences\n")
 
 
 def test_windows_that_are_no_longer_kept_are_not_compared(february, archive):

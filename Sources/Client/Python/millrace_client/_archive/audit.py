@@ -59,8 +59,8 @@ class _Window:
     is_exported: bool = False
     """It is certain to end late enough for the export."""
     had_exported_value: bool = False
-    is_shared: bool = False
-    """Two windows began in the same second, so only the sum of both can be followed."""
+    twin: Break | None = None
+    """Two windows have this start."""
 
 
 class Audit:
@@ -74,6 +74,9 @@ class Audit:
         self._first: int | None = None
         self._last = 0
         self._was_erased = False
+        self._twin: Break | None = None
+        """A break that concerns the window of the next line."""
+        self._twins = 0
 
     def findings(self, entries: Iterable[Entry]) -> Iterator[Finding]:
         for entry in entries:
@@ -81,14 +84,14 @@ class Audit:
                 self._rows[entry.window] = self._rows.get(entry.window, 0) + entry.used_after
             elif entry.kind == "erase":
                 self._erase(entry)
-            elif entry.kind == "break" and self._windows:
-                self._windows[max(self._windows)].is_shared = True
+            elif entry.kind == "break":
+                self._twin, self._twins = Break(entry.position, entry.at, "window"), self._twins + 1
             elif entry.window is not None:
                 self._first = self._first or entry.position
                 yield from self._follow_usage(entry, entry.window)
                 yield from self._follow_balance(entry)
         if self._scope.rows_since is not None and not self._was_erased:
-            yield from self._compare(self._scope.rows_since)
+            yield from self._compare()
 
     def _erase(self, entry: Entry) -> None:
         """An erasure that still waits in the outbox. It may have come after the export, and has blanked some lines."""
@@ -98,17 +101,15 @@ class Audit:
     def _follow_usage(self, entry: Entry, start: datetime) -> Iterator[Finding]:
         scope = self._scope
         window = self._windows.setdefault(start, _Window())
+        window.twin, self._twin = window.twin or self._twin, None
         before = entry.used_after - entry.tokens
         if entry.position > scope.settled:
             window.had_exported_value |= self._rows.get(start, 0) in (window.used, before)
         is_unread = not window.position and scope.lines_since is not None and start - SECOND < scope.lines_since
-        if before != window.used and not window.is_shared:
-            if not is_unread:
-                text = f"the line at position {entry.position} begins at {before}, after a usage of {window.used}"
-                yield Finding(start, text, self._excuse(window.position, entry.position, start))
-            window.used = before
-        window.used += entry.tokens
-        window.position = entry.position
+        if before != window.used and not is_unread and not window.twin:
+            text = f"the line at position {entry.position} begins at {before}, after a usage of {window.used}"
+            yield Finding(start, text, self._excuse(window.position, entry.position, start))
+        window.used, window.position = entry.used_after, entry.position
         if scope.rows_since is not None:
             window.is_exported |= start >= scope.rows_since or (entry.kind == "call" and entry.at > scope.rows_since)
 
@@ -119,14 +120,17 @@ class Audit:
             yield Finding(None, text, self._excuse(self._last, entry.position, None))
         self._balance, self._last = entry.credits_after, entry.position
 
-    def _compare(self, rows_since: datetime) -> Iterator[Finding]:
+    def _compare(self) -> Iterator[Finding]:
+        twin: Break | None = None
+        previous: datetime | None = None
         for start in sorted(self._rows.keys() | self._windows.keys()):
             window, row = self._windows.get(start, _Window()), self._rows.get(start, 0)
-            if window.is_shared and start - SECOND < rows_since:
-                continue  # The export may lack the first of the two.
+            # The export keeps twins apart: each moves the rows that follow closely by a second.
+            is_close = previous is not None and start - previous <= self._twins * SECOND
+            twin, previous = window.twin or (twin if is_close else None), start
             if window.used != row and not window.had_exported_value and (window.is_exported or start in self._rows):
                 text = f"the export has {row}, and the lines end at {window.used}"
-                yield Finding(start, text, self._excuse(min(window.position, self._scope.settled), None, start))
+                yield Finding(start, text, twin or self._excuse(min(window.position, self._scope.settled), None, start))
 
     def _excuse(self, after: int, before: int | None, start: datetime | None) -> Break | None:
         """The break between two positions that explains a jump best."""

@@ -11,6 +11,7 @@ _EXCUSES = {
     "gap": "lines are missing in a gap",
     "clock": "the cluster's clock was set",
     "restore": "the cluster was restored",
+    "window": "two windows began in one second",
     "erasure": "a key was erased during this check",
     "undone-erasure": "a restore has undone erasures; if this key was one of them, erase it again",
 }

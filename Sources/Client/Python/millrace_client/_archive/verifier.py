@@ -7,13 +7,13 @@ window had in between. PostgreSQL sorts rows and lines by key, so only one key i
 
 import itertools
 from collections.abc import Iterator
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import psycopg
 
 from . import tables
-from .audit import SECOND, Audit, Break, Entry, Scope
+from .audit import Audit, Break, Entry, Scope
 from .database import Connection
 from .failure import Exit, Failure
 from .outbox import Missed, Outbox, load_outbox
@@ -23,6 +23,8 @@ from .tables import State
 from .text import counted, stored, utc
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_MARGIN = timedelta(minutes=1)
+"""A row's start may be shown some seconds late."""
 _LINES = f"""(
     SELECT {", ".join(tables.COLUMNS)} FROM millrace_journal WHERE lost_at IS NULL AND number < %(first_waiting)s
     UNION ALL SELECT * FROM incoming) AS lines"""
@@ -88,7 +90,7 @@ class Verifier:
                 self._report.note(f"rule {rule}: the export may lack windows that ended up to {utc(since)}")
         if self._since is not None:
             query = "SELECT least(min(window_start), %s) FROM exported"
-            self._lines_since = self._connection.execute(query, [self._since]).fetchall()[0][0] - SECOND
+            self._lines_since = self._connection.execute(query, [self._since]).fetchall()[0][0] - _MARGIN
 
     def _check(self, state: State, outbox: Outbox, settled: int) -> None:
         first = self._first_position()
