@@ -117,7 +117,7 @@ struct Books: Sendable {
         var stored: Account = store.load(
             account.id, in: account.setting, counters: account.tallies.map(\.id), at: now.clock)
         guard holds.hasAny(of: account.id) else { return stored }
-        stored.noteHolds(at: now) { counter, start in
+        stored.noteHolds(at: now, credits: holds.credits(of: account.id)) { counter, start in
             let (all, new): (Held, Held) = (
                 holds.held(in: counter, since: start), holds.held(in: counter, since: max(start, now.time))
             )
