@@ -284,8 +284,8 @@ package struct Judge {
 extension Model.Remembered {
     /// Whether the cluster may differ on whether it is forgotten, or too old for an undo.
     fileprivate func mayJustEnd(at time: Double, margin: Double) -> Bool {
-        (-margin..<90).contains(time - until)
-            || invocations != [nil] && (-margin..<90).contains(time - since - Model.undoTime)
+        let ends: [Double] = [until] + invocations.values + (counted.isEmpty ? [] : [since + Model.undoTime])
+        return ends.contains { (-margin..<90).contains(time - $0) }
     }
 }
 

@@ -45,7 +45,7 @@ extension Model {
     }
 
     /// A call with an id has one line for each key whose usage in its journal's period it has changed.
-    mutating func noteLines(of call: Call, id: String, since before: Model) {
+    mutating func noteLines(of call: Call, labels: [String: String], since before: Model) {
         let kind: String? =
             switch call.plain {
             case .acquire: "call"
@@ -58,7 +58,8 @@ extension Model {
             guard let kind, let per = rules[name.rule]?.journalPeriod else { continue }
             let totals: [Int] = [before, self].map { $0[name].windows[per]?.rows.reduce(0) { $0 + $1.used } ?? 0 }
             guard totals[1] != totals[0] else { continue }
-            let line = Line(key: name.key, kind: kind, id: id, labels: call.labels, tokens: totals[1] - totals[0])
+            let line = Line(
+                key: name.key, kind: kind, id: call.idempotencyKey!, labels: labels, tokens: totals[1] - totals[0])
             self[name].lines = (self[name].lines + [line]).sorted()
         }
     }

@@ -129,8 +129,8 @@ extension Model {
         self[name].bucket.reset()
         store(plan: nil, for: name)
         updateCounted(of: name) { id, counted in
-            counted.isUnbilled = counted.isUnbilled || !counted.windows.isEmpty
-            (counted.windows, counted.finalAt, counted.credits, counted.isErased) = ([:], [:], 0, id > 0)
+            (counted.windows, counted.credits, counted.isErased) = ([:], 0, id > 0)
+            if id != 0 { counted.finalAt = [:] }
         }
     }
 
@@ -142,8 +142,9 @@ extension Model {
     /// Once a window's usage is replaced, no bill has the reservations and calls that it had counted.
     private mutating func unbillReservations(of name: Name, in window: Window, _ period: Period) {
         updateCounted(of: name) { id, counted in
-            guard id >= 0, counted.isIn(window, period), counted.windows[period.counter] != nil else { return }
-            (counted.windows[period.counter], counted.finalAt[period.counter], counted.isUnbilled) = (nil, nil, true)
+            guard id >= 0, counted.isIn(window, period) else { return }
+            counted.windows[period.counter] = nil
+            if id != 0 { counted.finalAt[period.counter] = nil }
         }
     }
 

@@ -97,8 +97,11 @@ extension Model {
         held(of: name, in: window, period).values.reduce(window.used) { $0 - ($1.isSpent ? 0 : $1.permit.cost) }
     }
 
+    /// The credits of its open reservations, and of the turns in its queue. A reset empties the queue.
     private func heldCredits(of name: Name) -> Int {
-        reservations.values.reduce(0) { $0 + ($1.permit.name == name && !$1.isSpent ? $1.credits : 0) }
+        reservations.filter { id, held in
+            held.permit.name == name && !held.isSpent && (id > 0 || self[name].bucket.turns.contains { $0.id == id })
+        }.reduce(0) { $0 + $1.value.credits }
     }
 
     private mutating func tell(_ name: Name, ofSharesUpTo highest: Int, _ period: Period, as blank: Notice) {

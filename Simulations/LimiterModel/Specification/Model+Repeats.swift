@@ -8,8 +8,10 @@ extension Model {
         var settled: Settled?
         var since: Double
         var until: Double
-        /// The invocations that were told "admitted", and have not undone that. Nil stands for those without a name.
-        var invocations: Set<String?> = []
+        var labels: [String: String] = [:]
+        /// The invocations that were told "admitted" and have not undone that, and until when each is known by its
+        /// name. Nil stands for those without one.
+        var invocations: [String?: Double] = [:]
         /// The number of its reservation or of its turn, and what it has counted for this key if it can be undone.
         var number: Int?
         var counted: [Reservation] = []
@@ -30,9 +32,9 @@ extension Model {
         // Another invocation may try a cancelled job again.
         var former: [String] = []
         if let first = known.first, ending(of: first) == .cancelled, invocation != nil,
-            !first.invocations.contains(invocation)
+            first.invocations[invocation] ?? 0 <= now
         {
-            (known, former) = ([], first.invocations.compactMap(\.self))
+            (known, former) = ([], first.invocations.filter { $1 > now }.compactMap(\.key))
         }
         let answer: Answer = trial.apply(call, at: now)
         if !isValid(call) {
@@ -42,20 +44,24 @@ extension Model {
         }
         guard isSame else { return Answer(.neverPasses) }
         if let first = known.first {
-            for name in names { self[name].ids[id]?.invocations.insert(invocation) }
+            let until: Double = invocation == nil ? .infinity : now + Model.undoTime
+            for name in names where first.invocations[invocation] ?? 0 <= now {
+                self[name].ids[id]?.invocations[invocation] = until
+            }
             return replay(first, of: call)
         }
         // A commit of too many tokens has ended its reservation all the same.
         let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
+        let whole: Call = .once(id: id, call, attempt: attempt)
         var first = Remembered(
             call: call.essence, status: answer.status, settled: answer.settled, since: now, until: now,
-            invocations: [invocation])
+            labels: whole.labels, invocations: [invocation: .infinity])
         if case .reserve(let number, _, _, _) = call { first.number = number }
         if trial.lastTurn < lastTurn {
             trial.reservations[trial.lastTurn]?.hasID = true
             first.number = trial.lastTurn
         }
-        trial.noteLines(of: .once(id: id, call, attempt: attempt), id: id, since: self)
+        trial.noteLines(of: whole, labels: whole.labels, since: self)
         self = trial
         // Late attempts of the cancelled job have no part in the new one.
         for earlier in former where hasActed { bury(earlier, of: call, under: id, as: .undone) }

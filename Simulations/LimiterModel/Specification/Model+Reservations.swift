@@ -34,8 +34,8 @@ extension Model {
     mutating func report(_ used: [Int], of id: Int) -> Answer {
         let parts: [Int] = parts(of: id)
         guard !parts.isEmpty else { return notOpen(id) }
-        guard reservations[parts[0]]!.progress != nil else { return Answer(.neverPasses) }
         guard used.count == 1 || used.count == parts.count else { return Answer(.invalid) }
+        guard reservations[parts[0]]!.progress != nil else { return Answer(.neverPasses) }
         let highest: [Int] = parts.indices.map { max(reservations[parts[$0]]!.progress!, used[$0 % used.count]) }
         guard zip(parts, highest).allSatisfy({ $1 <= reservations[$0]!.permit.cost }) else {
             return Answer(.neverPasses)

@@ -86,7 +86,7 @@ extension Model {
             // Reserved tokens may be back when the first of their reservations ends.
             let held: [Reservation] = reservations.filter { $0.key > 0 }.map(\.value).filter {
                 guard $0.permit.name == name, let opened = $0.windows[quota.period.counter] else { return false }
-                return quota.period.slides || opened == window.opened
+                return quota.period.slides ? opened + quota.period.length > now : opened == window.opened
             }
             let free: Int = held.reduce(room(of: name, in: quota, limits)) { $0 + $1.permit.cost }
             if waits.quotaCost <= free, let first = held.map(\.deadline).min() { time = min(time, first - now) }
@@ -143,7 +143,7 @@ extension Model {
             permit: waits.permit, isCounted: waits.longest == 0, takenAt: now, deadline: now + life,
             windows: windows.mapValues(\.opened),
             credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, plan: waits.limits.plan,
-            dueAt: now + waits.turn, isSpent: id < 0 && waits.turn == 0, finalAt: finalAt)
+            dueAt: now + waits.turn, isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty)
         if kept != nil { reservations[id] = counted }
         return counted
     }

@@ -20,7 +20,12 @@ extension Model {
         let before: Model = self
         answer.undo = withdraw(attempt, under: id, from: names)
         for name in names { review(name) }
-        noteLines(of: .undo(id: id, call, attempt: attempt), id: id, since: before)
+        // The end of a reservation has that reservation's labels.
+        let whole: Call = .undo(id: id, call, attempt: attempt)
+        let cancelled: Remembered? = names.compactMap { before[$0].ids[id] }.first {
+            $0.number.map { $0 > 0 && before.reservations[$0] != nil } == true
+        }
+        noteLines(of: whole, labels: cancelled?.labels ?? whole.labels, since: before)
         bury(attempt, of: call, under: id, as: answer.undo!)
         return answer
     }
@@ -42,12 +47,12 @@ extension Model {
         guard let first = names.first.flatMap({ self[$0].ids[id] }) else { return .unknown }
         guard !first.counted.isEmpty else { return .replayed }
         guard now < first.since + Model.undoTime else { return .tooLate }
-        guard first.invocations.contains(attempt) else { return .unknown }
+        guard first.invocations[attempt] != nil else { return .unknown }
         let past: PastReservation? = first.number.flatMap { pastReservations[$0] }
         if past?.ending == .cancelled { return .undone }
         if past?.ending == .committed || past?.billed != nil { return .committed }
         guard first.invocations.count == 1 else {
-            for name in names { self[name].ids[id]!.invocations.remove(attempt) }
+            for name in names { self[name].ids[id]!.invocations[attempt] = nil }
             return .replayed
         }
         if let number = first.number, number > 0, past == nil {
@@ -63,8 +68,11 @@ extension Model {
         if let number, let turn = reservations.removeValue(forKey: number), !turn.isSpent {
             self[turn.permit.name].bucket.giveBack(turn.permit.cost, ofReservation: number)
         }
-        guard counted.contains(where: { !$0.openWindows(at: now).isEmpty }) || counted.allSatisfy(\.wasInNoQuota)
-        else { return counted.contains(where: \.isUnbilled) ? .reset : .final }
+        guard counted.contains(where: { !openWindows(of: $0).isEmpty }) || !counted.contains(where: \.isBilled)
+        else {
+            return counted.contains { part in part.finalAt.contains { now >= $1 && hasPeriod($0, part) } }
+                ? .final : .reset
+        }
         for part in counted { takeOffBills(part) }
         return .undone
     }
@@ -72,7 +80,7 @@ extension Model {
     /// A window gives only what is spent, as in a refund. A refund may have taken these very tokens.
     private mutating func takeOffBills(_ part: Reservation) {
         let name: Name = part.permit.name
-        for (counter, opened) in part.openWindows(at: now) {
+        for (counter, opened) in openWindows(of: part) {
             guard let (used, fromCredits) = self[name].windows[counter]?.usage(ofWindowOpened: opened) else { continue }
             let open: [Reservation] = reservations.values.filter {
                 $0.permit.name == name && !$0.isSpent && $0.windows[counter] == opened
@@ -84,13 +92,13 @@ extension Model {
             self[name].credits += credits
         }
     }
-}
 
-extension Model.Reservation {
-    fileprivate var wasInNoQuota: Bool { windows.isEmpty && !isUnbilled }
+    /// The windows that have counted it, and are not final. A period that its rule has lost has no bill any more.
+    private func openWindows(of part: Reservation) -> [Period.Counter: Double] {
+        part.windows.filter { now < part.finalAt[$0.key] ?? .infinity && hasPeriod($0.key, part) }
+    }
 
-    /// The windows that have counted it, and are not final.
-    fileprivate func openWindows(at now: Double) -> [Model.Period.Counter: Double] {
-        windows.filter { now < finalAt[$0.key] ?? .infinity }
+    private func hasPeriod(_ counter: Period.Counter, _ part: Reservation) -> Bool {
+        limits(of: part.permit.name, plan: nil)!.periods.contains { $0.period.counter == counter }
     }
 }

@@ -65,8 +65,8 @@ package struct Model {
         var hasNewRule: Bool = false
         /// When the bill of each window becomes final. Tokens that come back later stay on it.
         var finalAt: [Period.Counter: Double]
-        /// Whether an operator has replaced the usage of a window that had counted it.
-        var isUnbilled: Bool = false
+        /// Whether any quota has counted it.
+        var isBilled: Bool
         /// What its expiry bills; nil for all of it.
         var progress: Int?
     }

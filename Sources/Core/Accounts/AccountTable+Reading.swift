@@ -70,7 +70,9 @@ extension AccountTable {
         let account: Account = books.load(request.account, under: limits)
         let held: [AccountAnswer.Held] = account.counters(under: limits, at: clock).filter { $0.tokens != nil }.map {
             terms in
-            let start: Int64 = account.window(terms, at: books.now).counter.start
+            // Reserved tokens slide out of a quota like any others.
+            let oldest: Int64 = terms.period.map { $0.isSliding ? clock.time - $0.length + 1 : 0 } ?? 0
+            let start: Int64 = max(oldest, account.window(terms, at: books.now).counter.start)
             let deadline: Int64 = books.holds.firstDeadline(in: terms.id, since: start) ?? 0
             let end: Int64 = min((Amount(clock.time) + max(0, deadline - clock.steady)).value, Period.latestTime)
             return AccountAnswer.Held(tokens: books.holds.held(in: terms.id, since: start).tokens, firstEnd: end)

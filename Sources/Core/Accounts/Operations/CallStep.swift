@@ -75,7 +75,9 @@ struct CallStep {
             result.decision.verdict.isDecision && result.decision.verdict != .admitted && !result.decision.isHopeless
         for i in keys.indices {
             if result.answers[i].counted > 0 || result.answers[i].lent > 0 {
-                let own = keys.indices.lazy.filter { keys[$0] == keys[i] && !reserves }
+                let own = keys.indices.lazy.filter {
+                    keys[$0] == keys[i] && !reserves && !result.decision.rulings[$0].windows.isEmpty
+                }
                 let spent: Amount = own.reduce(Amount.zero) { $0 + result.answers[$1].counted }
                 books.notify(&accounts[keys[i]], spending: spent.value)
             }

@@ -28,7 +28,12 @@ struct UndoStep {
         guard
             undo.asAcquire.use != .refuse || invocations.contains(where: { calls.ids.entry($0.call, at: clock) != nil })
         else { return .answer(AccountAnswer(.overloaded)) }
-        let outcomes: [UndoOutcome] = invocations.indices.map { leave(key: $0, &books, &calls) }
+        // A key that has only a rate has nothing on a bill, and so cannot say that the call is off it.
+        let billed: [Int] = invocations.indices.filter {
+            calls.ids.claim(invocations[$0].call, at: clock)?.claim.receipt.tokens ?? 0 > 0
+        }
+        let all: [UndoOutcome] = invocations.indices.map { leave(key: $0, &books, &calls) }
+        let outcomes: [UndoOutcome] = billed.isEmpty ? all : billed.map { all[$0] }
         let outcome: UndoOutcome = outcomes.contains(.undone) ? .undone : outcomes.first(where: \.isKept) ?? .unknown
         // The id is free again, under all keys. That of a cancelled reservation stays, to say so.
         for id in invocations.map(\.call) where outcome == .undone {
@@ -48,7 +53,8 @@ struct UndoStep {
         guard let entry = calls.ids.entry(id, at: clock) else { return .unknown }
         guard let (claim, age) = calls.ids.claim(id, at: clock) else { return .replayed }
         guard age * 1_000_000_000 <= Invocation.life else { return .tooLate }
-        guard invocations[i].standing(in: calls.ids, at: clock) == .caller else { return .unknown }
+        let standing: Invocation.Standing = invocations[i].standing(in: calls.ids, at: clock)
+        guard standing == .caller else { return standing == .formerCaller ? .undone : .unknown }
         let ending: RememberedCalls.Ending = ending(of: entry)!
         if ending == .committed || ending == .expiredAfterProgress { return .committed }
         if ending == .cancelled { return .undone }

@@ -37,6 +37,7 @@ struct CallMemory: Sendable {
         if case .undone = standing { return .known(.conflict, firstResult: 0) }
         var first: RememberedCalls.Entry? = ids.entry(invocation.call, at: now.clock)
         // A job that is tried again after a cancel reserves anew. A late copy of an earlier attempt must not.
+        if first != nil, standing == .formerCaller { return .known(.conflict, firstResult: 0) }
         if first?.ending(of: call) == .cancelled, call.attempt != 0, standing == .stranger { first = nil }
         if let first, first.result != RememberedCalls.Entry.givenUp {
             return .known(first.ending(of: call) != nil ? .replayed : .conflict, firstResult: first.result)

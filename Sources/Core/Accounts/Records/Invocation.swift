@@ -35,7 +35,8 @@ struct Invocation {
             return .undone(outcome, fingerprint: mark.fingerprint)
         }
         let first: UInt32 = ids.claim(call, at: clock)?.claim.attempt ?? 0
-        guard let mark else { return first == attempt ? .caller : .stranger }
+        guard first != attempt else { return .caller }
+        guard let mark else { return .stranger }
         return mark.fingerprint == first ? .caller : .formerCaller
     }
 

@@ -93,7 +93,11 @@ package struct Returns {
             case .final: if outcome == .reset { outcome = .final }
             case .gone:
                 // A sliding quota has taken the tokens back, unless they have slid out by themselves.
-                if terms.period!.isSliding, !account.wasReset(after: receipt.time, before: .max) { outcome = .undone }
+                if terms.period!.isSliding {
+                    if !account.wasReset(after: receipt.time, before: .max) { outcome = .undone }
+                } else if outcome == .reset, isClosed(terms.end(ofWindowAt: receipt.time), terms, to: .paidByTurn(0)) {
+                    outcome = .final
+                }
             }
         }
         return outcome

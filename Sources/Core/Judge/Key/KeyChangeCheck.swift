@@ -90,7 +90,7 @@ package struct KeyChangeCheck {
         case .used(_, nil) where windowCount != 1:
             return "key '\(shownKey)' has \(windowCount) quotas with windows: "
                 + "name the period of its usage, as in {\"month\":1234} or --used 1234/month"
-        case .newWindow where lacksWindows: return lacking("with windows to begin")
+        case .newWindow where lacksWindows, .thenNewWindow where lacksWindows: return lacking("with windows to begin")
         case .refund where lacksWindows: return lacking("with windows to refund to")
         case .until(.at(let time)?, _) where time <= now.time: return KeyRequest.endInThePast
         case .until(.date(let date)?, _)
