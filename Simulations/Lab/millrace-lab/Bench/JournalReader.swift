@@ -28,8 +28,10 @@ final class JournalReader: Sendable {
             let isLast: Bool = isStopping.load(ordering: .relaxed)
             let (status, page): (Int, String) = try connection.call("GET /v1/journal?top=10000")
             // The fields are in no promised order, but only the lines are long.
-            let ends = String(decoding: Array(page.utf8.prefix(200)) + page.utf8.suffix(200), as: UTF8.self)
-            guard status == 200, !ends.contains(#""missed""#), let next = ends.firstMatch(of: #/"next":"([^"]+)"/#)?.1
+            let ends: String = [page.utf8.prefix(200), page.utf8.suffix(200)].map {
+                String(decoding: $0, as: UTF8.self)
+            }.joined(separator: "\n")
+            guard status == 200, !ends.contains(#""missed""#), let next = ends.firstMatch(of: #/"next":"([^"\n]+)"/#)?.1
             else { throw StartFailure(.failed, "the journal's reader got \(status), or has missed lines: \(ends)") }
             let answer: (status: Int, body: String) = try connection.call(
                 "POST /v1/journal/acknowledge", body: #"{"through":"\#(next)"}"#)
