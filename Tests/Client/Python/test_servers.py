@@ -24,6 +24,7 @@ RULES = """
 rules:
   - {name: api, quota: 100000000/720h}
   - {name: paced, rate: 1/1m}
+  - {name: billed, rate: 1/1m, quota: 100/720h}
 """ + "".join(f"  - {{name: three-{i}, quota: 3/720h}}\n" for i in range(10))
 
 NGINX = """
@@ -162,12 +163,13 @@ def test_a_browsers_preflights_are_not_billed(servers, nodes, rule, mock, app, r
     assert nodes.export(rule) == {"127.0.0.1": 3}
 
 
-def test_a_visitor_who_hangs_up_gives_the_turn_back(servers, nodes, make_client):
-    port = servers.application("uvicorn", rule="paced", wait=100)
+@pytest.mark.parametrize("rule", ["paced", "billed"])
+def test_a_visitor_who_hangs_up_gives_the_turn_back(servers, nodes, make_client, rule):
+    port = servers.application("uvicorn", settings={"exactly_once": rule == "billed"}, rule=rule, wait=100)
     limiter = make_client("blocking", nodes.addresses)
 
     def minutes_until_a_turn():
-        return math.ceil(limiter.acquire("paced", "127.0.0.1").retry_after / 60)
+        return math.ceil(limiter.acquire(rule, "127.0.0.1").retry_after / 60)
 
     assert visit(port, "127.0.0.1") == 200
     with socket.create_connection(("127.0.0.1", port)) as visitor:
@@ -175,6 +177,7 @@ def test_a_visitor_who_hangs_up_gives_the_turn_back(servers, nodes, make_client)
         eventually(lambda: minutes_until_a_turn() == 2)
     eventually(lambda: minutes_until_a_turn() == 1)
     assert (servers.served, "Traceback" in servers.log) == (1, False)
+    assert rule == "paced" or nodes.export(rule) == {"127.0.0.1": 1}
 
 
 def test_in_a_flood_the_bill_equals_the_requests_served(servers, nodes):
