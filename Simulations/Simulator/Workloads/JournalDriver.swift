@@ -77,7 +77,8 @@ final class JournalDriver {
         let isSent: Bool = send(call, { Call(taking: $0.cost, from: $0.bucket, key: $0.key, within: 0) }) {
             [self] decided in
             switch decided.decision.outcome {
-            case .unavailable where triesLeft > 0: attempt(call, triesLeft: triesLeft - 1)
+            case .unavailable where triesLeft > 0:
+                cluster.after(1) { [self] _ in attempt(call, triesLeft: triesLeft - 1) }
             case .unavailable, .limited: undo(call)
             case .allowed:
                 (call.isAdmitted, call.possibleBills) = (true, [call.cost])
