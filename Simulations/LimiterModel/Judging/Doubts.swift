@@ -17,6 +17,8 @@ struct Doubts {
         var returnsAt: Double = .infinity
         /// Whether calls have waited. A crash of their owner then keeps their turns.
         var hadTurns: Bool = false
+        /// Whether that was so when the key's rule moved to the log.
+        var movedWithTurns: Bool = false
     }
 
     var homes = Homes()
@@ -63,7 +65,8 @@ struct Doubts {
             Doubt(
                 fewer: max($0.fewer, $1.fewer), more: max($0.more, $1.more),
                 seconds: max($0.seconds, $1.seconds),
-                unlogged: max($0.unlogged, $1.unlogged), hadTurns: $0.hadTurns || $1.hadTurns)
+                unlogged: max($0.unlogged, $1.unlogged), hadTurns: $0.hadTurns || $1.hadTurns,
+                movedWithTurns: $0.movedWithTurns || $1.movedWithTurns)
         }
     }
 
@@ -161,6 +164,7 @@ struct Doubts {
         let names: [Model.Name] = doubts.keys.filter { rules.contains($0.rule) }
         for name in names {
             add(more: Double(mostLent(of: name)) + precision * model[name].bucket.perSecond, to: name)
+            doubts[name]!.movedWithTurns = doubts[name]!.hadTurns
             (doubts[name]!.lent, doubts[name]!.hadTurns) = (0, false)
         }
         return names
@@ -222,10 +226,11 @@ struct Doubts {
         return min(doubt.seconds * bucket.perSecond, (doubt.seconds / crashCost).rounded(.up) * each)
     }
 
-    /// What a key loses under another rate if a crash has left only the end of its queue. A faster rate waits for that
-    /// end, and the gaps before turns count as tokens.
+    /// What a key loses under another rate if a crash or a move has left only the end of its queue. A faster rate waits
+    /// for that end, and the gaps before turns count as tokens.
     private static func queueCost(of doubt: Doubt, to bucket: Model.Bucket, at perSecond: Double) -> Double {
-        guard doubt.hadTurns, doubt.seconds >= crashCost, perSecond != bucket.perSecond else { return 0 }
+        let knowsOnlyEnd: Bool = doubt.movedWithTurns || doubt.hadTurns && doubt.seconds >= crashCost
+        guard knowsOnlyEnd, perSecond != bucket.perSecond else { return 0 }
         return (bucket.ahead + doubt.more) * max(1, perSecond / bucket.perSecond) - bucket.used - doubt.more
     }
 
@@ -255,7 +260,7 @@ struct Doubts {
                 unlogged: max(0, doubt.unlogged - (time - model.now) * bucket.perSecond),
                 lent: isBack ? 0 : max(0, doubt.lent - spilled),
                 returnsAt: isBack ? .infinity : doubt.returnsAt,
-                hadTurns: doubt.hadTurns && spilled == 0)
+                hadTurns: doubt.hadTurns && spilled == 0, movedWithTurns: doubt.movedWithTurns && spilled == 0)
         }
     }
 

@@ -13,12 +13,8 @@ struct Passes {
         /// It counts in the intervals that begin by `earliest`, and do not end before `latest`.
         var earliest: Double
         var latest: Double
-        /// When it was asked for, if an owner may have given it its turn.
-        var askedOwner: Double?
-        var mayHaveMoved: Bool = false
         var burst: Int = 0
-        /// The slowest rate that may have admitted it, and the fastest that its key may have had since.
-        var perSecond: Double = .infinity
+        /// The fastest rate that its key may have had since.
         var fastest: Double = 0
     }
 
@@ -35,8 +31,7 @@ struct Passes {
             ticket: taken.ticket, id: taken.id, heldUntil: moment.upperBound + taken.dueIn + taken.life,
             tokens: taken.tokens,
             earliest: moment.lowerBound + (taken.isCharge ? 0 : taken.dueIn), latest: moment.upperBound + taken.dueIn,
-            askedOwner: taken.isOfLog ? nil : moment.lowerBound, burst: rates.map(\.burst).max()!,
-            perSecond: rates.map(\.perSecond).min()!)
+            burst: rates.map(\.burst).max()!)
         passes = passes.suffix(Passes.maximumCount - 1) + [pass]
     }
 
@@ -54,19 +49,10 @@ struct Passes {
         for i in passes.indices where passes[i].id == id && time < passes[i].heldUntil { passes[i].tokens = 0 }
     }
 
-    /// Notes that the key's rule may move to the log.
-    mutating func mayMove() { for i in passes.indices { passes[i].mayHaveMoved = true } }
-
-    /// Notes rates that may be in force from now on. The log takes an owner's turn for spent, so its tokens drain
-    /// sooner under a faster rate. It then counts only in intervals that contain its whole wait.
+    /// Notes rates that may be in force from now on.
     mutating func mayDrain(underOneOf limits: [Model.Limits]) {
         guard let fastest = limits.compactMap(\.rate?.perSecond).max() else { return }
-        for i in passes.indices {
-            passes[i].fastest = max(passes[i].fastest, fastest)
-            if let asked = passes[i].askedOwner, passes[i].mayHaveMoved, fastest > passes[i].perSecond {
-                passes[i].earliest = asked
-            }
-        }
+        for i in passes.indices { passes[i].fastest = max(passes[i].fastest, fastest) }
     }
 
     /// Describes an interval that has passed too much; nil if there is none.

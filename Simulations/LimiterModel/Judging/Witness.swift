@@ -87,10 +87,6 @@ struct Witness {
     private mutating func note(
         _ call: Model.Call, _ answer: Model.Answer?, at time: Double, within moment: ClosedRange<Double>
     ) {
-        if call.needsLog {
-            let moved: [String] = if case .put(let rule) = call { [rule.name] } else { call.permits.map(\.rule) }
-            for name in keys.keys where moved.contains(name.rule) { keys[name]!.passes.mayMove() }
-        }
         for (index, permit) in call.takings.enumerated() where permit.cost > 0 {
             var limits: [Model.Limits] = limits(of: permit.name, plan: permit.plan)
             if case .throttle(_, let rate, _) = call { limits = [Model.Limits(rate: rate)] }
@@ -98,7 +94,6 @@ struct Witness {
             if answer?.status != .refused { key.spending.mayPay(permit.cost) }
             if let answer, answer.status == .ok, !answer.isReplayed, rules[permit.rule]?.isShadow != true {
                 var taken = Taken(tokens: permit.cost, time: time, dueIn: answer.dueIn ?? 0)
-                taken.isOfLog = rules[permit.rule]?.needsLog == true
                 if case .once(let id, _, _) = call { taken.id = id }
                 switch call.plain {
                 case .reserve(let id, _, let life, _):
@@ -209,8 +204,6 @@ extension Witness {
         /// How long its reservation stays open.
         var life: Double = 0
         var isCharge: Bool = false
-        /// Whether its rule was certainly counted in the log.
-        var isOfLog: Bool = false
     }
 }
 

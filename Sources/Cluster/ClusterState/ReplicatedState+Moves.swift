@@ -89,7 +89,10 @@ extension ReplicatedState {
             let bound: Bound = ranges[range].bounds[id]!
             // As at a new owner, the margin allows for the clocks of those that still have allowances.
             guard case let time = bound.time + parameters.margin - ranges[range].stamp, time > 0 else { continue }
-            accounts.inherit(time, at: bound.tag.tokenTime, of: id, rule: rule(of: bound.tag)!, plan: bound.tag.plan)
+            let queueEnd: AxisTime? = ranges[range].queues[id].map { min(bound.time, $0.opened.unlistedEnd) }
+            accounts.inherit(
+                time, queued: queueEnd.map { $0 + parameters.margin - ranges[range].stamp } ?? 0,
+                at: bound.tag.tokenTime, of: id, rule: rule(of: bound.tag)!, plan: bound.tag.plan)
         }
         return keys.count
     }

@@ -397,8 +397,10 @@ package struct AccountTable: ~Copyable {
 
     /// Takes over what a key has used at its owner, as virtual time from now on. Call it right after a batch, whose
     /// time is later than the owner's grants.
-    package mutating func inherit(_ time: Int64, at rate: TokenTime, of id: BucketID, rule: UInt64, plan: UInt32) {
-        books.update(id, rule: rule) { KeyRate.inherit(time, at: rate, plan: plan, &$0, at: $1) }
+    package mutating func inherit(
+        _ time: Int64, queued: Int64 = 0, at rate: TokenTime, of id: BucketID, rule: UInt64, plan: UInt32
+    ) {
+        books.update(id, rule: rule) { KeyRate.inherit(time, queued: queued, at: rate, plan: plan, &$0, at: $1) }
     }
 
     /// Notes that the log has taken over these rules' keys in one range. For `doubt` more nanoseconds, requests may

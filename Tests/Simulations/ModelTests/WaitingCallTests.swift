@@ -39,6 +39,22 @@ struct WaitingCallTests {
         #expect((next - 1...next + 7).contains(due) && run.disagreement == nil)
     }
 
+    /// The log knows only that the owner's queue ends at 1,200 s. Back at the old rate, that gap holds no tokens.
+    @Test(arguments: [["fast"], ["fast", "faster"], ["fast", "slow"]])
+    func aFasterRateAfterAMoveWaitsForTheOwnersTurn(plans: [String]) throws {
+        var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 10))
+        rule.delay = 3_600
+        rule.plans = ["slow": 60, "fast": 2, "faster": 1].mapValues { .init(rate: Model.Rate(1, per: $0, burst: 10)) }
+        let run = ModelRun(rule)
+        let start = run.now
+        for _ in 0..<2 { run.take(10, at: 1) }
+        run.call(.put(rule.counted(by: .log)))
+        for plan in plans { run.change(.plan(plan)) }
+        run.perform(.wait(seconds: start + 598 - run.now))
+        let due = try run.now + #require(run.take(10).dueIn) - start
+        #expect((1_199...1_207).contains(due) && run.disagreement == nil)
+    }
+
     /// Nobody waits under a shadow rule, so all its tokens are spent.
     @Test func aShadowRuleHoldsNothingBack() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 60, burst: 10), quotas: monthly(100))

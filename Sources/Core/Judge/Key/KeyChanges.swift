@@ -126,7 +126,8 @@ package struct KeyChanges {
         }
     }
 
-    /// Notes that a window's usage is replaced: nothing from before comes back to it, and its shares may lie ahead again.
+    /// Notes that a window's usage is replaced. Nothing from before comes back to it, and its shares may lie ahead
+    /// again.
     private func forget(_ window: Window, leaving used: Int64, in account: inout Account) {
         account.effects.append(.changeHolds(.forgetCounter(window.terms.id, since: window.counter.start)))
         if window.counter.used > 0, !now.semantics.forgetsResets { account.resetAt = now.time }

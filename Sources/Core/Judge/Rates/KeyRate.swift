@@ -84,14 +84,16 @@ package enum KeyRate {
             rememberedUntil: max(home.inheritsUntil, home.awaited == 0 ? 0 : time + Rule.maximumDelay))
     }
 
-    /// Takes over what a key has used at its owner: so much virtual `time` from now on, at `rate`.
+    /// Takes over what a key has used at its owner: so much virtual `time` from now on, at `rate`. Turns may wait in
+    /// the first `queued` nanoseconds of it.
     package static func inherit(
-        _ time: Int64, at rate: TokenTime, plan: UInt32, _ account: inout Account, at now: Moment
+        _ time: Int64, queued: Int64, at rate: TokenTime, plan: UInt32, _ account: inout Account, at now: Moment
     ) {
         let full = RateCell(tat: now.clock.refill.time, rate: rate, rule: account.setting.rule, plan: plan)
         var new: LoggedBucket = account.bucket ?? LoggedBucket(full, at: full.tat)
         guard !new.cell.wasReset else { return }
         new.inherit(rate.convert(time, to: new.cell.rate))
+        if queued > 0, !now.semantics.forgetsTurnsAtNewRate { new.inheritQueue(endingIn: queued) }
         // The oldest bounds do not name their plans. Such keys are converted at their next use.
         account.bucket = plan == 0 ? new : bucket(new, of: account, following: plan, at: now)
     }

@@ -76,6 +76,7 @@ package struct LoggedBucket: Sendable {
     mutating func putInForce(_ rate: TokenTime, _ semantics: Semantics) {
         guard rate != cell.rate else { return }
         let (old, now): (TokenTime, Int64) = (cell.rate, now)
+        if pledges.turns.first?.id == Pledges.Turn.ofOwner { take(pledges.turns.removeFirst().time) }
         let turns: Set<UInt64> = pledges.areTurnsApart ? [] : Set(pledges.turns.map(\.id))
         if semantics.forgetsTurnsAtNewRate { pledges.turns = [] }
         for i in pledges.turns.indices {
@@ -86,11 +87,27 @@ package struct LoggedBucket: Sendable {
         pledges.places.removeAll { turns.contains($0.id) }
         pledges.places = pledges.places.map { .init(id: $0.id, end: now + old.convert($0.end - now, to: rate)) }
         pledges.shares = Shares()
+        if cell.tat < pledges.ownersQueueEnd { keepOwnersQueue() }
+    }
+
+    /// Any of the usage may be in turns that an owner has given. So it all becomes one turn, which ends with them.
+    private mutating func keepOwnersQueue() {
+        let time: Int64 = cell.tat - now
+        let turn = Pledges.Turn(
+            id: Pledges.Turn.ofOwner, time: time, tolerance: 0, due: pledges.ownersQueueEnd - time, run: 0,
+            counted: Pledges.Counted(tokens: 0, credits: 0, payer: 0))
+        pledges.turns.insert(turn, at: 0)
+        (cell.tat, pledges.areTurnsApart) = (now, true)
     }
 
     /// Raises the usage to at least `time`, because an owner may have handed that out.
     package mutating func inherit(_ time: Int64) {
         cell.tat = max(cell.tat, now + min(time, 2 * Limit.maximumTolerance))
+    }
+
+    /// Notes that an owner has given turns whose places end within `time`.
+    mutating func inheritQueue(endingIn time: Int64) {
+        pledges.ownersQueueEnd = max(pledges.ownersQueueEnd, now + min(time, 2 * Limit.maximumTolerance))
     }
 
     /// Forgets what the key has used. The cell stays until `time`, to remember the reset.

@@ -23,6 +23,9 @@ package struct Pledges: Sendable {
         var isDead: Bool = false
         /// Nil while the log ``Semantics/spendsWaitingCalls``.
         var counted: Counted?
+
+        /// The id of the turn that stands for an owner's queue. Nobody can give it up.
+        static let ofOwner: UInt64 = 0
     }
 
     /// What a waiting call has taken of its key's quotas. It is not spent yet, so refunds and notices leave it alone.
@@ -50,6 +53,9 @@ package struct Pledges: Sendable {
     var shares = Shares()
     /// Whether the rate has changed while the turns wait. Then their tokens are not in the `tat`, and have no places.
     var areTurnsApart: Bool = false
+    /// Where the turns end that an owner gave before the key's rule moved; 0 if none can wait. The log knows no more of
+    /// them.
+    var ownersQueueEnd: Int64 = 0
 
     /// The maximum number of a key's places. Beyond it, the key gives no turn, and the rest of a reservation stays
     /// used.
@@ -59,13 +65,14 @@ package struct Pledges: Sendable {
     package init() {}
 
     var placeCount: Int { places.count + (areTurnsApart ? turns.count : 0) }
-    package var count: Int { placeCount + loans.count + shares.members.count }
+    package var count: Int { placeCount + loans.count + shares.members.count + (ownersQueueEnd > 0 ? 1 : 0) }
 
     mutating func dropPassed(at now: Int64) {
         guard count > 0 else { return }
         if places.first?.end ?? .max <= now { places.removeFirst(places.prefix { $0.end <= now }.count) }
         if turns.contains(where: { $0.due <= now }) { turns.removeAll { $0.due <= now } }
         if turns.isEmpty { areTurnsApart = false }
+        if ownersQueueEnd <= now { ownersQueueEnd = 0 }
         shares.dropSatisfied(at: now)
     }
 
@@ -92,7 +99,9 @@ package struct Pledges: Sendable {
             writer.write(loan.borrower)
         }
         shares.encode(into: &writer)
-        if !semantics.lacksLedger { writer.write(areTurnsApart) }
+        guard !semantics.lacksLedger else { return }
+        writer.write(areTurnsApart)
+        writer.write(ownersQueueEnd)
     }
 }
 
@@ -101,7 +110,8 @@ extension Pledges {
         for _ in 0..<(try reader.readCount(limit: Pledges.maximumPlaces, bytesEach: 16)) {
             places.append(try Place(id: reader.read(), end: reader.readRefillTime()))
         }
-        for _ in 0..<(try reader.readCount(limit: Pledges.maximumPlaces, bytesEach: 12)) {
+        // One more may stand for an owner's queue.
+        for _ in 0..<(try reader.readCount(limit: Pledges.maximumPlaces + 1, bytesEach: 12)) {
             turns.append(
                 try Turn(
                     id: reader.read(), time: reader.readVarying(), tolerance: reader.readVarying(),
@@ -117,7 +127,7 @@ extension Pledges {
                     until: reader.readVarying(upTo: ByteReader.latestEnd), borrower: reader.read()))
         }
         shares = try Shares(from: &reader)
-        if !semantics.lacksLedger { areTurnsApart = try reader.readBool() }
+        if !semantics.lacksLedger { (areTurnsApart, ownersQueueEnd) = try (reader.readBool(), reader.readRefillTime()) }
     }
 }
 
