@@ -161,6 +161,15 @@ def test_a_break_excuses_only_what_lies_across_it(february, archive):
     assert difference.startswith("differs: rule api, key 'bob'")
 
 
+def test_a_clock_that_is_set_back_moves_usage_to_the_window_before(february, archive):
+    february.call("bob", -30, silently=True)
+    february.window = JANUARY
+    february.call("bob", 30, silently=True)
+    february.write("break", reason="clock")
+    archive.copy()
+    assert archive.verify().count("the cluster's clock was set") == 2
+
+
 def test_two_windows_that_began_in_one_second_are_a_note(february, archive):
     february.write("break", rule="api", key="ann", reason="window")
     february.call("ann", 5, window="2027-02-01T00:00:01Z", silently=True)

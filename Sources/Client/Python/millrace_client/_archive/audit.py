@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 SECOND = timedelta(seconds=1)
 """A window's start is rounded up by less than this."""
+SWITCHES = ("started", "stopped", "period")
+"""The breaks at which a rule's journal has changed. They explain a jump only if no other break does."""
 
 
 class Entry(NamedTuple):
@@ -137,11 +139,13 @@ class Audit:
         found: Break | None = None
         for one in self._scope.breaks:
             is_between = after < one.position and (before is None or one.position < before)
-            if not is_between or (start is not None and one.at is not None and one.at <= start - SECOND):
+            # A window with an earlier line was there, even if the clock has been set back to before its start.
+            began_later = not after and start is not None and one.at is not None and one.at <= start - SECOND
+            if not is_between or began_later:
                 continue
             # An erased key has no line from before its erasure.
             if one.reason not in ("erasure", "undone-erasure"):
-                found = found or one
+                found = one if found is None or found.reason in SWITCHES else found
             elif self._first is None or self._first > one.position:
                 return one
         return found

@@ -1,12 +1,12 @@
 """What `verify` prints."""
 
 from collections import Counter
+from collections.abc import Iterable
 from datetime import datetime
 
-from .audit import Finding
+from .audit import SWITCHES, Finding
 from .text import counted, shown, utc
 
-_SWITCHES = ("started", "stopped", "period")
 _EXCUSES = {
     "gap": "lines are missing in a gap",
     "clock": "the cluster's clock was set",
@@ -29,14 +29,17 @@ class Report:
     def note(self, text: str) -> None:
         print(shown(f"note: {text}"))
 
-    def finding(self, rule: str, key: str, finding: Finding) -> None:
-        text = f"{subject(rule, key, finding.window)}: {finding.text}"
-        if (excuse := finding.excuse) is None:
-            self.difference(text)
-        elif excuse.reason in _SWITCHES:  # That concerns every customer who was there at the time.
-            self._unjournaled[rule, "balance" if finding.window is None else "window"] += 1
-        else:
-            self.note(f"{text} (position {excuse.position}: {_EXCUSES.get(excuse.reason, excuse.reason)})")
+    def findings(self, rule: str, key: str, findings: Iterable[Finding]) -> None:
+        unjournaled: set[datetime | None] = set()
+        for window, what, excuse in findings:
+            text = f"{subject(rule, key, window)}: {what}"
+            if excuse is None:
+                self.difference(text)
+            elif excuse.reason in SWITCHES:  # That concerns every customer who was there at the time.
+                unjournaled.add(window)
+            else:
+                self.note(f"{text} (position {excuse.position}: {_EXCUSES.get(excuse.reason, excuse.reason)})")
+        self._unjournaled.update((rule, "window" if window else "balance") for window in unjournaled)
 
     def finish(self, lines: int, rows: int) -> None:
         for (rule, noun), count in sorted(self._unjournaled.items()):

@@ -8,7 +8,7 @@ from typing import Any
 
 from .._blocking import Client
 from .._encoding import target
-from .._errors import InvalidCall
+from .._errors import InvalidCall, Unavailable
 from .._exchange import Call
 from .failure import Exit, Failure
 from .text import utc
@@ -56,6 +56,8 @@ class Source:
         try:
             body = self._ask(Call("GET", target("journal", after=after, top=size), ("lines",), wait=wait))
         except InvalidCall as error:
+            if error.status == 404:  # The next node may have been upgraded.
+                raise Unavailable("a node has no journal: upgrade all nodes") from None
             raise ForeignCursor() if error.code == "foreign-cursor" else error from None
         return Page(body["lines"], body["next"], body.get("missed", False))
 

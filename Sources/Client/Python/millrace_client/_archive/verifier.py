@@ -106,8 +106,7 @@ class Verifier:
             own = [one for concerns, one in breaks if concerns in (None, rule)]
             scope = Scope(own, settled, self._lines_since if first > 1 else None, self._rows_since.get(rule))
             for key, entries in itertools.groupby(rows, lambda row: row[1]):
-                for finding in Audit(scope).findings(Entry._make(row[2:]) for row in entries):
-                    self._report.finding(rule, key, finding)
+                self._report.findings(rule, key, Audit(scope).findings(Entry._make(row[2:]) for row in entries))
         if outbox.count:
             self._report.note(f"the archive is {counted(outbox.count, 'line')} behind the cluster")
         self._report.finish(state.position + outbox.count + 1 - first, self._rows)
