@@ -63,7 +63,7 @@ package struct ScriptGenerator {
         guard chance(18), !isInRealTime else {
             let next: ScriptStep = step(pick(kinds))
             if !isInRealTime, case .call(let call, _, let times) = next, call.isOfClients, chance(20) {
-                return [.call(call.lengthened, node: ScriptStep.client, times: times)]
+                return [.call(call.asOfClient, node: ScriptStep.client, times: times)]
             }
             guard !isInRealTime, case .call(let call, let node, 1) = next, chance(4) else { return [next] }
             return [perhapsInHandover(call, at: node)]
@@ -353,10 +353,12 @@ extension Model.Call {
         }
     }
 
-    /// An embedded client's reservation may last longer than an hour.
-    fileprivate var lengthened: Model.Call {
-        guard case .reserve(let id, let permits, 3_600, let billsProgress) = self else { return self }
-        return .reserve(id: id, permits, life: (id.isMultiple(of: 2) ? 2 : 400) * 86_400, billsProgress: billsProgress)
+    /// An embedded client's reservation may last longer than an hour. One that bills its progress always has an id.
+    fileprivate var asOfClient: Model.Call {
+        guard case .reserve(let id, let permits, let usual, let billsProgress) = self else { return self }
+        let life: Double = usual == 3_600 ? (id.isMultiple(of: 2) ? 2 : 400) * 86_400 : usual
+        let call: Model.Call = .reserve(id: id, permits, life: life, billsProgress: billsProgress)
+        return billsProgress ? .once(id: "stream\(id)", call, attempt: "client") : call
     }
 
     fileprivate var mayRaceItself: Bool {

@@ -35,6 +35,8 @@ extension ScriptStep {
             permits.map { .call(.charge($0), node: node) }
         case .call(.key(let rule, let key, let plan, .all(let changes)), let node, _):
             changes.map { .call(.key(rule: rule, key: key, plan: plan, $0), node: node) }
+        // The embedded client gives an id to each reservation that bills its progress.
+        case .call(.once(_, .reserve(_, _, _, billsProgress: true), _), ScriptStep.client, _): []
         case .call(.once(let id, let call, let attempt), let node, 1):
             [.call(call, node: node)] + (attempt == nil ? [] : [.call(.once(id: id, call), node: node)])
         case .call(.reserve(let id, let permits, let life, billsProgress: true), let node, 1):
