@@ -115,6 +115,6 @@ extension JournalList.Line {
         let texts: [String] = [at, kind, rule, key, id, labels, by, window].map { UsageRow.cell($0 ?? "") }
         let figures: [String] = [tokens, usedAfter, credits, creditsAfter].map { $0?.description ?? "" }
         let rest: [String] = [UsageRow.cell(reason ?? ""), erased == true ? "true" : ""]
-        return ([UsageRow.cell(cursor), String(number)] + texts + figures + rest).joined(separator: ",") + "\n"
+        return ([cursor.visible, String(number)] + texts + figures + rest).joined(separator: ",") + "\n"
     }
 }
