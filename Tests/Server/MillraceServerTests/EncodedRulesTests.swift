@@ -64,4 +64,19 @@ import Testing
         let bytes: [UInt8] = ClientCodec.encode(expected.map { VersionedRule(rule: $0, version: 1) })
         #expect(encoded.bytes(of: whole, in: dialect) == ByteBuffer(bytes: bytes))
     }
+
+    /// A client of protocol 5 that got the messages of protocol 3 would close its connection after each call.
+    @Test func eachClientGetsTheMessagesOfItsOwnProtocol() {
+        let all: [EncodedRules.Dialect] = EncodedRules.Dialect.allCases
+        let state = KeyState(plan: "pro", isPlanStored: true, blockedUntil: nil, limits: [])
+        var (ending, joint): (KeyState, JointAnswer) = (state, JointAnswer(end: .notOpen))
+        (ending.planEnd, joint.billed) = (PlanEnd(until: 5, then: nil), [3])
+        let look: ClientMessage = .keyAnswer(number: 1, .done(ending))
+        let reply: ClientMessage = .callReply(number: 1, .answered(Decision(outcome: .allowed, limit: 1), joint))
+        #expect(all.filter { $0.known(of: reply) == reply } == [.current])
+        #expect(all.filter { $0.known(of: look) == look } == [.current, .withoutJournal])
+        #expect(
+            all.filter { $0.known(of: look) != nil } == [.current, .withoutJournal, .withoutHomes, .withoutBilling])
+        #expect(all.allSatisfy { $0.known(of: .goodbye) == .goodbye })
+    }
 }

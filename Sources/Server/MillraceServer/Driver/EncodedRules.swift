@@ -33,6 +33,17 @@ struct EncodedRules {
             }
         }
 
+        /// Any message but the rules, as such a client can read it; nil if it is of no use there.
+        func known(of message: ClientMessage) -> ClientMessage? {
+            switch self {
+            case .current: message
+            case .withoutJournal: message.inProtocol5
+            case .withoutHomes: message.inProtocol5.inProtocol4
+            case .withoutBilling: message.inProtocol5.inProtocol4.inFormat11
+            case .withoutAccounts, .withoutTrials, .firstRelease: message.needsAccounts ? nil : message
+            }
+        }
+
         /// Takes out of the rules of the next newer dialect what this one does not know.
         fileprivate func known(of rules: [VersionedRule]) -> [VersionedRule] {
             switch self {

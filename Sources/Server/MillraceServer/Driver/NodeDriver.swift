@@ -460,11 +460,7 @@ final class NodeDriver: @unchecked Sendable {
         let dialect = EncodedRules.Dialect(of: client, at: transport)
         let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
-            let knowsBilling: Bool = dialect == .current || dialect == .withoutHomes
-            guard knowsBilling || dialect == .withoutBilling || !message.needsAccounts else { return }
-            var known: ClientMessage = transport.knowsReservedTokens(client: client) ? message : message.inProtocol5
-            if dialect != .current { known = known.inProtocol4 }
-            guard let message: ClientMessage = knowsBilling ? known : known.inFormat11 else { return }
+            guard let message = dialect.known(of: message) else { return }
             let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
             return transport.send(bytes, toClient: client)
         }
