@@ -3,13 +3,14 @@
 import schemathesis
 from schemathesis import Case, HookContext, Response
 
-# These depend on the sum of several texts, a header field, an earlier call, or the grammar of periods and times.
+# These depend on several values together, an earlier call, or the grammar of periods and times.
 REFUSALS = {
     "RejectedPositiveData": (
         "labels need an 'Idempotency-Key'",
         "labels can have 512 bytes in all",
         "a cost of 0 counts nothing",
         "actual-of-wrong-length",
+        "both 'window' and 'since' are given",
         "the parameter 'per' is",
         "the parameter 'since' is",
         "the parameter 'to' is missing, or is no time",
