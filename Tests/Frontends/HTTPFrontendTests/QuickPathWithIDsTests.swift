@@ -55,13 +55,11 @@ import Testing
             let earlier: Int = quick.handler.sinks.count
             let answer: String = try await Client.exchange([request], port: quick.port)
             let other: String = try await Client.exchange([request], port: slow.port)
-            // SwiftNIO writes the former name of the status 422. Clients read only its number.
-            let renamed: String = other.replacing("Unprocessable Entity", with: "Unprocessable Content")
             // A rate's time of reset follows the machine's wall clock, which moves on between the two calls.
             let time = #/"resetsAt":"[^"]*"/#
             #expect(
                 answer.replacing(time, with: "", maxReplacements: 1)
-                    == renamed.replacing(time, with: "", maxReplacements: 1))
+                    == other.replacing(time, with: "", maxReplacements: 1))
             let status: Substring = answer.dropFirst("HTTP/1.1 ".count).prefix(3)
             let replay: [String] = answer.contains("Idempotent-Replayed: true") ? ["replayed"] : []
             let ways: [String] = quick.handler.sinks.dropFirst(earlier).map { $0 is AcquireMailbox ? "quick" : "slow" }

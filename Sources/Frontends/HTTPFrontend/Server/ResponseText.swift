@@ -30,7 +30,8 @@ struct ResponseText: ~Copyable, FieldWriter {
     init(_ status: HTTPResponse.Status) {
         text.add("HTTP/1.1 ", Int64(status.code))
         text.add(" ")
-        text += status.reasonPhrase
+        // NIO writes the former name of this status.
+        text += status == .unprocessableContent ? "Unprocessable Entity" : status.reasonPhrase
         text.add("\r\n")
     }
 
