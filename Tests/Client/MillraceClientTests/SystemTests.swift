@@ -174,7 +174,7 @@ struct SystemTests {
         }
     }
 
-    @Test(arguments: [nil, "a"]) func aCancelledWaitIsBilledOnlyIfItHasAnId(id: String?) async throws {
+    @Test(arguments: [nil, "a"]) func aCancelledWaitIsNotBilled(id: String?) async throws {
         let slow = try rule("slow", quota: 5, rate: Limit(tokens: 1, per: 600 * second, burst: 1))
         try await TestCluster.with([slow]) { cluster in
             try await withClient(of: cluster) { (client) async throws in
@@ -189,12 +189,6 @@ struct SystemTests {
                 #expect(try await comesTo(2))
                 waiting.cancel()
                 await #expect(throws: CancellationError.self) { try await waiting.value }
-                if id != nil {
-                    // A charge goes through the log behind anything that the cancellation may have sent.
-                    _ = try await client.charge("slow", key: "k", cost: 1)
-                    #expect(try await comesTo(3))
-                    return
-                }
                 #expect(try await comesTo(1))
                 #expect(
                     try await eventually {

@@ -2,7 +2,7 @@ package import MillraceAccounts
 import MillraceBasics
 package import MillraceLimiterCore
 
-// An undo, and the progress of a reservation, correct what an earlier call has counted. Each is one operation of the log.
+// An undo, and the progress of a reservation, correct what an earlier call has counted. Each is one log operation.
 
 extension Holder {
     func undo(_ request: PendingRequest) -> Undo {
