@@ -1,7 +1,20 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// docs/decisions/0001-package.md explains the settings and the groups, and 0002-dependencies.md the dependencies.
+// docs/internals/design.md, section 6, lists the groups of targets, and docs/decisions/0002-dependencies.md the
+// dependencies.
+//
+// SwiftPM wants the names of modules to be unique over all packages of an application. So a module's name is that of
+// its folder with a prefix: Sources/Core/Accounts is MillraceAccounts. Only Raft and WriteAheadLog have none, since
+// they are products for programs that need a replicated log and no limiter.
+//
+// Targets follow use. A service that embeds the client builds neither Raft, ClusterState nor Owners, and a server
+// contains no measurements or studies. The traits Server and Hummingbird guard the dependencies that the client does
+// not need. Both are on by default, so that `swift build` works in a clone.
+//
+// ExistentialAny shows where values are boxed. MemberImportVisibility and InternalImportsByDefault make imports mean
+// what they say, which ImportTests relies on. Warnings are errors only with MILLRACE_STRICT, so that a newer compiler
+// does not break anybody's build. Basics enables BuiltinModule because the standard library has no prefetch.
 
 let settings: [SwiftSetting] =
     [

@@ -142,7 +142,8 @@ extension Model {
         /// For the replay of a reservation that has ended.
         package var ended: Ending?
         package var undo: Undo?
-        /// The highest progress so far, in the form of the report. After an expiry, what that has billed for each permit.
+        /// The highest progress so far, in the form of the report. After an expiry, what that has billed for each
+        /// permit.
         package var progress: [Int]?
         package var journal: [Line] = []
         /// What the model has counted for each permit.

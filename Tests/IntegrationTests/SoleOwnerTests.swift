@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 
 extension SystemTests {
-    /// A node must decide thousands of requests a second to become the sole owner (decision 24). That depends on the
+    /// A node must decide thousands of requests a second to become the sole owner. That depends on the
     /// machine's speed, so these tests need the long tier.
     @Suite(.timeLimit(.minutes(5)), .long)
     struct SoleOwnerTests {

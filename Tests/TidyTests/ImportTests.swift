@@ -1,6 +1,6 @@
 import Testing
 
-/// The folders of `Sources` say what a target may import (docs/decisions/0001-package.md).
+/// The folders of `Sources` say what a target may import (design, section 6).
 @Suite struct ImportTests {
     /// For each group, the other groups that it may import.
     private static let below: [Substring: Set<Substring>] = [

@@ -2,7 +2,14 @@ import MillraceBasics
 import MillraceLimiterCore
 
 /// Makes calls to the runtimes of three nodes, without sockets, disks or threads. It builds quickly, and each run does
-/// the same, so a count of its instructions has no noise (docs/reference/benchmarks.md).
+/// the same, so a count of its instructions has no noise.
+///
+/// Use it to measure a change of the log or the runtime. This makes 20,000 measured calls, to 20,000 keys with a rate
+/// and a quota, and 48 at a time:
+///
+///     MILLRACE_ONLY=runtime-bench .ci/build millrace-runtime-bench
+///     valgrind --tool=callgrind --collect-atstart=no --toggle-collect='*measuredPart*' \
+///         .build/release/millrace-runtime-bench both 20000 48
 @main
 struct RuntimeBench {
     private let load: BenchLoad

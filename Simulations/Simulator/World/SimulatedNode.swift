@@ -2,6 +2,9 @@ package import MillraceLimiterCore
 package import MillraceNodeRuntime
 
 /// A machine of a ``SimulatedCluster``: its disk and its clock outlive the process that runs on it.
+///
+/// It runs the production ``NodeRuntime``, since a model of the code would drift from it. Invariants read the runtime
+/// through package accessors, and see every message when it is sent.
 package final class SimulatedNode {
     /// The state that is lost when the process dies.
     package final class Process {

@@ -203,7 +203,7 @@ extension Mutant {
             .expression("allowance.end", becomes: "start", in: granting)),
         Mutant(
             "coordination.own-keys-are-free",
-            "An owner that admits a request without a report does not store the bucket's new `tat` (decision 24).",
+            "An owner that admits a request without a report does not store the bucket's new `tat`.",
             .remove("tenures[range].update(bucket, axis: axis)", in: "Sources/Cluster/Owners/Owner/Owner+OwnKeys.swift")
         ),
         Mutant(

@@ -3,6 +3,11 @@
 /// The sources do not contain it. It consists of text replacements, which `simulate mutants` applies to a copy of the
 /// sources. There each replacement gets a switch, so that one build has all bugs, and each process turns on one of
 /// them.
+///
+/// As conditions in the product, the bugs would sit in the lines that matter most, and everybody would have to read
+/// them too. A patch and a build for each bug would take hours. A tool that mutates the code by itself makes thousands
+/// of mutants that change nothing that matters, while each of ours breaks a rule that the design or Raft's paper
+/// states. A test fails unless each original text occurs exactly once, apart from spaces and line breaks.
 package struct Mutant: Sendable {
     /// The module and what the bug does, like `raft.votes-twice`.
     package let name: String

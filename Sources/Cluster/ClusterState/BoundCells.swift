@@ -1,7 +1,7 @@
 import MillraceBasics
 import MillraceLimiterCore
 
-/// The entries of a ``BoundTable`` (decision 27).
+/// The entries of a ``BoundTable``.
 ///
 /// Most bounds of fast limits come and go within seconds, and a hash table does that fastest. All others are in a paged
 /// table, which takes less memory. A key stays in the table where it began. So the replicas may differ in that, and

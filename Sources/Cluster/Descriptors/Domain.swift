@@ -1,6 +1,10 @@
 /// A domain of Envoy's rate limit service: a tree of descriptors that says which limit applies to a request.
 ///
 /// The limits themselves are rules like any others. The tree only names them.
+///
+/// A new kind of limit would need versions, history and buckets of its own. A request's descriptors are one call for
+/// several permits, so a refused request uses nothing of its other limits. A rate that a request brings is always
+/// counted in the log, since any request may ask for it together with others.
 public struct Domain: Hashable, Sendable {
     public var name: String
     /// The tree, in the order of its file: each descriptor follows its parent.

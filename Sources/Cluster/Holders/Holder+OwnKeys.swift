@@ -1,7 +1,7 @@
 package import MillraceBasics
 package import MillraceLimiterCore
 
-// Requests for quiet keys that this process owns. The owner can admit them without a report (decision 24).
+// Requests for quiet keys that this process owns. The owner can admit them without a report.
 
 extension Holder {
     /// Takes a request like ``submit(_:sink:now:)``, unless `owner` may admit it without a report. In that case it

@@ -15,7 +15,7 @@ extension NodeRuntime {
     public var hasMuchToApply: Bool { raft.bytesToApply >= 512 }
 
     /// Takes the log's writes and messages that are due, ahead of ``finish(now:)``. If the driver carries them out now,
-    /// the disk and the other nodes work while this node applies entries (decision 28).
+    /// the disk and the other nodes work while this node applies entries (see `GroupCommit`).
     public mutating func takeWorkOfLog() -> (writes: [Write], messages: [Outgoing]) {
         let (messages, write): ([Message], Write?) = raft.takeOutgoing()
         output(messages, write)

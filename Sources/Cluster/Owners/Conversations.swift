@@ -6,6 +6,10 @@ import MillraceLimiterCore
 ///
 /// An owner has such conversations with nodes, and a node has them with embedded clients. `Recipient` is the address to
 /// answer to.
+///
+/// The verdict of a request that has waited for the log goes out in a message of its own, so that the holder need not
+/// wait for its next report. A holder takes only the first verdict for each ticket, so a repeat does no harm.
+/// Allowances are never sent this way.
 struct Conversations<Recipient: Sendable> {
     fileprivate struct Record {
         let id: UInt64

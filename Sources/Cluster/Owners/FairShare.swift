@@ -4,6 +4,26 @@ import MillraceLimiterCore
 /// Divides buckets among the holders that report on them. An owner does that for nodes, and a node for its clients.
 ///
 /// Serve each item of a report between ``begin(_:of:for:now:)`` and ``end(_:granted:of:now:)``.
+///
+/// A holder is unsatisfied if it got less than it asked for. If a holder has had more for its weight than the
+/// unsatisfied one that got the least, a small part of the bucket is closed to it. Holders that are behind catch up
+/// from that part. This is max-min fairness without queues, which we cannot have because answers must not wait.
+/// Dividing each answer's tokens among all holders would waste what the others do not use, and refusing some requests
+/// at random would use less than the limit.
+///
+/// - A part is closed only within a second of a refused request. A short allowance is not enough: the last token of a
+///   burst would be refused to a key that is within its limit.
+/// - A bucket of one token has no room for a closed part, so its first caller gets the token.
+/// - In large buckets, a holder stays unsatisfied for a second. Otherwise a light user would be refused once before
+///   every grant.
+/// - A node reports the sum of the weights of its clients that were refused in the last second, plus 1 for its own
+///   callers if they were. So a client's share does not depend on its node. A node that forwards a client's request
+///   says how much is closed to that client, or the owner would grant what the node has refused.
+///
+/// Under `reserveForCritical`, allowances are parts of the smaller bucket that normal requests see, because nobody
+/// knows which requests will spend them. At most half of the reserve is closed to a holder that is ahead, so its
+/// critical requests still come before others' normal ones. A bucket for each priority would not do, since the sum of
+/// two limits is not the limit. Nor can an owner take a span back for a critical request.
 struct FairShare {
     /// One holder's item of one report.
     struct Turn {

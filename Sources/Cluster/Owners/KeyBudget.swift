@@ -1,7 +1,7 @@
 package import MillraceClusterState
 import MillraceLimiterCore
 
-/// One range's part of the memory for keys, and how much of it keys take at their peak (decision 27).
+/// One range's part of the memory for keys, and how much of it keys take at their peak.
 package struct KeyBudget: Sendable {
     let bytes: Int
     /// The maximum number of keys, however little memory they take.

@@ -15,6 +15,9 @@ import SwiftProtobuf
 ///
 /// It works without a channel for each stream, which would cost more than most decisions. All calls of one read are
 /// decided before the answers are flushed together. Everything runs on the channel's event loop.
+///
+/// It does not use grpc-swift-2, whose streams are asynchronous sequences. That library serves a constant response at a
+/// quarter of the rate of swift-nio-http2 alone.
 final class ConnectionHandler: ChannelDuplexHandler, PacedReader {
     typealias InboundIn = HTTP2Frame
     typealias OutboundIn = HTTP2Frame

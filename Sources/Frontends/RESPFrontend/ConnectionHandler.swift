@@ -10,6 +10,41 @@ import NIOCore
 ///
 /// It stops reading while the session is blocked, and while the client does not read its replies. Everything runs on
 /// the channel's event loop.
+///
+/// This is the way of a `CL.THROTTLE`, from its bytes to its reply. `ConnectionHandler.channelRead` passes the bytes to
+/// `Session.consume`, which executes one command after the other. `Session.throttle` reads the arguments and finds the
+/// bucket. `Session.ask` passes it to `SharedAllowances.decide`, which looks it up in the allowance table. There
+/// `AllowanceTable.decide` admits or refuses. When all commands of this read are executed, `ConnectionHandler.proceed`
+/// sends their replies.
+///
+/// If the table cannot decide, the request goes to the key's owner and back:
+///
+/// 1. `Session.ask` reserves the reply's place in the `ReplyQueue`, and makes a `Call`.
+/// 2. `ConnectionHandler.proceed` gives the session's requests to `LoopMailbox.submit`. The mailbox hands them to a
+///    `PendingRequestHandler`, and names itself as the `DecisionSink` to which their decisions must return. In a server
+///    the handler is the `NodeDriver`, which works on an event loop of its own: `NodeDriver.readInbox` passes the
+///    request to `NodeRuntime.submit`, and `Holder.submit` puts it into the queue for its owner. A request for a quiet
+///    key of this node goes straight to `Owner.admit` instead. If it passes, only the delivery in step 5 remains.
+/// 3. After every event, `NodeDriver.finish` calls `NodeRuntime.finish`. There, `NodeRuntime.exchangeReports` takes the
+///    reports that are due (`Holder.reportsDue`) and sends each to the node that owns the range. If that is this node
+///    itself, the report goes straight to `Owner.receive`.
+/// 4. On the owner's node, `NodeDriver.received` decodes the message and `NodeRuntime.receive` passes the report on.
+///    `Owner.receive` takes it apart, `Owner.serve` handles one bucket, `Tenure.open` finds its record, and
+///    `Owner.decide` a group of equal requests. `Owner.admit` asks `Tenure.admit` how many of them pass. Those that the
+///    log does not cover yet wait (`Owner.wait`).
+/// 5. The answer with the verdicts comes back in the same way, to `Holder.receive`. `NodeDriver.deliver` finds each
+///    decision's sink, and `LoopMailbox.deliver` carries it to the front end's event loop. `ConnectionMailbox.receive`
+///    finds the connection by the request's number, and `ConnectionHandler.take` calls `Session.decided`. There the
+///    reply takes its place.
+///
+/// A request that waits has a different record at each step, because each step needs different data: a `PendingRequest`
+/// is what a front end asks, `Holder.Waiting` adds the deadline, a `WaitingGroup` counts equal requests in a report,
+/// and `Tenure.Waiter` remembers whom the owner must answer once the log covers them. Embedded clients report to a
+/// node, whose `Lender` keeps a `Lender.Asked` for each request that it passes on.
+///
+/// A plain `POST /v1/acquire` takes the same path from `AcquireHandler`. Other HTTP requests go through the `Router`.
+///
+/// RESP and the embedded client try the table before they make a `Call`, so that a busy key copies nothing.
 final class ConnectionHandler: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer

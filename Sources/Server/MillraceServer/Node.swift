@@ -51,7 +51,10 @@ public final class Node: Service {
     private let peerSeed: UInt64
     private let onReady: @Sendable () -> Void
 
-    /// How many threads the front ends should have on this machine. One core is left for the runtime (decision 23).
+    /// How many threads the front ends should have on this machine. One core is left for the runtime.
+    ///
+    /// On two cores, a second thread for connections is slower under a pipelined load. Serving them on the runtime's
+    /// own loop gains too little to justify letting a flood of requests delay heartbeats.
     public static var frontEndThreads: Int { max(1, min(System.coreCount - 1, 8)) }
 
     /// The maximum time for the last writes. A disk that hangs must not keep the process alive.

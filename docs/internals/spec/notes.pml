@@ -2,7 +2,7 @@
  * Notes: an owner replaces a quiet key's record by a note beside its bound, and makes the record again later.
  *
  * Invariant: no span is handed out twice, and a note costs its key nothing unless a snapshot drops it. It is the end of
- * "Bounds that fall" of docs/internals/proof.md; decision 27.
+ * "Bounds that fall" of docs/internals/proof.md.
  *
  * Notes are not replicated, so the model follows one replica. To that replica, another node's tenure looks like one
  * that takes no notes. A zombie is a tenure whose replica has yet to apply the next assignment. Bounds arrive in their

@@ -2,7 +2,7 @@
  * Verdicts: what an owner says later about requests that had to wait for the log.
  *
  * Invariant: an owner forgets a verdict only after the holder has got it. So a lost message loses no verdict.
- * It is docs/decisions/0005-verdicts-are-pushed.md; docs/internals/design.md, section 5.
+ * It is described in docs/internals/design.md, section 5.
  *
  * Verdicts are numbered, and are sent in batches. Batches and reports may be lost, late and repeated.
  */

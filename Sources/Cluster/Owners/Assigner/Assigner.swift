@@ -6,6 +6,19 @@ public import MillraceLimiterCore
 /// (docs/internals/owners.md, "Changes of the owner").
 ///
 /// Time is counted in the leader's own ticks. So a leader that is new, or was paused, does not suspect anybody yet.
+///
+/// A node gives up a range only when the leader asks for it. A stopping node that released its ranges unasked could get
+/// some back just before it ends, or have a slow release treated as a failure. Both would cost as much as a crash. So
+/// it says that it is about to stop, and serves for one more heartbeat. Ranges count as served while they are being
+/// released.
+///
+/// This is the way from an `assign` entry to the first admission. `Assigner.tick` decides who gets a range, and
+/// `NodeRuntime.lead` proposes it. After the commit, `NodeRuntime.apply` runs at every node. `ReplicatedState.apply`
+/// notes the new owner, `Holder.applied` sends requests for the range there from now on, and `Owner.applied` checks
+/// whether this process is the new owner. If it is, `Owner.takeOver` starts a tenure. It grants nothing yet: requests
+/// wait, and `Owner.flush` calls `Owner.proposeCovers`, which asks the log for a first cover. When this second entry is
+/// committed, `Owner.applied` marks the tenure as covered, and `Owner.serveWaiting` decides the requests that have
+/// waited.
 public struct Assigner: Sendable {
     struct Member: Sendable {
         var status: NodeStatus?

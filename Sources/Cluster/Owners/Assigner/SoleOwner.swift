@@ -1,9 +1,13 @@
 import MillraceBasics
 
-/// Chooses a node that should own all ranges, because nearly all misses happen there (decision 24).
+/// Chooses a node that should own all ranges, because nearly all misses happen there.
 ///
 /// A miss is a request that the allowance table cannot decide. It needs no round trip if its node owns the range. Many
 /// services send all their requests to one node, as they would with Redis.
+///
+/// All ranges move together because keys are hashed, so all ranges have the same callers. Only a single busy key could
+/// make a range differ, and such a key has allowances. docs/internals/owners.md, "The sole owner", has the thresholds
+/// and the costs.
 struct SoleOwner: Sendable {
     /// The chosen node; nil while the ranges should be spread evenly.
     private(set) var node: NodeID?

@@ -9,6 +9,17 @@ public import MillraceLimiterCore
 /// To a client, the node is the owner of every range. The node takes each span out of its own table before it lends it,
 /// so only one holder can spend a span. This is a value without clock or I/O. Each event comes with the node's
 /// ``Holder`` and table.
+///
+/// Clients could also talk to the owners themselves. But then every process would need a directory of owners and a
+/// connection to each node, and an owner would have to divide a bucket among 200 clients instead of three nodes. Nor
+/// does the node divide its allowances among all connected clients, which would waste the shares of idle ones.
+///
+/// A client names its buckets by rule, version and key. Its node hashes the names and asks on its own behalf, so busy
+/// keys, the identities of keys and `onIsolation` stay with the node. The lender converts verdicts exactly, so a
+/// client's `remaining` and `retryAfter` are the owner's.
+///
+/// A client asks for a tenth of a second's use, or for an eighth of the bucket if that is less. In a short bucket, a
+/// larger allowance would expire on its way through two holders.
 public struct Lender: ~Copyable {
     /// A client's request that the node has forwarded as its own.
     struct Asked {

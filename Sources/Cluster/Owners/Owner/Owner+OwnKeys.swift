@@ -2,7 +2,7 @@ package import MillraceClusterState
 package import MillraceHolders
 package import MillraceLimiterCore
 
-// Requests of this process's own holder that need no report (decision 24).
+// Requests of this process's own holder that need no report.
 
 extension Owner {
     /// Admits a single request. Returns nil and spends nothing if the request cannot pass at once, or if its holder

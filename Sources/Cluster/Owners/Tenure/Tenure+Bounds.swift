@@ -72,7 +72,12 @@ extension Tenure {
     /// Asks for a bound that covers the next token of a slow bucket, so that its caller will not wait for the log.
     ///
     /// The bound is wasted if the caller does not come back soon. So the tenure asks only if a slow bucket has lately
-    /// waited for the log, and only while the log has plenty of room for bounds (decision 23).
+    /// waited for the log, and only while the log has plenty of room for bounds.
+    ///
+    /// For example, the slack of a bucket of 16 tokens is only 1.6 tokens. Without this bound, a user who comes back
+    /// within a second waits for a commit, and with many users each node syncs all the time. Nobody waits for this
+    /// bound, so it travels with hundreds of others. It does not help a bucket of fewer than ten tokens, an empty one,
+    /// or one whose token takes more than five seconds. `exact` rules prepare nothing.
     private mutating func prepareNextToken(
         of bucket: inout OwnedBucket, bound: AxisTime, axis: AxisTime
     ) -> Need {

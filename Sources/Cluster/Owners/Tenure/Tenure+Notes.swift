@@ -2,9 +2,13 @@ import MillraceClusterState
 import MillraceLimiterCore
 
 // A quiet key's bound in the log says nearly all that its record does. To save memory, the owner drops the record, and
-// keeps the difference as a small note beside the bound. It rebuilds the record when the key returns (decision 27).
+// keeps the difference as a small note beside the bound. It rebuilds the record when the key returns.
 
 /// What the record of a quiet key says beyond its bound.
+///
+/// The note is not replicated. The record that is made from it is the same, so no caller can tell. Without a note, the
+/// key would lose its look-ahead and the margin each time, as in a crash. Lowering each quiet key's bound to its `tat`
+/// instead would double the bounds in the log.
 struct RecordNote {
     /// How far the bound is ahead of the `tat`.
     private var lookAhead: Int64

@@ -1,6 +1,13 @@
 import MillraceClusterState
 import MillraceLimiterCore
 
+// A tenure keeps the rules of the format in which it began. One from before format 11 is a legacy tenure: it has a
+// record for each limit of a key, and its bounds only rise. Its owner releases it right after the upgrade, without
+// being asked. The next tenure carries a legacy bound over at the key's first use.
+//
+// Owners from before log format 11 had a slack of a tenth of the burst. The log keeps their floor apart, as
+// `wideFloor`, and a bucket also starts beyond `wideFloor` plus that slack, and beyond the bound that such an owner
+// wrote for it.
 extension Tenure {
     /// Carries the usage in the legacy records of a rule's earlier versions over to this bucket, once (decision 13).
     ///

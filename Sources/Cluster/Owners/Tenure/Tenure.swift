@@ -60,7 +60,7 @@ struct Tenure: ~Copyable {
     /// The log index of the `assign` entry that began the tenure; 0 if there is no tenure.
     let epoch: UInt64
     /// Whether the tenure began before ``Format/keys``. A legacy tenure has a record for each limit of a key, and its
-    /// bounds only rise (docs/internals/owners.md, "Legacy tenures").
+    /// bounds only rise (see Tenure+Predecessors.swift).
     let isLegacy: Bool
     /// When it began.
     let since: ClockTime

@@ -6,6 +6,10 @@ import MillraceLimiterCore
 ///
 /// If the caller of a key's last turn leaves, the tokens go back to the bucket. If a later turn waits, the abandoned
 /// turn is *dead* instead: its tokens stay used, and the next request that may wait can get it.
+///
+/// Without dead turns, callers that hang up and retry would starve their key. Later turns do not move up, and a dead
+/// turn is not split among several requests, because each waiting caller would have to be told, at whichever node it
+/// waits.
 struct Turns {
     /// Each key's turns, in ascending order.
     private var lists: [BucketID: [Handover.Turn]] = [:]

@@ -3,6 +3,14 @@ import MillraceLimiterCore
 
 /// The open reservations, and what they hold of each counter. A team can have 100,000 of them, so no call walks a
 /// key's reservations.
+///
+/// The log keeps a reservation, so that any node can end it, once. Callers often use a tenth of what they reserve. If
+/// the rest stayed at the node that made the reservation, most of the limit would never be used, because the next
+/// request arrives elsewhere. Asking nodes for it would take one more message for each request. The rest comes back to
+/// a rate as a number: a span would leave gaps, and mean other tokens after a change of the rate.
+///
+/// Reservations do not count as demand. Otherwise a few quick ones would earn their node an allowance, which no other
+/// node could use. The surplus of a commit is not charged automatically, since nobody has asked for that debt.
 package struct Holds: Sendable {
     private var open = ReservationTable<Reserved>()
     /// Empty before log format 13.

@@ -4,6 +4,9 @@ import MillraceLimiterCore
 ///
 /// The cell has the numbers that differ from customer to customer. The rest is the same for all customers of a plan in
 /// one window, so it is stored once, as a ``CellShape``. With its identity, a cell takes 56 bytes.
+///
+/// With a table each for names, counters and rates, a call would take three searches. The name is not inside the cell,
+/// because room for a UUID would make every cell 88 bytes.
 struct CustomerCell: BitwiseCopyable, Sendable {
     /// Where the bytes of its name are.
     var key: NameStore.Place = .none

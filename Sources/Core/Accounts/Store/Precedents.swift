@@ -3,6 +3,12 @@ import MillraceLimiterCore
 import MillraceTables
 
 /// The short way for the commonest call: see ``Precedent``.
+///
+/// The judge spends most of its time on copying figures that are the same for all customers of a plan. A short way only
+/// ever admits, and leaves everything else to the judge. Debug builds compare each of its answers with the judge's.
+///
+/// We could also let only the leader judge, and have the others store its results. But the leader's replica lacks the
+/// entries that are still on their way, so it would need a second state that it can take back.
 struct Precedents {
     /// A call that a precedent admits.
     struct Followed {

@@ -334,8 +334,13 @@ public final class RuleDirectory: Sendable {
         bucket.ruleIndex >= 0 && index(of: bucket).map { rules[$0].rule.tries != nil } ?? false
     }
 
-    /// Whether nodes do without allowances for the bucket, so that every node can use all that is left (decision 18).
+    /// Whether nodes do without allowances for the bucket, so that every node can use all that is left.
     /// That is so if it is small and slow, and may get tokens back. Its owner can then cheaply admit each request.
+    ///
+    /// Giving back frees only what an owner knows to be spent. Subtracting the tokens from its `tat` would not do:
+    /// allowances beyond the new `tat` would overlap with what is handed out next. So for larger limits, nodes settle
+    /// their allowances with each report, and a request that gives back waits up to 50 ms for those. Tokens that were
+    /// spent from an embedded client's short allowance do not come back.
     package func isNeverLent(_ bucket: RequestedBucket) -> Bool {
         let terms = bucket.terms
         guard terms.emissionInterval > RuleDirectory.slowInterval,

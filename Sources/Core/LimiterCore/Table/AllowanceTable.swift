@@ -8,6 +8,10 @@
 ///
 /// Every mistake here is on the safe side: a span that is dropped, forgotten or not installed wastes tokens and never
 /// adds any.
+///
+/// A bracket belongs to a range and an epoch. If it were stored there, a decision would look up two records. So each
+/// bucket's record has its own copy, and a decision needs one cache line and one addition. A better bracket of the same
+/// epoch lowers `base`. A 16-bit tag names the epoch, and a holder drops all its allowances when its tags wrap around.
 public struct AllowanceTable: ~Copyable, Sendable {
     /// One bucket's record. With its identity, it fills one 64-byte cache line.
     struct Record: BitwiseCopyable, Sendable {

@@ -3,11 +3,15 @@ public import MillraceBasics
 /// What a look-up in a ``PagedTable`` reads. Each has the address of the next.
 @frozen public enum LookUpStep: Sendable { case list, chunk, page }
 
-/// A map from bucket identities to small values, for millions of keys (decision 27).
+/// A map from bucket identities to small values, for millions of keys.
 ///
 /// The values are sorted by identity, in small pages with hardly any empty cells. Identities are keyed hashes, so their
 /// first bits name the page, and the next ones say about where in it they are. As in linear hashing, the table grows
 /// and shrinks by one page at a time, so no change takes long. A copy shares the pages until they change.
+///
+/// A table that doubles, or is copied for a snapshot, would stop its node for longer than an election takes. The price
+/// is that an insertion moves half a page. Identities stay at 128 bits: with 64, two of 20 million keys would share a
+/// bucket once in 90,000 such sets.
 public struct PagedTable<Value: Sendable>: Sendable {
     @usableFromInline
     struct Cell: Sendable {

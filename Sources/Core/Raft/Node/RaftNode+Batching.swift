@@ -1,4 +1,4 @@
-/// Group commit at the leader (decision 28). It only delays what a leader sends and writes, and never beyond the next
+/// Group commit at the leader. It only delays what a leader sends and writes, and never beyond the next
 /// tick, so safety does not depend on it.
 extension RaftNode {
     /// Says that only its proposer waits for the entry that this leader has just appended.

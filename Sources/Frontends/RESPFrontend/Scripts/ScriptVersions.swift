@@ -21,6 +21,7 @@ enum ScriptVersions {
         "laravel-add": [
             ("a08c9c69b7c07ae2485190873b90d128a23e502d", "01b05c6bf89c7d7be88a5abac8291672d3648b37")  // 8.83
         ],
+        // Derived from the script of 5.0.0. It has the digest that another project reports for 6.0.1.
         "express-6": [
             ("895b92e1712734e1b464999be23953485475357b", "563a9ed4706ab8cd778e9f98d44b9dbb4d296249")  // 6.0.1
         ],
@@ -76,6 +77,7 @@ enum ScriptVersions {
         "apisix-3.3": [
             ("a6c8920a2a771731d5551d404f57f63491af8fac", "3c6dad32ca25f23e8c643d29e9bd61d2a6abaac8")  // 3.3.0
         ],
+        // From the pull request that added it, and not from a release.
         "envoy-refund": [
             ("aa8d3939a8ae0449a72a394dff41bf0e1fbc4cb7", "828fbb1f44e3523fa4f1f82570da21b8f2410a85")  // #1140
         ],

@@ -1,7 +1,7 @@
 import MillraceAccounts
 import MillraceLimiterCore
 
-/// Decides when requests for the log leave the driver's inbox (decision 28).
+/// Decides when requests for the log leave the driver's inbox (see `GroupCommit`).
 ///
 /// While a node's batch is in flight, the runtime would only queue a few more requests. So they stay in the inbox, and
 /// wake nobody. After the commit they wait a moment longer, for the next requests of the callers that were answered.
