@@ -32,7 +32,7 @@ package struct Histories {
         judges[0].model.keys.compactMap { rules.contains($0.key.rule) ? $0.value.planEnd?.until : nil }.sorted()
     }
 
-    /// When reservations may bill their progress, in ascending order.
+    /// See ``Judge/expiries``. They are in ascending order.
     package var expiries: [Double] { Set(judges.flatMap(\.expiries)).sorted() }
 
     package func isNearAnEnd(_ time: Double) -> Bool { judges.contains { $0.isNearAnEnd(time) } }

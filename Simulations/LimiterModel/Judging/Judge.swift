@@ -50,9 +50,11 @@ package struct Judge {
             || model.keys.values.contains { $0.ids.values.contains { $0.mayJustEnd(at: time, margin: margin) } }
     }
 
-    /// The times at which the cluster may bill the progress of a reservation: its deadline, or later by the restarts.
+    /// When those reservations may expire that bill their progress, or whose key's plan will end: at their deadlines,
+    /// or later by the restarts. It matters that the cluster notices these in time.
     var expiries: [Double] {
-        model.reservations.values.filter { $0.progress != nil }.flatMap { [$0.deadline, $0.deadline + pause] }
+        model.reservations.filter { $0 > 0 && ($1.progress != nil || model[$1.permit.name].planEnd != nil) }
+            .flatMap { [$1.deadline, $1.deadline + pause] }
     }
 
     /// The log keeps a name in steps of about two seconds, so it outlasts its block by up to one step.

@@ -51,7 +51,10 @@ package struct JournalLaw {
             return "line \(first.number) follows line \(cursor?.count ?? 0), and the reader is not told of a gap"
         }
         for entry in entries {
-            if let fault = add(entry.line) { return "line \(entry.number), \(entry.line.summary), \(fault)" }
+            guard let fault = add(entry.line) else { continue }
+            let earlier: [JournalLine] = lines.filter { $0.rule == entry.line.rule && $0.key == entry.line.key }
+            return "line \(entry.number), \(entry.line.summary), \(fault)"
+                + earlier.suffix(2).reversed().map { "; it follows \($0.summary)" }.joined()
         }
         return nil
     }

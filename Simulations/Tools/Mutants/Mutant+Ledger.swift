@@ -66,6 +66,7 @@ extension Mutant {
             "quotas.acknowledgement-frees-a-line-too-many",
             "An acknowledgement also frees the next line, which the reader may not have.",
             .statements(
-                "outbox.free(through: last)", become: "outbox.free(through: min(last + 1, outbox.count))", in: journal)),
+                "outbox.free(through: last)", become: "outbox.free(through: min(last + 1, outbox.count))",
+                in: journal)),
     ]
 }

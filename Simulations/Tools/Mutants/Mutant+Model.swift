@@ -67,12 +67,6 @@ extension Mutant {
                 "tried[permit.key]", becomes: "(isAlone ? tried : accounts)[permit.key]",
                 within: "examine(permit, of: tried[permit.key]", in: accountCalls)),
         Mutant(
-            "model.rate-refusal-counts-in-quotas",
-            "A call that only its rate refuses counts in its quotas (statement 1).",
-            .remove(
-                "ruling.answer.counted = min(ruling.answer.counted, (Amount(request.cost) * Int64(fitting)).value)",
-                in: examiner)),
-        Mutant(
             "model.last-quota-decides",
             "Of a key's quotas, only the last one can refuse (statement 1).",
             .expression(

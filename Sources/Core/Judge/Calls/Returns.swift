@@ -94,7 +94,8 @@ package struct Returns {
             case .gone:
                 // A sliding quota has taken the tokens back, unless they have slid out by themselves.
                 if terms.period!.isSliding {
-                    if !account.wasReset(after: receipt.time, before: .max) { outcome = .undone }
+                    let hasCounted: Bool = account[counter: terms.id].counter?.start ?? .max <= receipt.time
+                    if hasCounted || !account.wasReset(after: receipt.time, before: .max) { outcome = .undone }
                 } else if outcome == .reset, isClosed(terms.end(ofWindowAt: receipt.time), terms, to: .paidByTurn(0)) {
                     outcome = .final
                 }
