@@ -146,7 +146,7 @@ extension JournalLine {
         }
     }
 
-    fileprivate var summary: String {
+    var summary: String {
         let name: String = "\(kind) for \(key.map { String(decoding: $0, as: UTF8.self) } ?? "nobody") of \(rule)"
         guard let figures else { return name }
         return "\(name) (\(figures.tokens) tokens to \(figures.usedAfter) from @\(figures.window / 1_000_000_000), "

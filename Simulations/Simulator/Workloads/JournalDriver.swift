@@ -65,6 +65,10 @@ final class JournalDriver {
             return if case .page(let page) = answer, page.count > 0 { page } else { nil }
         }
         guard let newest = pages.max(by: { $0.next.count < $1.next.count }) else { return }
+        for entry in cluster.trace.keeps ? newest.entries : [] {
+            cluster.trace.annotate(
+                "line", at: cluster.time, [("number", .int(Int64(entry.number))), ("what", .text(entry.line.summary))])
+        }
         let all: [JournalPage.Entry] = pages.flatMap(\.entries)
         let differs: Bool = Set(all).count > Set(all.map(\.number)).count
         let what: String? = differs ? "two nodes have different lines with one number" : law.add(newest)
