@@ -75,7 +75,8 @@ extension SimulatedCluster {
     // MARK: Starting and stopping
 
     /// Starts a client with a clock of its own; it connects to any node that is up. Returns its number. By default,
-    /// every other client passes calls to its node.
+    /// every other client passes calls to its node. With a journal all do: the others send no keys, so the first calls
+    /// of a key would have no lines.
     @discardableResult
     package func addClient(weight: UInt32 = 1, passesCalls: Bool? = nil) -> Int {
         let i = clients.count
@@ -83,7 +84,7 @@ extension SimulatedCluster {
         let entity = 1_000 + i
         clients.append(
             SimulatedClient(
-                index: i, weight: weight, passesCalls: passesCalls ?? (i % 2 == 1),
+                index: i, weight: weight, passesCalls: passesCalls ?? (i % 2 == 1 || options.conditions.hasJournal),
                 clock: SimulatedClock(
                     start: draws.within(0...1_000_000_000_000_000, .clock, entity),
                     drift: draws.within(-maximumDrift...maximumDrift, .clock, entity))))
