@@ -338,7 +338,10 @@ export interface Reservation {
   /** The reserved tokens. Of several permits, it is the greatest cost. */
   readonly cost: number;
   readonly decision: Decision;
-  /** The idempotency key belongs to a reservation that has ended in this way, so no tokens are held. */
+  /**
+   * The idempotency key belongs to a reservation that has ended in this way, so no tokens are held. With
+   * `onExpiry: "progress"`, reserving throws `InvalidCall` with the code "already-committed" in place of "committed".
+   */
   readonly ended?: "cancelled" | "committed" | "expired" | undefined;
   /**
    * Notes how many tokens the work has used so far, as a list for several permits. It needs `onExpiry: "progress"`.
@@ -359,6 +362,9 @@ export interface Reservation {
    *
    * If the reservation has expired, all its tokens count, and this throws `InvalidCall`. With `onExpiry: "progress"`,
    * it charges the tokens beyond the last reported progress instead.
+   *
+   * If another holder of the idempotency key has committed another number, this throws `InvalidCall` and changes
+   * nothing. If that one has cancelled, this commit still counts.
    */
   commit<Actual extends number | readonly number[]>(
     actual: Actual,
@@ -625,8 +631,8 @@ export interface RateLimitOptions<Request>
   plan?: string | FromRequest<Request, string | null | undefined> | undefined;
   labels?: Labels | FromRequest<Request, Labels | undefined> | undefined;
   /**
-   * Says by the response's status whether the request stays on the bill, such as `(status) => status < 500`. Otherwise
-   * it is undone in the background. This implies `exactlyOnce`. A request that never gets a status stays counted.
+   * Says by the response's status whether the request stays on the bill, such as `(status) => status < 500`. Only
+   * `false` undoes it, in the background. This implies `exactlyOnce`. A request that never gets a status stays counted.
    */
   countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
   /** Lets requests pass uncounted while the cluster is unavailable. By default, and if `Overloaded`, they get 503. */

@@ -104,10 +104,17 @@ extension MillraceClient {
             ? Decision(answer, about: permits, undo: undo)
             : Decision(rule: permits[0].rule, core: answer.decision, undo: undo)
         guard decision.isAllowed else { return .refused(decision) }
+        let isOpen: Bool = answer.joint?.end != .notOpen
+        guard isOpen || onExpiry == .all else {
+            throw MillraceClientError(
+                .alreadySettled,
+                "the reservation with this idempotency key has ended, so further progress cannot be billed: skip the "
+                    + "work, or reserve with another idempotency key to bill it again")
+        }
         isMade = true
         return .reserved(
             Reservation(
                 answer.joint?.reservation ?? id, of: permits, until: deadline, decision,
-                isOpen: answer.joint?.end != .notOpen, onExpiry: onExpiry, life: life, labels: labels, client: self))
+                isOpen: isOpen, onExpiry: onExpiry, life: life, labels: labels, client: self))
     }
 }

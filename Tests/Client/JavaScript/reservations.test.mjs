@@ -122,6 +122,16 @@ test("the tokens above a reservation are charged even if its commit gets no verd
   assert.deepEqual(steps(), ["reserve", "charge", "commit"]);
 });
 
+test("the rest of a job is charged after an outage that follows its commit", async (t) => {
+  const { client, node, answers, steps } = await setUp(t, { charge: busy });
+  const reservation = await client.reserve("llm", "ann", 900, { idempotencyKey: "job" });
+  await assert.rejects(reservation.commit(1_000, { timeoutMs: 1_000 }), Unavailable);
+  assert.deepEqual(steps(), ["reserve", "commit", "charge"]);
+  delete answers.charge;
+  assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
+  assert.deepEqual([node.calls.at(-1).id, node.calls.at(-1).body.cost], ["rest-f1", 100]);
+});
+
 test("a rest that is refused is reported, and the reserved tokens are committed", async (t) => {
   const { client, steps } = await setUp(t, { charge: refused });
   const reservation = await client.reserve("llm", "ann", 900);

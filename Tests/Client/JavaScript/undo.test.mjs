@@ -245,3 +245,15 @@ test("the middleware for fetch counts by the status, and an error is 500", async
   assert.match(warn.mock.calls[0].arguments[0], /stays counted.*typo/);
   assert.throws(() => rateLimit(client, { rule: "api", countIf: 200 }), /'countIf' must be a function/);
 });
+
+test("a verdict that is no boolean counts the call, and warns once", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const { client, undos } = await setUp(t, () => allowed());
+  const mistakes = [() => {}, async () => {}, () => null, () => 0, () => "no"];
+  for (const countIf of mistakes) {
+    const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf });
+    for (const _ of [1, 2]) await limit(new Request("http://a.test"), () => new Response());
+  }
+  assert.deepEqual([await undos(), warn.mock.callCount()], [[], mistakes.length]);
+  assert.match(warn.mock.calls[0].arguments[0], /'countIf' has returned undefined/);
+});

@@ -94,6 +94,19 @@ import Testing
         }
     }
 
+    @Test func aStreamThatWasCommittedCannotBeginAgain() async throws {
+        try await withShop { client in
+            func reserve() async throws -> MillraceClient.Reservation? {
+                try await client.reserve(
+                    "api", key: "k", cost: 80, for: .seconds(600), onExpiry: .progress, idempotencyKey: "job"
+                ).reservation
+            }
+            try await reserve()?.commit(5)
+            #expect(try await eventually { try await used(by: client) == 5 })
+            #expect(await code { _ = try await reserve() } == .alreadySettled)
+        }
+    }
+
     @Test func aJobReservesAnewOnlyAfterACancel() async throws {
         try await withShop { client in
             func reserve() async throws -> MillraceClient.Reservation {

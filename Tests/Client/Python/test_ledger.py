@@ -1,9 +1,11 @@
 """Undo, progress, notices of credits and the journal, on real nodes."""
 
+import contextlib
+
 import pytest
 from test_undo import awaited
 
-from millrace_client import InvalidCall, Permit
+from millrace_client import InvalidCall, Permit, Refused
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
@@ -57,6 +59,66 @@ def test_a_job_reserves_anew_after_a_cancel_but_not_after_a_commit(limiter, key)
         reservation.commit(7)
     with limiter.reserve("api", key, 90, idempotency_key=key) as reservation:
         assert (reservation.ended, quota(limiter, key)) == ("committed", (7, 0))
+
+
+def job(limiter, key, **options):
+    return limiter.reserve("api", key, 40, idempotency_key="job", **options)
+
+
+@pytest.mark.parametrize("on_expiry", ["all", "progress"])
+@pytest.mark.parametrize("first", [9, 45])
+def test_a_rejected_commit_changes_nothing(limiter, key, on_expiry, first):
+    one, other = (job(limiter, key, on_expiry=on_expiry) for _ in range(2))
+    one.commit(first)
+    with pytest.raises(InvalidCall):
+        other.commit(50)
+    assert quota(limiter, key) == (first, 0)
+
+
+def test_a_commit_after_an_undo_changes_nothing(limiter, key):
+    reservation = limiter.reserve("api", key, 40)
+    awaited(limiter, reservation.decision.undo())
+    with pytest.raises(InvalidCall):
+        reservation.commit(50)
+    assert quota(limiter, key) == (0, 0)
+
+
+def test_a_stream_that_was_committed_cannot_begin_again(limiter, key):
+    with contextlib.suppress(ZeroDivisionError), job(limiter, key, on_expiry="progress") as reservation:
+        reservation.progress(5)
+        raise ZeroDivisionError
+    with pytest.raises(InvalidCall, match="another idempotency key") as caught:
+        job(limiter, key, on_expiry="progress")
+    assert (caught.value.code, quota(limiter, key)) == ("already-committed", (5, 0))
+
+
+@pytest.mark.parametrize("end", [lambda twin: twin.cancel(), lambda twin: twin.commit(0)], ids=["cancel", "commit 0"])
+@pytest.mark.parametrize("actual", [0, 30, 50])
+def test_a_job_is_billed_once_although_its_twin_has_cancelled(limiter, key, end, actual):
+    first, second, twin = (job(limiter, key) for _ in range(3))
+    end(twin)
+    for reservation in (first, first, second):
+        settlement = reservation.commit(actual)
+        assert (settlement.committed + settlement.charged, quota(limiter, key)) == (actual, (actual, 0))
+    job(limiter, key).commit(actual)
+    assert quota(limiter, key) == (actual, 0)
+
+
+def test_a_job_whose_twin_has_cancelled_is_charged_if_its_tokens_are_gone(limiter, key):
+    first, twin = (job(limiter, key) for _ in range(2))
+    twin.cancel()
+    limiter.acquire("api", key, 65)
+    assert [first.commit(30).charged for _ in range(2)] == [30, 30]
+    assert quota(limiter, key) == (95, 0)
+
+
+@pytest.mark.parametrize(("used", "error", "bill"), [(2**63, InvalidCall, 4), (2**63 - 1, Refused, 40)])
+def test_a_huge_progress_loses_nothing(limiter, key, used, error, bill):
+    reservation = job(limiter, key, on_expiry="progress")
+    reservation.progress(4)
+    with pytest.raises(error), reservation:
+        reservation.progress(used)
+    assert quota(limiter, key) == (bill, 0)
 
 
 def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter, key):

@@ -76,6 +76,20 @@ def test_the_rest_is_charged_under_the_same_plan_even_if_the_reservation_has_exp
     ]
 
 
+@pytest.mark.parametrize("commit", [SETTLED, problem(404, "no-open-reservation")], ids=["in time", "too late"])
+def test_the_rest_of_a_job_is_charged_after_an_outage_that_follows_its_commit(connect, mock, commit):
+    answers = {RESERVE: RESERVED, COMMIT: commit, CHARGE: UNDECIDED}
+    mock.answers = [lambda request: answers[request.path]]
+    reservation = connect(mock.addresses, timeout=1).reserve("llm", "ann", 900, idempotency_key="job", timeout=90)
+    with pytest.raises(Unavailable):
+        reservation.commit(1000)
+    assert mock.paths[1] == COMMIT
+    charged = []
+    mock.answers = [lambda request: charged.append(request) or CHARGED if request.path == CHARGE else commit]
+    eventually(lambda: charged)
+    assert (charged[0].id, charged[0].body["cost"]) == ("rest-abc", 100)
+
+
 @pytest.mark.parametrize("refusal", [REFUSED, problem(422, "charge-too-large")])
 def test_a_rest_that_the_key_cannot_owe_is_reported_after_the_commit(connect, mock, refusal):
     mock.answers = [RESERVED, refusal, SETTLED]

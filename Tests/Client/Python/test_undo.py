@@ -288,6 +288,29 @@ def test_middleware_counts_by_the_status_and_does_not_wait_for_the_undo(loop, mo
 
 
 @pytest.mark.parametrize("kind", ["wsgi", "asgi"])
+@pytest.mark.parametrize("verdict", [None, 0, "no"])
+def test_a_verdict_that_is_no_boolean_counts_the_call_and_warns_once(loop, mock, caplog, kind, verdict):
+    web = ASGI(loop) if kind == "asgi" else WSGI()
+    client = web.client(mock.addresses, timeout=900, attempt_timeout=300)
+    app = web.middleware(web.app(), client, rule="api", count_if=lambda _: verdict)
+    assert [web.call(app).status for _ in range(2)] == [200, 200]
+    asyncio.run_coroutine_threadsafe(client.aclose(), loop).result() if kind == "asgi" else client.close()
+    assert (mock.undos, caplog.text.count("'count_if' has returned")) == ([], 1)
+
+
+@pytest.mark.parametrize("name", ["count_if", "key", "cost", "plan", "labels"])
+def test_wsgi_refuses_an_async_function(mock, name):
+    class Judge:
+        async def __call__(self, _):
+            return True
+
+    web = WSGI()
+    for function in (Judge(), Judge().__call__):
+        with pytest.raises(InvalidCall, match=f"'{name}' is async"):
+            web.middleware(web.app(), web.client(mock.addresses), rule="api", **{name: function})
+
+
+@pytest.mark.parametrize("kind", ["wsgi", "asgi"])
 def test_a_request_that_passes_without_a_verdict_is_not_billed(loop, mock, kind):
     web, mock.answers = ASGI(loop) if kind == "asgi" else WSGI(), [UNDECIDED]
     client = web.client(mock.addresses, exactly_once=True, timeout=0.2)

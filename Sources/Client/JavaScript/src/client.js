@@ -14,7 +14,7 @@ import {
   query,
   rulePath,
 } from "./encoding.js";
-import { Refused } from "./errors.js";
+import { InvalidCall, Refused } from "./errors.js";
 import { journal, notices, rows } from "./lists.js";
 import { Receipt, undoable } from "./receipt.js";
 import { Reservation, within } from "./reservation.js";
@@ -265,7 +265,8 @@ export class Client {
     const { signal } = call;
     signal?.throwIfAborted();
     const receipt = new Receipt(this.#cluster, call.idempotencyKey, { ...fields, ...subject });
-    const terms = { ...fields, labels: fields.labels && { ...fields.labels }, permits, receipt };
+    const isShared = Boolean(options.idempotencyKey);
+    const terms = { ...fields, labels: fields.labels && { ...fields.labels }, permits, receipt, isShared };
     const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt };
     // Once sent, the call goes on: at nodes without undo, only its answer tells what to cancel.
     const asking = this.#cluster.ask({ ...request, ...call, outlivesAbort: true, failFast: failFast && permits[0] });
@@ -277,8 +278,7 @@ export class Client {
         .then(async (late) => {
           receipt.disown(late);
           // A caller with its own id can repeat the call, and a cancel would end that repeat's reservation.
-          if (late.status === 200 && !options.idempotencyKey)
-            await new Reservation(this.#cluster, terms, late).cancel();
+          if (late.status === 200 && !isShared) await new Reservation(this.#cluster, terms, late).cancel();
         })
         .catch(() => receipt.disown());
       receipt.disown();
@@ -286,6 +286,14 @@ export class Client {
     }
     // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
     if (answer.status !== 200 || answer.body.isolated) receipt.disown();
+    // The node does not say how much was committed, so the rest could not be charged.
+    if (answer.body.ended === "committed" && fields.onExpiry === "progress") {
+      throw new InvalidCall(
+        "a reservation with this idempotency key was committed already, so further progress cannot be billed: " +
+          "skip the work, or reserve with another idempotency key to bill it again",
+        "already-committed",
+      );
+    }
     return answer.status === 200 ? new Reservation(this.#cluster, terms, answer) : refusalOf(answer);
   }
 

@@ -52,14 +52,21 @@ export function gate(client, options) {
   if (countIf !== undefined && typeof countIf !== "function") {
     throw new InvalidCall("'countIf' must be a function, such as (status) => status < 500");
   }
-  const [warn, warnOfOutage, warnOfCount] = [warnOnce(), warnOnce(), warnOnce()];
+  const [warn, warnOfOutage, warnOfCount, warnOfVerdict] = [warnOnce(), warnOnce(), warnOnce(), warnOnce()];
 
   /** @type {(decision: API.Decision, status: number) => Promise<void>} */
   async function undoUnlessCounted(decision, status) {
     try {
-      const counts = countIf?.(status);
+      const verdict = countIf?.(status);
       // Without a promise, the undo is queued before the response leaves, so that a following `close` waits for it.
-      if (counts instanceof Promise ? await counts : counts) return;
+      const counts = typeof verdict === "boolean" ? verdict : await verdict;
+      if (typeof counts !== "boolean") {
+        const type = counts === null ? "null" : typeof counts;
+        warnOfVerdict(
+          `a request stays counted under '${rule}', since 'countIf' has returned ${type}: return a boolean`,
+        );
+      }
+      if (counts !== false) return;
       const receipt = receipts.get(decision);
       if (receipt) receipt.undoLater();
       else await /** @type {API.UndoableDecision} */ (decision).undo();

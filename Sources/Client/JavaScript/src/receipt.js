@@ -10,8 +10,9 @@ export class Receipt {
   attempt = crypto.randomUUID();
   /** The attempts that may have reached a node, and have no verdict. `Cluster` counts them. */
   unanswered = 0;
+  /** Whether the application has asked for an undo. */
+  isWithdrawn = false;
   #cluster;
-  #idempotencyKey;
   #isLook;
   #isAbandoned = false;
 
@@ -23,8 +24,13 @@ export class Receipt {
   constructor(cluster, idempotencyKey, body) {
     this.text = json(body);
     this.#cluster = cluster;
-    this.#idempotencyKey = idempotencyKey;
+    this.idempotencyKey = idempotencyKey;
     this.#isLook = (Array.isArray(body.permits) ? body.permits : [body]).every((permit) => permit.cost === 0);
+  }
+
+  /** Another invocation of the same call. */
+  anew() {
+    return new Receipt(this.#cluster, this.idempotencyKey, JSON.parse(this.text));
   }
 
   /**
@@ -44,6 +50,7 @@ export class Receipt {
   /** @type {(options: API.CallOptions) => Promise<API.Undo>} */
   async undo(options) {
     if (this.#isLook) return { outcome: "unknown" };
+    this.isWithdrawn = true;
     try {
       return await this.#send(options);
     } catch (error) {
@@ -55,7 +62,7 @@ export class Receipt {
 
   /** @type {(options: Sending) => Promise<API.Undo>} */
   async #send(options) {
-    const call = { method: "POST", path: "/v1/undo", expects: ["outcome"], idempotencyKey: this.#idempotencyKey };
+    const call = { method: "POST", path: "/v1/undo", expects: ["outcome"], idempotencyKey: this.idempotencyKey };
     return bodyOf(await this.#cluster.ask({ ...call, receipt: this, lane: "first", ...options }));
   }
 }

@@ -8,7 +8,11 @@ import { Progress } from "./progress.js";
 
 const [warn, warnOfCommit] = [warnOnce(), warnOnce()];
 
-/** @typedef {API.ReserveAllOptions & { permits: (API.Permit & { cost: number })[], receipt: Receipt }} Terms */
+/**
+ * `isShared` says that others may hold the reservation too, since the application has chosen its idempotency key.
+ * @typedef {{ permits: (API.Permit & { cost: number })[], receipt: Receipt, isShared: boolean }} Holding
+ * @typedef {API.ReserveAllOptions & Holding} Terms
+ */
 
 /**
  * The ids of the commit, of its charges and of the cancel follow from the reservation's own. So each counts once, even
@@ -27,6 +31,12 @@ export class Reservation {
   #receipt;
   #progress;
   #node;
+  #isShared;
+  /**
+   * What has replaced it after another holder's cancel, or null if nothing could be reserved.
+   * @type {Reservation | null | undefined}
+   */
+  #successor;
   /**
    * How the caller has ended it. That holds from the first attempt, which may take effect without an answer.
    * @type {number[] | "cancelled" | undefined}
@@ -38,7 +48,7 @@ export class Reservation {
    * @param {Terms} terms
    * @param {Answer} answer
    */
-  constructor(cluster, { permits, labels, receipt, onExpiry, ttlMs }, answer) {
+  constructor(cluster, { permits, labels, receipt, isShared, onExpiry, ttlMs }, answer) {
     /** @type {string} */
     this.id = answer.body.id;
     this.cost = Math.max(...permits.map((permit) => permit.cost));
@@ -49,6 +59,7 @@ export class Reservation {
     this.#permits = permits;
     this.#labels = labels;
     this.#receipt = receipt;
+    this.#isShared = isShared;
     if (onExpiry === "progress") this.#progress = new Progress(permits.length, ttlMs, (used) => this.#report(used));
     // A node that was cut off has kept the reservation to itself.
     this.#node = this.decision.isolated ? answer.node : undefined;
@@ -178,16 +189,28 @@ export class Reservation {
   /** @type {(costs: number[], options: Sending) => Promise<API.Settlement[]>} */
   async #commit(costs, options) {
     const held = this.#capped(costs);
-    // The charge comes first. If the commit then fails, the reservation expires, and no used token is missing.
     const rest = excess(costs, held);
-    const above = hasTokens(rest) && (await this.#charge("rest", rest, options));
+    const chargeRest = async () => hasTokens(rest) && this.#charge("rest", rest, options);
+    // Where nobody else can have ended it, the charge comes first: if the process then dies, the reservation expires,
+    // and no used token is missing. Otherwise the commit may be rejected, and must have changed nothing then.
+    const chargesFirst = !this.#isShared && !this.#receipt.isWithdrawn;
+    let above = chargesFirst && (await chargeRest());
     const answer = await this.#settle("commit", { actual: oneOrList(held) }, options);
-    /** @type {number[] | undefined} */
-    const billed = answer.body.billed;
-    // It has expired, and only the progress that the cluster had heard is billed.
+    /**
+     * If it has expired, only the progress that the cluster had heard is billed.
+     * @type {number[] | undefined}
+     */
+    let billed = answer.body.billed;
+    if (answer.status === 422 || answer.body.reason === "settled") {
+      if (!(await this.#isCancelledByAnother(answer, options))) bodyOf(answer);
+      if (hasTokens(costs) && this.#successor === undefined) this.#successor = await this.#reserveAnew(options);
+      if (this.#successor) return this.#successor.#commit(costs, options);
+      billed = costs.map(() => 0);
+    }
     const committed = billed ?? held;
     const unheard = excess(held, committed);
     const late = hasTokens(unheard) && (await this.#charge("late", unheard, options));
+    if (!chargesFirst && (billed || [200, 404].includes(answer.status))) above = await chargeRest();
     const reserved = this.#permits.map((permit) => permit.cost);
     const settlement = billed ? { returned: excess(reserved, billed) } : bodyOf(answer);
     if (above || late) throw above || late;
@@ -198,6 +221,36 @@ export class Reservation {
       returned: returned[i],
       charged: charged[i],
     }));
+  }
+
+  /**
+   * The rejection of a commit does not say so. But only the call that has ended a reservation can be repeated.
+   * @type {(rejection: Answer, options: Sending) => Promise<boolean>}
+   */
+  async #isCancelledByAnother(rejection, options) {
+    if (!this.#isShared || this.#receipt.isWithdrawn) return false;
+    const nothing = { actual: oneOrList(this.#permits.map(() => 0)) };
+    const repeat =
+      rejection.status === 404 ? this.#settle("cancel", undefined, options) : this.#settle("commit", nothing, options);
+    return (await repeat).status === 200;
+  }
+
+  /**
+   * The job's next reservation. Unlike a charge, its commit also keeps the job's retries from counting.
+   * @type {(options: Sending) => Promise<Reservation | null>}
+   */
+  async #reserveAnew(options) {
+    const receipt = this.#receipt.anew();
+    const call = { method: "POST", path: "/v1/reserve", expects: ["allowed"], idempotencyKey: receipt.idempotencyKey };
+    const answer = await this.#cluster.ask({ ...call, receipt, lane: "first", ...options }).catch((error) => {
+      receipt.disown();
+      throw error;
+    });
+    if (answer.status !== 200 || answer.body.isolated) receipt.disown();
+    // Old nodes answer with the cancelled one.
+    if (!decisionOf(answer).allowed || answer.body.id === this.id) return null;
+    const terms = { permits: this.#permits, labels: this.#labels, receipt, isShared: true };
+    return new Reservation(this.#cluster, terms, answer);
   }
 
   /** @type {(step: "commit" | "cancel", body: object | undefined, options: Sending) => Promise<Answer>} */

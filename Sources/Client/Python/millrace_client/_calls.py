@@ -122,7 +122,8 @@ class Calls:
     ) -> Steps[Hold]:
         """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count.
 
-        With `on_expiry="progress"`, only those count that the reservation's `progress` has reported.
+        With `on_expiry="progress"`, only those count that the reservation's `progress` has reported. Then an
+        `idempotency_key` whose reservation was committed raises `InvalidCall`, with the code "already-committed".
         """
         options = _options(priority, details, labels) | _expiry(ttl, on_expiry)
         return self._reserve(_permit(rule, key, cost, plan) | options, idempotency_key, timeout, fail_fast)
@@ -391,7 +392,16 @@ class Calls:
     ) -> Steps[Hold]:
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
         invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
-        return Hold(self._cluster, self._backlog, invocation, body, (yield from invocation.ask(timeout)))
+        answer = yield from invocation.ask(timeout)
+        hold = Hold(self._cluster, self._backlog, invocation, body, answer, is_shared=given_id is not None)
+        # The node does not say how much was committed, so the rest could not be charged.
+        if hold.ended == "committed" and body.get("onExpiry") == "progress":
+            raise InvalidCall(
+                "a reservation with this idempotency key was committed already, so further progress cannot be billed: "
+                "skip the work, or reserve with another idempotency key to bill it again",
+                "already-committed",
+            )
+        return hold
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:

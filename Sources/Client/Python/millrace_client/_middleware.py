@@ -45,6 +45,17 @@ def _undo(outcome: Outcome) -> None:
             invocation.undo(may_block=False)
 
 
+def _counts(verdict: object) -> bool:
+    """A forgotten `return` must not take every call off the bill."""
+    if not isinstance(verdict, bool):
+        warn_once(f"'count_if' has returned {type(verdict).__name__}, so the request stays counted: return a bool")
+    return verdict is not False
+
+
+def _is_async(setting: object) -> bool:
+    return callable(setting) and any(map(inspect.iscoroutinefunction, (setting, type(setting).__call__)))
+
+
 class LazyBody:
     """The body of a WSGI application that begins its work, and may fail, only when the server reads it."""
 
@@ -110,8 +121,8 @@ class WSGIMiddleware(BaseMiddleware):
     `priority` and `timeout` are those of `acquire`. The application finds the decision in
     `environ["millrace.decision"]`.
 
-    `count_if` gets the response's status, or 500 for an exception. If it returns False, the call is undone. It implies
-    `exactly_once`, as `labels` do, which may be a function too.
+    `count_if` gets the response's status, or 500 for an exception before the response has begun. If it returns False,
+    the call is undone. It implies `exactly_once`, as `labels` do, which may be a function too.
     """
 
     app: WSGIApplication
@@ -133,6 +144,9 @@ class WSGIMiddleware(BaseMiddleware):
         self._check(self.key, self.proxies, self.count_if)
         if isinstance(self.client, AsyncClient):  # Nobody would await its calls, so every request would pass.
             raise InvalidCall("WSGIMiddleware needs a Client, and not an AsyncClient")
+        for name in ("key", "cost", "plan", "labels", "count_if"):
+            if _is_async(getattr(self, name)):
+                raise InvalidCall(f"'{name}' is async, and WSGIMiddleware cannot await it: use a plain function")
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         if (key := self._key_of(environ)) is None:
@@ -168,7 +182,7 @@ class WSGIMiddleware(BaseMiddleware):
         has_status = False
 
         def judge(status: int) -> None:
-            if self.count_if and not self.count_if(status):
+            if self.count_if and not _counts(self.count_if(status)):
                 _undo(decision)
 
         def start_with_fields(status: str, headers: Headers, exc_info: Any = None, /) -> Callable[[bytes], object]:
@@ -279,7 +293,7 @@ class ASGIMiddleware(BaseMiddleware):
             nonlocal has_status
             if message["type"] == "http.response.start":
                 has_status = True
-                if self.count_if and not await _resolve(self.count_if, message["status"]):
+                if self.count_if and not _counts(await _resolve(self.count_if, message["status"])):
                     _undo(outcome)
                 own = [(name.decode("latin-1"), value.decode("latin-1")) for name, value in message.get("headers", ())]
                 message = {**message, "headers": _encoded(with_limit(own, outcome, message["status"] == 429))}
@@ -288,7 +302,7 @@ class ASGIMiddleware(BaseMiddleware):
         try:
             return await self.app(scope, receive, send_with_fields)
         except Exception:
-            if self.count_if and not has_status and not await _resolve(self.count_if, 500):
+            if self.count_if and not has_status and not _counts(await _resolve(self.count_if, 500)):
                 _undo(outcome)
             raise
 

@@ -16,16 +16,27 @@ from ._undo import Invocation
 
 Ended: TypeAlias = Literal["cancelled", "committed", "expired"]
 
+MAXIMUM_COUNT = 2**63 - 1
+"""A node reads no greater number."""
+
 
 class Hold:
     """The state of a reservation.
 
     The ids of its commit, charges and cancel follow from its own id. So each of them counts once, even if another
-    process repeats the reservation with its idempotency key and commits again.
+    process repeats the reservation with its idempotency key and commits again. `is_shared` says that this can
+    happen, since the application has chosen that key.
     """
 
     def __init__(
-        self, cluster: Cluster, backlog: Backlog, invocation: Invocation, request: dict[str, Any], answer: Answer
+        self,
+        cluster: Cluster,
+        backlog: Backlog,
+        invocation: Invocation,
+        request: dict[str, Any],
+        answer: Answer,
+        *,
+        is_shared: bool,
     ) -> None:
         self.decision: Decision = decision_of(answer, invocation)
         self.id: str | None = answer.body.get("id")
@@ -35,6 +46,9 @@ class Hold:
         self._cluster = cluster
         self._backlog = backlog
         self._invocation = invocation
+        self._request = request
+        self._is_shared = is_shared
+        self._successor: Hold | None = None
         only = {name: request[name] for name in ("rule", "key", "cost", "plan") if name in request}
         self._permits: list[dict[str, Any]] = request.get("permits", [only])
         self._reserved: list[int] = [permit["cost"] for permit in self._permits]
@@ -79,7 +93,8 @@ class Hold:
         After `Unavailable`, the commit goes on in the background, and it is safe to commit again with the same
         `actual`. Raises `InvalidCall` if the reservation has expired with all its tokens; if it has expired with its
         progress, the rest is charged. Raises `Refused` if a key cannot owe such tokens: the commit has happened then,
-        but without them.
+        but without them. If another holder of the idempotency key has committed another number, it raises
+        `InvalidCall` and changes nothing. If that one has cancelled, this commit still counts.
         """
         self.require()
         costs = self._counts("actual", actual)
@@ -136,8 +151,8 @@ class Hold:
                     f"'{name}' must have one number for each permit: {len(self._permits)}, and not {len(counts)}",
                     "actual-of-wrong-length",
                 )
-            return [checked_count(name, count) for count in counts]
-        if (count := checked_count(name, counts)) and len(set(self._reserved)) > 1:
+            return [_checked(name, count) for count in counts]
+        if (count := _checked(name, counts)) and len(set(self._reserved)) > 1:
             rules = " and ".join(repr(permit["rule"]) for permit in self._permits)
             warn_once(
                 f"'{name}' is one number for permits with different costs, and counts under each of {rules}: "
@@ -178,13 +193,25 @@ class Hold:
     def _commit(self, costs: list[int], timeout: float) -> Steps[list[Settlement]]:
         committed = list(map(min, costs, self._reserved))
         rests = _above(costs, committed)
-        # The charge comes first. If the commit then fails, the reservation expires, and no used token is missing.
-        charges = [(rests, (yield from self._charge("rest", rests, timeout)))]
+        # Where nobody else can have ended it, the charge comes first: if the process then dies, the reservation
+        # expires, and no used token is missing. Otherwise the commit may be rejected, and must then change nothing.
+        charges_first = not (self._is_shared or self._invocation.is_withdrawn)
+        charges = [(rests, (yield from self._charge("rest", rests, timeout)))] if charges_first else []
         answer = yield from self._settle("commit", {"actual": self._as_sent(committed)}, timeout)
-        if answer.problem == "no-open-reservation" and "billed" in answer.body:
-            late, committed = _above(committed, answer.body["billed"]), answer.body["billed"]
+        billed = answer.body.get("billed")
+        if answer.problem == "idempotency-key-reused" or answer.body.get("reason") == "settled":
+            if not (yield from self._is_cancelled_by_another(answer, timeout)):
+                answer.checked()
+            if any(costs) and (successor := (yield from self._reserve_anew(timeout))):
+                return (yield from successor._commit(costs, timeout))
+            billed = len(costs) * [0]
+        if billed is not None:
+            late, committed = _above(committed, billed), billed
             charges.append((late, (yield from self._charge("late", late, timeout))))
-            returned = _above(self._reserved, committed)
+        if not charges_first and (billed is not None or answer.status in (200, 404)):
+            charges.append((rests, (yield from self._charge("rest", rests, timeout))))
+        if billed is not None:
+            returned = _above(self._reserved, billed)
         else:
             returned = answer.checked()["returned"] if len(costs) > 1 else [answer.checked()["returned"]]
         for tokens, charge in charges:
@@ -196,6 +223,23 @@ class Hold:
             Settlement(committed=part, returned=unused, charged=rest, after_final_bill=is_late)
             for part, unused, rest in zip(committed, returned, _above(costs, committed), strict=True)
         ]
+
+    def _is_cancelled_by_another(self, rejection: Answer, timeout: float) -> Steps[bool]:
+        """The rejection of a commit does not say so. But only the call that has ended a reservation can be repeated."""
+        if not self._is_shared or self._invocation.is_withdrawn:
+            return False
+        nothing = {"actual": self._as_sent(len(self._permits) * [0])}
+        step, body = ("cancel", None) if rejection.status == 404 else ("commit", nothing)
+        return (yield from self._settle(step, body, timeout)).status == 200
+
+    def _reserve_anew(self, timeout: float) -> Steps["Hold | None"]:
+        """The job's next reservation. Unlike a charge, its commit also keeps the job's retries from counting."""
+        if self._successor is None:
+            invocation = self._invocation.anew()
+            answer = yield from invocation.ask(timeout)
+            self._successor = Hold(self._cluster, self._backlog, invocation, self._request, answer, is_shared=True)
+        # Old nodes answer with the cancelled one.
+        return self._successor if self._successor.decision and self._successor.id != self.id else None
 
     def _charge(self, step: str, costs: list[int], timeout: float) -> Steps[Decision]:
         if not any(costs):
@@ -220,6 +264,12 @@ class Hold:
 
     def _id_of(self, step: str) -> str:
         return call_id(f"{step}-{self.id}")
+
+
+def _checked(name: str, count: object) -> int:
+    if (whole := checked_count(name, count)) > MAXIMUM_COUNT:
+        raise InvalidCall(f"'{name}' is too large: use an int below 2**63")
+    return whole
 
 
 def _is_list(counts: object) -> bool:

@@ -10,7 +10,7 @@ from typing import Any, Literal
 from ._backlog import Backlog
 from ._cluster import Cluster
 from ._errors import InvalidCall
-from ._exchange import UNDO, Answer, Call
+from ._exchange import UNDO, Answer, Call, Lane
 from ._steps import Steps
 
 
@@ -76,6 +76,13 @@ class Invocation:
         finally:
             if self._call.is_in_doubt and not stands:
                 self.discard()
+
+    def anew(self) -> "Invocation":
+        """Another invocation of the same call."""
+        call = Call(
+            "POST", self._call.target, ("allowed",), self._call.body, self._call.idempotency_key, lane=Lane.FIRST
+        )
+        return Invocation(self._cluster, self._backlog, call, self._blocks)
 
     def discard(self) -> None:
         """Undoes a call that the application does not know to have counted."""

@@ -39,6 +39,58 @@ test("a job that is retried after a cancel reserves anew, and after a commit lea
   assert.deepEqual([(await reserve()).ended, (await quotaOf("job")).used], ["committed", 70]);
 });
 
+const job = (key, options) => client.reserve("api", key, 400, { idempotencyKey: "job", ...options });
+
+test("a rejected commit changes nothing", async () => {
+  for (const first of [90, 450]) {
+    const key = `rejected-${first}`;
+    await (await job(key)).commit(first);
+    await assert.rejects((await job(key)).commit(500), { name: "InvalidCall" });
+    assert.equal((await quotaOf(key)).used, first);
+  }
+});
+
+test("a stream that was committed cannot begin again", async () => {
+  const run = (work) =>
+    client.withReservation("api", "again", 400, work, { idempotencyKey: "job", onExpiry: "progress" });
+  await assert.rejects(
+    run((reservation) => reservation.progress(5) ?? assert.fail("mine")),
+    /mine/,
+  );
+  await assert.rejects(run(assert.fail), { code: "already-committed", message: /another idempotency key/ });
+  assert.equal((await quotaOf("again")).used, 5);
+});
+
+test("a job is billed once although its twin has cancelled", async () => {
+  for (const end of [(twin) => twin.cancel(), (twin) => twin.commit(0)]) {
+    for (const actual of [0, 300, 500]) {
+      const key = crypto.randomUUID();
+      const [first, second, twin] = [await job(key), await job(key), await job(key)];
+      await end(twin);
+      for (const reservation of [first, first, second]) {
+        const { committed, charged } = await reservation.commit(actual);
+        assert.deepEqual([committed + charged, (await quotaOf(key)).used], [actual, actual]);
+      }
+      await (await job(key)).commit(actual);
+      assert.equal((await quotaOf(key)).used, actual);
+    }
+  }
+});
+
+test("a job whose twin has cancelled is charged if its tokens are gone", async () => {
+  const [first, twin] = [await job("gone"), await job("gone")];
+  await twin.cancel();
+  await client.acquire("api", "gone", { cost: 650 });
+  for (const _ of [1, 2]) assert.equal((await first.commit(300)).charged, 300);
+  assert.equal((await quotaOf("gone")).used, 950);
+});
+
+test("a huge progress loses nothing", async () => {
+  const work = (reservation) => reservation.progress(4) ?? reservation.progress(2 ** 70);
+  await assert.rejects(client.withReservation("api", "huge", 40, work, { onExpiry: "progress" }), /'used'/);
+  assert.equal((await quotaOf("huge")).used, 4);
+});
+
 test("an expiry bills the reported progress, and a late commit charges the rest", async () => {
   const reservation = await client.reserve("api", "stream", 900, { onExpiry: "progress", ttlMs: 4_000 });
   reservation.progress(70);
