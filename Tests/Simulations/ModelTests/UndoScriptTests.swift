@@ -94,6 +94,15 @@ struct UndoScriptTests {
         #expect(run.take(8).status == .refused && notices(run) == [] && run.disagreement == nil)
     }
 
+    @Test func aUsageThatIsSetUnderAPlanWithoutAQuotaArmsNoShareBehindIt() {
+        var rule = rule
+        rule.plans["open"] = Model.Plan(quotas: [])
+        let run = ModelRun(rule)
+        run.take(8)
+        run.change(.used(9, per: .calendar(.month)), plan: "open")
+        #expect(notices(run) == ["80%"] && run.disagreement == nil)
+    }
+
     @Test func aSilentTrialEndsIntoANewWindow() {
         let run = ModelRun(rule)
         run.change(.until(.after(seconds: day), then: "pro", newWindow: true))

@@ -83,7 +83,7 @@ package enum Notifier {
         guard !now.semantics.notifiesOnlyOnce, let told = account[counter: window.terms.id].told,
             told.end == window.counter.end
         else { return }
-        let reached = Int(clamping: Int128(max(0, used)) * 100 / Int128(max(1, window.limit ?? .max)))
+        let reached = Int(clamping: Int128(max(0, used)) * 100 / Int128(max(1, window.limit ?? told.limit)))
         note(min(told.percent, reached), of: window, in: &account, at: now)
     }
 
