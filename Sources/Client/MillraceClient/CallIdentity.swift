@@ -2,12 +2,14 @@ import MillraceLimiterCore
 
 /// An idempotency key, with its text and its call's labels for the journal.
 struct CallIdentity {
+    let text: String
     let key: IdempotencyKey
     let note: CallNote
 
     /// Without a text, it makes a random one. Throws if the text or the labels are invalid.
     init(_ text: String? = nil, labels: [String: String] = [:]) throws(MillraceClientError) {
         let text: String = text ?? String(UInt128.random(in: 0 ... .max), radix: 32)
+        self.text = text
         guard let key = IdempotencyKey(text) else {
             throw MillraceClientError(
                 .invalidKey, "an idempotency key must have 1 to \(IdempotencyKey.maximumBytes) bytes: use a UUID")

@@ -21,6 +21,8 @@ extension MillraceClient {
         public let costs: [Int]
         private let client: MillraceClient
         private let id: UInt64
+        /// The idempotency key of the call that has made it.
+        private let name: String?
         private let permits: [Permit]
         private let labels: [String: String]
         private let deadline: ClockTime
@@ -33,10 +35,10 @@ extension MillraceClient {
 
         init(
             _ id: UInt64, of permits: [Permit], until deadline: ClockTime, _ decision: Decision, isOpen: Bool,
-            onExpiry: OnExpiry, life: Int64, labels: [String: String], client: MillraceClient
+            onExpiry: OnExpiry, life: Int64, name: String?, labels: [String: String], client: MillraceClient
         ) {
             (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
-            (self.permits, costs, self.labels) = (permits, permits.map(\.cost), labels)
+            (self.permits, costs, self.name, self.labels) = (permits, permits.map(\.cost), name, labels)
             reportDelay = onExpiry == .all ? nil : .nanoseconds(min(life / 3, Self.longestReportDelay))
             state = Mutex(State(isOpen: isOpen, used: permits.map { onExpiry == .all ? $0.cost : 0 }))
         }
@@ -183,8 +185,11 @@ extension MillraceClient {
                 return found.map { .init(bucket: $0.0, key: Array(permit.key.utf8), cost: Int64(tokens)) }
             }
             guard charged.count == permits.count else { return nil }
+            // With the reservation's name in front, the journal shows both as one item.
+            let number = String(id, radix: 16)
+            let readable: String? = name.map { "\($0):late:\(number)" }.flatMap { IdempotencyKey($0) == nil ? nil : $0 }
             return Call(charging: charged).identified(
-                by: try CallIdentity("late-" + String(id, radix: 16), labels: labels))
+                by: try CallIdentity(readable ?? "late-" + number, labels: labels))
         }
     }
 }

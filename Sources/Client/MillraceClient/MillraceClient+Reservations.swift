@@ -115,6 +115,6 @@ extension MillraceClient {
         return .reserved(
             Reservation(
                 answer.joint?.reservation ?? id, of: permits, until: deadline, decision,
-                isOpen: isOpen, onExpiry: onExpiry, life: life, labels: labels, client: self))
+                isOpen: isOpen, onExpiry: onExpiry, life: life, name: once?.text, labels: labels, client: self))
     }
 }

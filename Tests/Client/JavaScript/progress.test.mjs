@@ -87,8 +87,8 @@ test("a late commit charges what the expiry has not billed, with the reservation
   assert.deepEqual(
     node.calls.filter((call) => call.line.endsWith("charge")).map(({ id, body }) => [id, body.cost, body.labels]),
     [
-      ["rest-f1", 100, labels],
-      ["late-f1", 830, labels],
+      [`${node.calls[0].id}:rest:f1`, 100, labels],
+      [`${node.calls[0].id}:late:f1`, 830, labels],
     ],
   );
   const commit = async (actual) => (await client.reserve("llm", "ann", 900, streaming)).commit(actual);

@@ -122,14 +122,40 @@ test("the tokens above a reservation are charged even if its commit gets no verd
   assert.deepEqual(steps(), ["reserve", "charge", "commit"]);
 });
 
-test("the rest of a job is charged after an outage that follows its commit", async (t) => {
-  const { client, node, answers, steps } = await setUp(t, { charge: busy });
-  const reservation = await client.reserve("llm", "ann", 900, { idempotencyKey: "job" });
-  await assert.rejects(reservation.commit(1_000, { timeoutMs: 1_000 }), Unavailable);
-  assert.deepEqual(steps(), ["reserve", "commit", "charge"]);
-  delete answers.charge;
-  assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
-  assert.deepEqual([node.calls.at(-1).id, node.calls.at(-1).body.cost], ["rest-f1", 100]);
+test("the rest of an open job is charged before its commit", async (t) => {
+  for (const [options, id] of [
+    [{}, "rest-f1"],
+    [{ labels: { a: "b" } }, "job:rest:f1"],
+    [{ onExpiry: "progress" }, "job:rest:f1"],
+    [{ onExpiry: "progress", idempotencyKey: "ä".repeat(124) }, "rest-f1"],
+  ]) {
+    const { client, node } = await setUp(t);
+    await (await client.reserve("llm", "ann", 900, { idempotencyKey: "job", ...options })).commit(1_000);
+    assert.deepEqual(
+      node.calls.slice(2).map((call) => call.id),
+      [id, "commit-f1"],
+    );
+  }
+});
+
+test("the rest counts once if a twin cancels just after its charge", async (t) => {
+  const [gone, done] = [problem(404, "no-open-reservation"), { body: { returned: 0, charged: 100 } }];
+  const settled = { ...gone, body: { ...gone.body, reason: "settled" } };
+  const answers = [
+    allowed({ id: "f1" }),
+    problem(400, "actual-of-wrong-length"),
+    done,
+    settled,
+    done,
+    allowed({ id: "f2" }),
+  ];
+  const node = await mockNode(t, () => answers.shift() ?? done);
+  const reservation = await new Client(node.address, patient).reserve("llm", "ann", 900, { idempotencyKey: "job" });
+  assert.equal((await reservation.commit(1_000)).charged, 100);
+  assert.deepEqual(
+    node.calls.slice(5).map((call) => call.id),
+    ["job", "commit-f2"],
+  );
 });
 
 test("a rest that is refused is reported, and the reserved tokens are committed", async (t) => {

@@ -75,6 +75,13 @@ def test_a_rejected_commit_changes_nothing(limiter, key, on_expiry, first):
     assert quota(limiter, key) == (first, 0)
 
 
+def test_the_commit_of_a_job_does_not_bring_an_erased_key_back(limiter, key):
+    reservation = job(limiter, key)
+    limiter.delete_key("api", key)
+    reservation.commit(50)
+    assert quota(limiter, key) == (0, 0)
+
+
 def test_a_commit_after_an_undo_changes_nothing(limiter, key):
     reservation = limiter.reserve("api", key, 40)
     awaited(limiter, reservation.decision.undo())

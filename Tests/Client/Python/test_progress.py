@@ -90,12 +90,13 @@ def test_the_reports_end_with_the_reservation(connect, mock, answers, loop):
 
 
 @pytest.mark.parametrize(
-    ("actual", "charges"), [(90, {"late-abc": 20}), (130, {"rest-abc": 30, "late-abc": 30}), (50, {})]
+    ("actual", "charges"), [(90, {"late:abc": 20}), (130, {"rest:abc": 30, "late:abc": 30}), (50, {})]
 )
 def test_a_late_commit_charges_the_rest(connect, mock, answers, actual, charges):
     answers[COMMIT] = expired(70)
     settlement = connect(mock.addresses).reserve("llm", "ann", 100, on_expiry="progress").commit(actual)
-    assert {request.id: request.body["cost"] for request in mock.requests if request.path == CHARGE} == charges
+    sent = {request.id: request.body["cost"] for request in mock.requests if request.path == CHARGE}
+    assert sent == {f"{mock.requests[0].id}:{id}": cost for id, cost in charges.items()}
     charged = sum(charges.values())
     assert settlement == Settlement(committed=70, returned=30, charged=charged, after_final_bill=False)
 

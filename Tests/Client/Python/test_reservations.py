@@ -76,18 +76,39 @@ def test_the_rest_is_charged_under_the_same_plan_even_if_the_reservation_has_exp
     ]
 
 
-@pytest.mark.parametrize("commit", [SETTLED, problem(404, "no-open-reservation")], ids=["in time", "too late"])
-def test_the_rest_of_a_job_is_charged_after_an_outage_that_follows_its_commit(connect, mock, commit):
-    answers = {RESERVE: RESERVED, COMMIT: commit, CHARGE: UNDECIDED}
-    mock.answers = [lambda request: answers[request.path]]
-    reservation = connect(mock.addresses, timeout=1).reserve("llm", "ann", 900, idempotency_key="job", timeout=90)
-    with pytest.raises(Unavailable):
+STILL_OPEN = problem(400, "actual-of-wrong-length")
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "id"),
+    [
+        ("job", {}, "rest-abc"),
+        ("job", {"labels": {"a": "b"}}, "job:rest:abc"),
+        ("job", {"on_expiry": "progress"}, "job:rest:abc"),
+        (124 * "ä", {"on_expiry": "progress"}, "rest-abc"),
+    ],
+    ids=["as released", "labels", "progress", "too long"],
+)
+def test_the_rest_of_an_open_job_is_charged_before_its_commit(connect, mock, name, options, id):
+    mock.answers = [RESERVED, STILL_OPEN, CHARGED, SETTLED]
+    connect(mock.addresses).reserve("llm", "ann", 900, idempotency_key=name, **options).commit(1000)
+    assert [request.id for request in mock.requests[2:]] == [id, "commit-abc"]
+
+
+def test_a_rest_that_was_refused_is_charged_by_a_repeat_of_the_commit(connect, mock):
+    mock.answers = [RESERVED, STILL_OPEN, REFUSED, SETTLED, problem(404, "no-open-reservation"), SETTLED, CHARGED]
+    reservation = connect(mock.addresses).reserve("llm", "ann", 900, idempotency_key="job")
+    with pytest.raises(Refused):
         reservation.commit(1000)
-    assert mock.paths[1] == COMMIT
-    charged = []
-    mock.answers = [lambda request: charged.append(request) or CHARGED if request.path == CHARGE else commit]
-    eventually(lambda: charged)
-    assert (charged[0].id, charged[0].body["cost"]) == ("rest-abc", 100)
+    assert (reservation.commit(1000).charged, mock.paths[-1]) == (100, CHARGE)
+
+
+def test_the_rest_counts_once_if_a_twin_cancels_just_after_its_charge(connect, mock):
+    settled = 404, {**problem(404, "no-open-reservation")[1], "reason": "settled"}
+    anew = 200, {**RESERVED[1], "id": "def"}
+    mock.answers = [RESERVED, STILL_OPEN, CHARGED, settled, SETTLED, anew, SETTLED]
+    assert connect(mock.addresses).reserve("llm", "ann", 900, idempotency_key="job").commit(1000).charged == 100
+    assert (mock.paths.count(CHARGE), mock.requests[-1].id) == (1, "commit-def")
 
 
 @pytest.mark.parametrize("refusal", [REFUSED, problem(422, "charge-too-large")])

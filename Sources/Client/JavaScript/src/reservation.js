@@ -32,6 +32,7 @@ export class Reservation {
   #progress;
   #node;
   #isShared;
+  #isRestCharged = false;
   /**
    * What has replaced it after another holder's cancel, or null if nothing could be reserved.
    * @type {Reservation | null | undefined}
@@ -190,11 +191,12 @@ export class Reservation {
   async #commit(costs, options) {
     const held = this.#capped(costs);
     const rest = excess(costs, held);
-    const chargeRest = async () => hasTokens(rest) && this.#charge("rest", rest, options);
-    // Where nobody else can have ended it, the charge comes first: if the process then dies, the reservation expires,
-    // and no used token is missing. Otherwise the commit may be rejected, and must have changed nothing then.
-    const chargesFirst = !this.#isShared && !this.#receipt.isWithdrawn;
+    const chargeRest = async () => hasTokens(rest) && !this.#isRestCharged && this.#charge("rest", rest, options);
+    // While it is open, the charge comes first: if the commit then fails, no used token is missing, and the node
+    // ignores the charge of an erased key. Otherwise the commit may be rejected, and must then change nothing.
+    const chargesFirst = hasTokens(rest) && !this.#isRestCharged && (await this.#isOpen(options));
     let above = chargesFirst && (await chargeRest());
+    this.#isRestCharged ||= chargesFirst && !above;
     const answer = await this.#settle("commit", { actual: oneOrList(held) }, options);
     /**
      * If it has expired, only the progress that the cluster had heard is billed.
@@ -204,7 +206,10 @@ export class Reservation {
     if (answer.status === 422 || answer.body.reason === "settled") {
       if (!(await this.#isCancelledByAnother(answer, options))) bodyOf(answer);
       if (hasTokens(costs) && this.#successor === undefined) this.#successor = await this.#reserveAnew(options);
-      if (this.#successor) return this.#successor.#commit(costs, options);
+      if (this.#successor) {
+        this.#successor.#isRestCharged ||= this.#isRestCharged;
+        return this.#successor.#commit(costs, options);
+      }
       billed = costs.map(() => 0);
     }
     const committed = billed ?? held;
@@ -221,6 +226,18 @@ export class Reservation {
       returned: returned[i],
       charged: charged[i],
     }));
+  }
+
+  /**
+   * Whether nobody else has ended it. A commit with a list of the wrong length tells, and changes nothing.
+   * @type {(options: Sending) => Promise<boolean>}
+   */
+  async #isOpen(options) {
+    if (this.ended || this.#receipt.isWithdrawn) return false;
+    if (!this.#isShared) return true;
+    const body = { actual: this.#permits.length === 2 ? [0, 0, 0] : [0, 0] };
+    const call = { method: "POST", path: this.#pathOf("commit"), expects: ["returned"], body, node: this.#node };
+    return (await this.#cluster.ask({ ...call, lane: "first", ...options })).status !== 404;
   }
 
   /**
@@ -250,7 +267,7 @@ export class Reservation {
     // Old nodes answer with the cancelled one.
     if (!decisionOf(answer).allowed || answer.body.id === this.id) return null;
     const terms = { permits: this.#permits, labels: this.#labels, receipt, isShared: true };
-    return new Reservation(this.#cluster, terms, answer);
+    return new Reservation(this.#cluster, this.#progress ? { ...terms, onExpiry: "progress" } : terms, answer);
   }
 
   /** @type {(step: "commit" | "cancel", body: object | undefined, options: Sending) => Promise<Answer>} */
@@ -271,12 +288,23 @@ export class Reservation {
       path: "/v1/charge",
       expects: ["charged"],
       body,
-      idempotencyKey: `${step}-${this.id}`,
+      idempotencyKey: this.#idOfCharge(step),
     };
     const charge = chargeOf(await this.#cluster.ask({ ...call, lane: "first", ...options }));
     if (charge.allowed) return undefined;
     const which = step === "rest" ? "above the reservation" : "since the last progress";
     return new Refused(`the ${costs.join(" and ")} tokens ${which} were not counted: ${reasonFor(charge)}`, charge);
+  }
+
+  /**
+   * It begins with the reservation's idempotency key, so that the journal shows both as one item. Earlier clients may
+   * repeat the rest of a reservation without labels or progress, so that keeps their id.
+   * @type {(step: "rest" | "late") => string}
+   */
+  #idOfCharge(step) {
+    const readable = `${this.#receipt.idempotencyKey}:${step}:${this.id}`;
+    const isNew = step === "late" || Object.keys(this.#labels ?? {}).length > 0 || this.#progress;
+    return isNew && new TextEncoder().encode(readable).length <= 255 ? readable : `${step}-${this.id}`;
   }
 
   /** @type {(step: string) => string} */

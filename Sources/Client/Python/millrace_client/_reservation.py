@@ -7,7 +7,7 @@ from typing import Any, Literal, TypeAlias
 from ._answers import Decision, Settlement, decision_of, reason_for
 from ._backlog import Backlog, Task
 from ._cluster import Cluster
-from ._encoding import call_id, checked_count, present, target
+from ._encoding import MAXIMUM_ID_BYTES, call_id, checked_count, present, target
 from ._errors import InvalidCall, MillraceError, Refused, Unavailable, log, warn_once
 from ._exchange import Answer, Call, Lane
 from ._progress import Progress
@@ -49,6 +49,8 @@ class Hold:
         self._request = request
         self._is_shared = is_shared
         self._successor: Hold | None = None
+        self._rest: Decision | None = None
+        """The charge of the tokens above the reservation, if it has preceded the commit."""
         only = {name: request[name] for name in ("rule", "key", "cost", "plan") if name in request}
         self._permits: list[dict[str, Any]] = request.get("permits", [only])
         self._reserved: list[int] = [permit["cost"] for permit in self._permits]
@@ -193,23 +195,26 @@ class Hold:
     def _commit(self, costs: list[int], timeout: float) -> Steps[list[Settlement]]:
         committed = list(map(min, costs, self._reserved))
         rests = _above(costs, committed)
-        # Where nobody else can have ended it, the charge comes first: if the process then dies, the reservation
-        # expires, and no used token is missing. Otherwise the commit may be rejected, and must then change nothing.
-        charges_first = not (self._is_shared or self._invocation.is_withdrawn)
-        charges = [(rests, (yield from self._charge("rest", rests, timeout)))] if charges_first else []
+        # While it is open, the charge comes first: if the commit then fails, no used token is missing, and the node
+        # ignores the charge of an erased key. Otherwise the commit may be rejected, and must then change nothing.
+        rest = self._rest or None  # One that was refused is tried again.
+        if any(rests) and rest is None and (yield from self._is_open(timeout)):
+            rest = self._rest = yield from self._charge("rest", rests, timeout)
+        charges = []
         answer = yield from self._settle("commit", {"actual": self._as_sent(committed)}, timeout)
         billed = answer.body.get("billed")
         if answer.problem == "idempotency-key-reused" or answer.body.get("reason") == "settled":
             if not (yield from self._is_cancelled_by_another(answer, timeout)):
                 answer.checked()
             if any(costs) and (successor := (yield from self._reserve_anew(timeout))):
+                successor._rest = self._rest or successor._rest
                 return (yield from successor._commit(costs, timeout))
             billed = len(costs) * [0]
         if billed is not None:
             late, committed = _above(committed, billed), billed
             charges.append((late, (yield from self._charge("late", late, timeout))))
-        if not charges_first and (billed is not None or answer.status in (200, 404)):
-            charges.append((rests, (yield from self._charge("rest", rests, timeout))))
+        if answer.status in (200, 404) or billed is not None:
+            charges.append((rests, (yield from self._charge("rest", rests, timeout)) if rest is None else rest))
         if billed is not None:
             returned = _above(self._reserved, billed)
         else:
@@ -220,9 +225,19 @@ class Hold:
                 raise Refused(message, charge)
         is_late = answer.body.get("afterFinalBill", False)
         return [
-            Settlement(committed=part, returned=unused, charged=rest, after_final_bill=is_late)
-            for part, unused, rest in zip(committed, returned, _above(costs, committed), strict=True)
+            Settlement(committed=part, returned=unused, charged=extra, after_final_bill=is_late)
+            for part, unused, extra in zip(committed, returned, _above(costs, committed), strict=True)
         ]
+
+    def _is_open(self, timeout: float) -> Steps[bool]:
+        """Whether nobody else has ended it. A commit with a list of the wrong length tells, and changes nothing."""
+        if self.ended or self._invocation.is_withdrawn:
+            return False
+        if not self._is_shared:
+            return True
+        wrong = {"actual": (3 if len(self._permits) == 2 else 2) * [0]}
+        call = Call("POST", target("reserve", str(self.id), "commit"), ("returned",), wrong, lane=Lane.FIRST)
+        return (yield from self._cluster.ask(call, timeout, only=self._node)).status != 404
 
     def _is_cancelled_by_another(self, rejection: Answer, timeout: float) -> Steps[bool]:
         """The rejection of a commit does not say so. But only the call that has ended a reservation can be repeated."""
@@ -246,7 +261,7 @@ class Hold:
             return Decision(allowed=True)
         permits = [{**permit, "cost": cost} for permit, cost in zip(self._permits, costs, strict=True)]
         body = ({"permits": permits} if len(permits) > 1 else permits[0]) | present(labels=self._labels)
-        call = Call("POST", target("charge"), ("charged", "allowed"), body, self._id_of(step), lane=Lane.FIRST)
+        call = Call("POST", target("charge"), ("charged", "allowed"), body, self._id_of_charge(step), lane=Lane.FIRST)
         return decision_of((yield from self._cluster.ask(call, timeout)))
 
     def _settle(self, step: str, body: dict[str, Any] | None, timeout: float) -> Steps[Answer]:
@@ -261,6 +276,15 @@ class Hold:
 
     def _as_sent(self, counts: list[int]) -> int | list[int]:
         return counts if len(counts) > 1 else counts[0]
+
+    def _id_of_charge(self, step: str) -> str:
+        """It begins with the reservation's idempotency key, so that the journal shows both as one item.
+
+        Earlier clients may repeat the rest of a reservation without labels or progress, so that keeps their id.
+        """
+        readable = f"{self._invocation.idempotency_key}:{step}:{self.id}"
+        is_new = step == "late" or self._labels or self._progress
+        return readable if is_new and len(readable.encode()) <= MAXIMUM_ID_BYTES else self._id_of(step)
 
     def _id_of(self, step: str) -> str:
         return call_id(f"{step}-{self.id}")

@@ -106,6 +106,10 @@ class Invocation:
         return Undo(outcome=body["outcome"], reason=body.get("reason"))
 
     @property
+    def idempotency_key(self) -> str | None:
+        return self._call.idempotency_key
+
+    @property
     def _name(self) -> str:
         return f"the undo of the call {self._call.idempotency_key}"
 

@@ -50,6 +50,13 @@ test("a rejected commit changes nothing", async () => {
   }
 });
 
+test("the commit of a job does not bring an erased key back", async () => {
+  const reservation = await job("erased");
+  await client.deleteKey("api", "erased");
+  await reservation.commit(500);
+  assert.equal((await quotaOf("erased")).used, 0);
+});
+
 test("a stream that was committed cannot begin again", async () => {
   const run = (work) =>
     client.withReservation("api", "again", 400, work, { idempotencyKey: "job", onExpiry: "progress" });
