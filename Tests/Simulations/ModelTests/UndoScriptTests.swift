@@ -103,6 +103,25 @@ struct UndoScriptTests {
         #expect(notices(run) == ["80%"] && run.disagreement == nil)
     }
 
+    @Test func anUndoOfACancelledJobLeavesItsIdToTheNextTry() {
+        let run = ModelRun(rule)
+        for attempt in ["a", "b"] { run.call(.once(id: "job", stream(4, as: 1), attempt: attempt)) }
+        run.call(.commit(id: 1, actual: 0))
+        run.call(.once(id: "job", stream(4, as: 2), attempt: "c"))
+        #expect(run.call(.undo(id: "job", stream(4, as: 1), attempt: "b")).undo == .undone)
+        #expect(run.call(.once(id: "job", stream(4, as: 3), attempt: "c")).isReplayed && run.disagreement == nil)
+    }
+
+    @Test func aReplayTellsOfItsEndWhileAnyOfItsRulesRemembersIt() {
+        var longer = rule
+        longer.rememberIdsFor = day
+        let run = ModelRun(longer, Model.Rule("s", rate: daily(10)))
+        let permits = [Model.Permit("r", "k"), Model.Permit("s", "k")]
+        run.call(.once(id: "job", .reserve(id: 1, permits, life: 300)))
+        run.perform(.wait(seconds: 2 * hour))
+        #expect(run.call(.once(id: "job", .reserve(id: 2, permits, life: 300))).ended == .expired)
+    }
+
     @Test func aSilentTrialEndsIntoANewWindow() {
         let run = ModelRun(rule)
         run.change(.until(.after(seconds: day), then: "pro", newWindow: true))

@@ -61,6 +61,10 @@ struct CallStep {
                 requests[i], under: accounts[keys[i]].policy, decision.verdict, receipt, &result.answers[i], &calls,
                 at: books.now)
         }
+        // One rule may remember ids for longer than another.
+        if isReplay, let fate = result.answers.lazy.compactMap(\.fate).first {
+            for i in keys.indices { result.answers[i].fate = fate }
+        }
         return result
     }
 

@@ -32,11 +32,13 @@ struct UndoStep {
         let billed: [Int] = invocations.indices.filter {
             calls.ids.claim(invocations[$0].call, at: clock)?.claim.receipt.tokens ?? 0 > 0
         }
+        // The id of a former caller belongs to a later call now.
+        let isCaller: Bool = invocations.contains { $0.standing(in: calls.ids, at: clock) == .caller }
         let all: [UndoOutcome] = invocations.indices.map { leave(key: $0, &books, &calls) }
         let outcomes: [UndoOutcome] = billed.isEmpty ? all : billed.map { all[$0] }
         let outcome: UndoOutcome = outcomes.contains(.undone) ? .undone : outcomes.first(where: \.isKept) ?? .unknown
         // The id is free again, under all keys. That of a cancelled reservation stays, to say so.
-        for id in invocations.map(\.call) where outcome == .undone {
+        for id in invocations.map(\.call) where outcome == .undone && isCaller {
             if calls.ids.entry(id, at: clock).flatMap(ending) != .cancelled { calls.ids.set(id, to: nil) }
         }
         invocations[0].end(as: outcome, fingerprint: undo.asAcquire.fingerprint, in: &calls.ids, at: clock)
