@@ -30,10 +30,24 @@ struct AccountStore: Sendable {
     /// So long after an erasure or a reset, no call from before it can be given up or undone.
     static let lifeOfErasures: Int64 = 2 * Rule.maximumDelay
 
-    /// Its part of the budget. Loans and pledges have fixed limits instead.
-    var places: Int {
-        keys.places + blocks.count + plans.count + details.places + kept.places + planEnds.count + erasures.count
-            + (told.count + awaitingNotices.count + resets.count) / 2
+    /// Its part of the budget.
+    var places: Int { Account.Part.allCases.reduce(0) { $0 + halfPlaces(of: $1) } / 2 }
+
+    private func halfPlaces(of part: Account.Part) -> Int {
+        switch part {
+        // A name's cell has its counter and its rate, and the details have the terms and the rest of a tally.
+        case .name: 2 * (keys.places + details.places) + told.count
+        case .terms, .zone: 0
+        case .plan: 2 * plans.count
+        case .planEnd: 2 * planEnds.count
+        case .block: 2 * blocks.count
+        case .kept: 2 * kept.places
+        case .erasedAt: 2 * erasures.count
+        case .resetAt: resets.count
+        case .awaitsNotice: awaitingNotices.count
+        // Pledges, loans and waiting calls have fixed limits instead.
+        case .bucket, .loans, .waitingCalls: 0
+        }
     }
 
     // MARK: Loading
