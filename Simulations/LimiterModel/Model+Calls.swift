@@ -247,6 +247,7 @@ extension Model {
         package var end: Double
         package var percent: Int
         package var credits: Int?
+        package var isRefusal: Bool
         /// The window's limit at that time.
         var limit: Int = 0
         /// False if it came due without a call, and its window or its plan had ended by the next call.
@@ -255,8 +256,10 @@ extension Model {
         /// or a refusal that the cluster could not be certain of.
         var isOptional: Bool = false
 
-        package init(key: String, per: String, end: Double, percent: Int, credits: Int? = nil) {
+        package init(key: String, per: String, end: Double, percent: Int, credits: Int? = nil, isRefusal: Bool = false)
+        {
             (self.key, self.per, self.end, self.percent, self.credits) = (key, per, end, percent, credits)
+            self.isRefusal = isRefusal
         }
     }
 

@@ -192,7 +192,8 @@ extension Model.Answer: CustomStringConvertible {
         if let time = past?.missingUntil { parts.append("missing until @\(Int(time))") }
         parts += notices.map { notice in
             let level: String = notice.credits.map { "\($0) credits" } ?? "\(notice.percent)%"
-            return "\(notice.key) at \(level) of the \(notice.per) until @\(Int(notice.end))"
+            return
+                "\(notice.key) \(notice.isRefusal ? "refused" : "at") \(level) of the \(notice.per) until @\(Int(notice.end))"
         }
         if let credits = state?.credits, credits > 0 { parts.append("\(credits) credits") }
         if let plan = state?.plan { parts.append("plan \(plan)") }

@@ -6,6 +6,7 @@ extension Model {
         var percent: Int
         var limit: Int
         var end: Double
+        var wasRefused: Bool = false
     }
 
     func notices(of rule: String) -> Answer {
@@ -39,7 +40,8 @@ extension Model {
         }
     }
 
-    /// A quota that would refuse a cost even if all held tokens came back is used up, and so are the credits behind it.
+    /// A quota that would refuse a cost even if all held tokens came back gives one notice, and so do the credits
+    /// behind it. The notices for what the key spends still come.
     mutating func noteRefusal(of cost: Int, for name: Name, _ limits: Limits) {
         for quota in limits.fixedQuotas {
             let (period, takesCredits): (Period, Bool) = (quota.period, quota.period == limits.longest)
@@ -53,9 +55,14 @@ extension Model {
             arm(name, under: limits)
             var notice = Notice(key: name.key, per: period.text, end: window.end, percent: 0)
             (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
-            notice.limit = window.limit(quota.tokens)
-            if notice.limit > 0 { tell(name, ofSharesUpTo: 100, period, as: notice) }
-            if takesCredits { tell(name, ofCreditsDownTo: 0, as: notice) }
+            (notice.limit, notice.isRefusal) = (window.limit(quota.tokens), true)
+            if notice.limit > 0 { tellOfRefusal(name, by: period, as: notice) }
+            guard takesCredits, !self[name].wasRefusedCredits, let level = rules[name.rule]!.notifyAtCredits.last,
+                level < self[name].armedBelow
+            else { continue }
+            notice.credits = level
+            add(notice, to: name) { $0.credits != nil }
+            self[name].wasRefusedCredits = !notice.isOptional
         }
     }
 
@@ -80,6 +87,7 @@ extension Model {
         if balance > self[name].credits {
             keepOptionalNotices(of: name) { $0.credits != nil }
             self[name].armedBelow = balance + heldCredits(of: name)
+            self[name].wasRefusedCredits = false
         }
         self[name].credits = balance
     }
@@ -104,16 +112,34 @@ extension Model {
         }.reduce(0) { $0 + $1.value.credits }
     }
 
+    /// What the window of a notice has been told, with its limit now.
+    private func told(_ name: Name, _ period: Period, before notice: Notice) -> Told {
+        let old: Told? = self[name].told[period.counter].flatMap { $0.end == notice.end ? $0 : nil }
+        return Told(
+            percent: old?.percent ?? 0, limit: notice.limit, end: notice.end, wasRefused: old?.wasRefused ?? false)
+    }
+
+    private mutating func tellOfRefusal(_ name: Name, by period: Period, as blank: Notice) {
+        var (told, notice): (Told, Notice) = (told(name, period, before: blank), blank)
+        guard let last = rules[name.rule]!.notifyAt.last(where: { $0 <= 100 }), last > told.percent, !told.wasRefused
+        else { return }
+        (notice.percent, told.wasRefused) = (last, true)
+        add(notice, to: name) {
+            ($0.per, $0.end, $0.percent) == (notice.per, notice.end, last) && $0.limit >= notice.limit
+        }
+        if !notice.isOptional { self[name].told[period.counter] = told }
+    }
+
     private mutating func tell(_ name: Name, ofSharesUpTo highest: Int, _ period: Period, as blank: Notice) {
-        let told: Int = self[name].told[period.counter].map { $0.end == blank.end ? $0.percent : 0 } ?? 0
-        for percent in rules[name.rule]!.notifyAt where percent > told && percent <= highest {
+        var told: Told = told(name, period, before: blank)
+        for percent in rules[name.rule]!.notifyAt where percent > told.percent && percent <= highest {
             var notice: Notice = blank
             notice.percent = percent
             add(notice, to: name) {
                 ($0.per, $0.end, $0.percent) == (notice.per, notice.end, percent) && $0.limit >= notice.limit
             }
-            guard !notice.isOptional else { continue }
-            self[name].told[period.counter] = Told(percent: percent, limit: notice.limit, end: notice.end)
+            told.percent = percent
+            if !notice.isOptional { self[name].told[period.counter] = told }
         }
     }
 
@@ -128,9 +154,10 @@ extension Model {
 
     /// A notice takes the place of the same one that was optional. That may have come already, in another window.
     private mutating func add(_ notice: Notice, to name: Name, isSame: (Notice) -> Bool) {
-        guard let same = self[name].notices.firstIndex(where: { $0.isOptional && isSame($0) }) else {
-            return self[name].notices.append(notice)
+        let same: Int? = self[name].notices.firstIndex {
+            $0.isOptional && $0.isRefusal == notice.isRefusal && isSame($0)
         }
+        guard let same else { return self[name].notices.append(notice) }
         self[name].notices[same] = notice
     }
 

@@ -30,6 +30,7 @@ package struct Model {
         var told: [Period.Counter: Told] = [:]
         /// The levels of credits below this have not had their notice yet.
         var armedBelow: Int = 0
+        var wasRefusedCredits: Bool = false
         /// What its rule's journal must say of its calls, in ascending order.
         var lines: [Line] = []
 

@@ -37,7 +37,7 @@ extension Mutant {
         Mutant(
             "model.refusal-gives-no-notice",
             "A key that a quota refuses gets no notice while a few tokens are left (statement 13).",
-            .expression("percent <= 100", becomes: "false", in: notifier)),
+            .expression("last > told", becomes: "false", in: notifier)),
         Mutant(
             "model.upgrade-arms-nothing",
             "A window that has had its notices gets none under a larger quota (statement 13).",

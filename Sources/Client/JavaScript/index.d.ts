@@ -517,6 +517,8 @@ export interface Notice {
   percent: number;
   /** In a notice of credits, the level to which the balance has fallen. */
   credits?: number;
+  /** Set if a quota has refused a call. The key need not have reached the share or the level then. */
+  refused?: true;
   at: string;
   /** Pass this as `after` to go on with the next notice. */
   cursor: string;

@@ -56,7 +56,7 @@ package struct AccountImage: Sendable {
         books.store.kept.encode(into: &writer, at: clock)
         retention.encode(into: &writer)
         books.store.planEnds.encode(into: &writer)
-        books.notices.encode(into: &writer)
+        books.notices.encode(into: &writer, now.semantics)
         books.store.encodeSharesAndErasures(into: &writer, at: now)
 
         guard !now.semantics.lacksLedger else { return }
@@ -106,7 +106,7 @@ extension AccountTable {
         try books.store.kept.read(from: &reader)
         try retention.read(from: &reader)
         try books.store.planEnds.read(from: &reader)
-        try books.notices.read(from: &reader)
+        try books.notices.read(from: &reader, semantics)
         try books.store.readSharesAndErasures(from: &reader, semantics)
 
         guard !semantics.lacksLedger else { return }

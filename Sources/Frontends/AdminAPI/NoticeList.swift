@@ -22,15 +22,19 @@ package struct NoticeList: Codable, Equatable, Sendable {
         /// A notice has one of the two.
         package var percent: Int?
         package var credits: Int64?
+        /// True if a quota has refused a call, whatever the key has left; otherwise nil.
+        package var refused: Bool?
         package var at: String
         /// The value of `after` that continues right behind this notice.
         package var cursor: String
 
         package init(
-            rule: String, key: String, per: String, end: String, percent: Int?, credits: Int64? = nil, at: String,
+            rule: String, key: String, per: String, end: String, percent: Int?, credits: Int64? = nil,
+            refused: Bool? = nil, at: String,
             cursor: String
         ) {
             (self.rule, self.key, self.per, self.end) = (rule, key, per, end)
+            self.refused = refused
             (self.percent, self.credits, self.at, self.cursor) = (percent, credits, at, cursor)
         }
     }

@@ -43,7 +43,7 @@ def test_credits_come_back_and_their_fall_has_a_notice(limiter, key):
     assert [awaited(limiter, decision.undo()).outcome for _ in range(2)] == ["undone", "undone"]
     assert limiter.key_state("prepaid", key).credits == 50
     notices = [notice for notice in limiter.notices("prepaid", follow=False) if notice.key == key]
-    assert [(notice.credits, notice.percent) for notice in notices] == [(10, 0)]
+    assert [(notice.credits, notice.percent, notice.refused) for notice in notices] == [(10, 0, False)]
 
 
 def test_a_call_stays_billed_while_one_of_its_invocations_stands(limiter, key):

@@ -41,7 +41,7 @@ struct JournalLaw {
         #expect(credits[name] ?? key.state.terms.credits == key.state.terms.credits)
         for (start, same) in Dictionary(grouping: rows, by: { JournalLine.Figures.rounded($0.start) }) {
             guard let last = used[name]?[start], same.count == 1 else { continue }
-            #expect(last == same[0].used, "\(same[0])")
+            #expect(last == same[0].used, "\(same[0])\n\(stories[name]!.suffix(8).joined(separator: "\n"))")
             checkedRows += 1
         }
     }

@@ -24,13 +24,15 @@ struct NoticeTests {
         #expect(log.shares == [80, 100, 80, 100])
     }
 
-    @Test func aQuotaThatRefusesHasReachedItsEndAndTheLogHearsOfThatOnce() {
+    @Test func aRefusalHasOneNoticeOfItsOwnAndUsesUpNoOther() {
         for _ in 0..<2 { log.take(30) }
         let needsLog = { [log] in !log.ledger.table.ruling(on: log.permit(50), drift: .standard).isReadOnly }
         #expect(needsLog() && log.take(101).admitted == 0 && log.shares == [])
-        #expect(log.take(50).admitted == 0 && log.shares == [80, 100] && !needsLog())
-        log.take(40)
-        #expect(log.shares == [80, 100])
+        #expect(log.take(50).admitted == 0 && log.shares == [100] && !needsLog())
+        log.take(30)
+        #expect(log.take(50).admitted == 0 && log.shares == [100, 80] && !needsLog())
+        log.take(10)
+        #expect(log.shares == [100, 80, 100] && log.notices().notices.map(\.notice.isRefusal) == [true, false, false])
     }
 
     @Test func aRefusalThatAReservationOrAShadowRuleCausesTellsNothing() {
@@ -53,8 +55,9 @@ struct NoticeTests {
         log.edit(.refund(30))
         log.take(30)
         log.edit(.credit(500))
-        log.take(508)
-        #expect(levels == [20, 0, 100, 20, 0])
+        for cost: Int64 in [509, 509, 508] { log.take(cost) }
+        #expect(levels == [20, 0, 0, 100, 20, 0])
+        #expect(log.notices().notices.map(\.notice.isRefusal) == [false, true, true, false, false, false])
     }
 
     @Test func aCallThatFollowsAPrecedentIsTold() {

@@ -19,8 +19,8 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0xd01f_c7c2_1e67_673d, 0x1543_c29e_247b_40b1, 0x576b_793e_bef4_550b, 0x2330_5092_ea75_1e10,
-            0x2fd3_f14d_d73d_0f79, 0x66b3_76a8_858e_6840,
+            0x39b5_bbd8_08f6_9b6a, 0x7203_dc12_c378_1926, 0xbd36_75ab_ea9d_bf53, 0xf00f_342c_9b6e_93db,
+            0x4cca_f213_2617_f185, 0xbd61_8c46_c9b0_b155,
         ],
     ]
 

@@ -80,7 +80,8 @@ final class Shop {
         #expect(page["missed"] as? Bool != true)
         for notice in try #require(page["notices"] as? [[String: Any]]) {
             let (key, end) = (try #require(notice["key"] as? String), try #require(notice["end"] as? String))
-            mails[key, default: []].append("\(Shop.day(of: end)) \(notice["percent"] ?? "no percentage")")
+            let subject: Any = notice["refused"] != nil ? "refused" : notice["percent"] ?? "no percentage"
+            mails[key, default: []].append("\(Shop.day(of: end)) \(subject)")
         }
         cursor = try #require(page["next"] as? String)
     }

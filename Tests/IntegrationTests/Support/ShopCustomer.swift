@@ -23,6 +23,7 @@ struct ShopCustomer {
     /// The end of the period and the percentage of each mail that it must get.
     private(set) var mails: [String] = []
     private var mailedPercent: Int = 0
+    private var wasRefused: Bool = false
 
     init(_ name: String, plan: String, appetite: Int) {
         (self.name, self.appetite, invoices) = (name, appetite, [Invoice(end: "02-01", plan: plan)])
@@ -45,8 +46,11 @@ struct ShopCustomer {
         noteMails()
     }
 
-    /// A refusal counts as the whole quota, even if some tokens are left.
-    mutating func refuse() { noteMails(reached: quota) }
+    /// The first refusal has a mail of its own if some tokens are left.
+    mutating func refuse() {
+        if mailedPercent < 100, !wasRefused { mails.append("\(open.end) refused") }
+        wasRefused = true
+    }
 
     mutating func refund(_ cost: Int, on day: String) {
         let paid: Int = min(cost, open.fromCredits)
@@ -74,11 +78,11 @@ struct ShopCustomer {
 
     private mutating func beginPeriod(under plan: String) {
         let end: String = "0\(Int(open.end.prefix(2))! + 1)" + open.end.dropFirst(2)
-        (invoices, mailedPercent) = (invoices + [Invoice(end: end, plan: plan)], 0)
+        (invoices, mailedPercent, wasRefused) = (invoices + [Invoice(end: end, plan: plan)], 0, false)
     }
 
-    private mutating func noteMails(reached: Int? = nil) {
-        for percent in [80, 100] where percent > mailedPercent && 100 * (reached ?? open.used) >= percent * quota {
+    private mutating func noteMails() {
+        for percent in [80, 100] where percent > mailedPercent && 100 * open.used >= percent * quota {
             mails.append("\(open.end) \(percent)")
             mailedPercent = percent
         }

@@ -82,10 +82,10 @@ struct UndoScriptTests {
         run.change(.credit(3))
         run.take(7)
         for node in [0, 1] { #expect(run.take(8, at: node).status == .refused) }
-        #expect(notices(run) == ["80%", "100%", "0"])
+        #expect(notices(run) == ["100%", "0"])
         run.change(.plan("pro"))
         run.take(73)
-        #expect(notices(run) == ["80%", "100%", "0", "80%"] && run.disagreement == nil)
+        #expect(notices(run) == ["100%", "0", "80%"] && run.disagreement == nil)
     }
 
     @Test func aRefusalThatAReservationCausesGivesNoNotice() {

@@ -193,6 +193,8 @@ class Notice:
     """Pass this as `after` to go on with the next notice."""
     credits: int | None = None
     """In a notice of credits, the level to which the balance has fallen."""
+    refused: bool = False
+    """Whether a quota has refused a call. The key need not have reached the share or the level then."""
 
 
 def decision_of(answer: Answer, invocation: Invocation | None = None) -> Decision:
@@ -287,6 +289,7 @@ def notice_of(entry: dict[str, Any]) -> Notice:
         end=datetime.fromisoformat(entry["end"]),
         percent=entry.get("percent", 0),
         credits=entry.get("credits"),
+        refused=entry.get("refused", False),
         at=datetime.fromisoformat(entry["at"]),
         cursor=entry["cursor"],
     )

@@ -96,7 +96,7 @@ struct NoticeLog: Sendable {
 
     // MARK: Snapshots
 
-    func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
         for number in [count, lastDropped, lastRestored] { writer.write(number) }
         writer.write(each: kept) { writer, entry in
             writer.write(entry.number)
@@ -107,10 +107,11 @@ struct NoticeLog: Sendable {
                 writer.write(varying: number)
             }
             if let credits = entry.notice.credits { writer.write(varying: credits) }
+            if !semantics.lacksLedger { writer.write(entry.notice.isRefusal) }
         }
     }
 
-    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+    mutating func read(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
         (count, lastDropped, lastRestored) = try (reader.read(), reader.read(), reader.read())
         let highest = Int64(Bookkeeping.percentages.upperBound)
         for _ in 0..<(try reader.readCount(limit: Notice.maximumCount, bytesEach: 20)) {
@@ -120,6 +121,7 @@ struct NoticeLog: Sendable {
                 key: Array(reader.readCounted(limit: Rule.maximumKeyBytes)), period: reader.readPlainPeriod(),
                 end: reader.readVarying(), percent: Int(reader.readVarying(upTo: highest)), at: reader.readVarying())
             if notice.percent == 0 { notice.credits = try reader.readVarying() }
+            if !semantics.lacksLedger { notice.isRefusal = try reader.readBool() }
             append(notice, as: number)
         }
     }

@@ -117,7 +117,9 @@ extension AccountStore {
             writer.write(varying: Int64(told.percent))
             writer.write(told.end)
             writer.write(told.isFixed)
-            if !now.semantics.lacksLedger { writer.write(varying: told.limit) }
+            guard !now.semantics.lacksLedger else { return }
+            writer.write(varying: told.limit)
+            writer.write(told.wasRefused)
         }
         writer.write(each: awaitingNotices.sorted()) { $0.write($1) }
         writer.write(erasures, where: isRecent) { $0.write($1) }
@@ -129,8 +131,11 @@ extension AccountStore {
             let counter: BucketID = try reader.readBucketID()
             let percent = Int(try reader.readVarying(upTo: Int64(Bookkeeping.percentages.upperBound)))
             let (end, isFixed): (Int64, Bool) = try (reader.readTime(), reader.readBool())
-            let limit: Int64 = semantics.lacksLedger ? 0 : try reader.readVarying()
-            told.set(counter, to: Tally.Told(percent: percent, limit: limit, end: end, isFixed: isFixed))
+            let (limit, wasRefused): (Int64, Bool) =
+                semantics.lacksLedger ? (0, false) : try (reader.readVarying(), reader.readBool())
+            told.set(
+                counter,
+                to: Tally.Told(percent: percent, limit: limit, end: end, isFixed: isFixed, wasRefused: wasRefused))
         }
         for _ in 0..<(try reader.readCount(bytesEach: 16)) { awaitingNotices.insert(try reader.readBucketID()) }
         for _ in 0..<(try reader.readCount(bytesEach: 24, for: &erasures)) {

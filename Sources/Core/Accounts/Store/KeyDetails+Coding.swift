@@ -19,7 +19,9 @@ extension KeyDetails {
             writer.write(own.terms)
             writer.write(own.rule)
             writer.write(own.hasHadCredits)
-            if own.hasHadCredits, !now.semantics.lacksLedger { writer.write(varying: own.armedBelow) }
+            guard own.hasHadCredits, !now.semantics.lacksLedger else { return }
+            writer.write(varying: own.armedBelow)
+            writer.write(own.wasRefused)
         }
         writer.write(bills, where: { !clock.isPast($0.keptUntil) }) { writer, bill in
             writer.write(bill.current)
@@ -60,7 +62,9 @@ extension KeyDetails {
             let id: BucketID = try reader.readBucketID()
             var own = try StoredTerms(
                 terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool())
-            if own.hasHadCredits, !semantics.lacksLedger { own.armedBelow = try reader.readVarying(upTo: .max) }
+            if own.hasHadCredits, !semantics.lacksLedger {
+                (own.armedBelow, own.wasRefused) = try (reader.readVarying(upTo: .max), reader.readBool())
+            }
             store(own, as: id)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 75, for: &bills)) {

@@ -113,6 +113,7 @@ package struct KeyChanges {
         account.newCredits += own.terms.credits - account.credits
         if own.terms.credits > account.credits, !now.semantics.notifiesOnlyOnce {
             own.armedBelow = (Amount(own.terms.credits) + Unsettled.credits(of: account, at: now)).value
+            own.wasRefused = false
         }
         if case .timeZone(let zone) = action { account.zone = zone }
         account.terms = own.hasHadCredits || own.terms != KeyTerms() ? own : nil

@@ -63,6 +63,8 @@ package struct StoredTerms: Sendable {
     package var hasHadCredits: Bool
     /// The balances of `notifyAtCredits` below this one are still to have their notices.
     package var armedBelow: Int64 = .max
+    /// Whether it has had the notice of a refusal since its credits last rose.
+    package var wasRefused: Bool = false
 
     package init(terms: KeyTerms = KeyTerms(), rule: UInt64, hasHadCredits: Bool = false) {
         (self.terms, self.rule, self.hasHadCredits) = (terms, rule, hasHadCredits)

@@ -8,7 +8,7 @@ package struct Movement: Sendable {
     package let start: Int64
     package let tokens: Int64
     package let usedAfter: Int64
-    /// Whether its window had no usage yet, and has begun in the same second as an earlier one.
+    /// Whether its window gains or loses its row, and has begun in the same second as an earlier one.
     package var repeatsStart: Bool = false
 }
 
@@ -17,14 +17,17 @@ extension Account {
     /// time `counted` comes with a change of 0.
     package func movements(since old: Account, orIn counted: Int64?, at now: Moment) -> [Movement] {
         var (before, after): ([KeptWindow], [KeptWindow]) = (old.latestRows(at: now), latestRows(at: now))
-        if hasChanged(.kept) || counted ?? .max < after[0].billed.start {
+        let gainsOrLosesRow: Bool = (before.last!.used == 0) != (after.last!.used == 0)
+        if hasChanged(.kept) || gainsOrLosesRow || counted ?? .max < after[0].billed.start {
             (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
         }
         let all: [Movement] = after.enumerated().map { i, row in
             let start: Int64 = row.billed.start
             let used: Int64 = before.firstIndex { $0.billed.start == start }.map { before.remove(at: $0).used } ?? 0
             let second: Int64 = JournalLine.Figures.rounded(start)
-            let repeats: Bool = used == 0 && i > 0 && JournalLine.Figures.rounded(after[i - 1].billed.start) == second
+            let repeats: Bool =
+                min(used, row.used) == 0
+                && after[..<i].contains { JournalLine.Figures.rounded($0.billed.start) == second }
             return Movement(start: start, tokens: row.used - used, usedAfter: row.used, repeatsStart: repeats)
         }
         // A window without usage has no row.

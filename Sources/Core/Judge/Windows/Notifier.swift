@@ -41,7 +41,8 @@ package enum Notifier {
         tell(levelsFrom: balance, payer, in: &account, at: now)
     }
 
-    /// Gives the notices for a refusal: a quota that cuts its key off has reached 100 %, and the key's credits 0.
+    /// Gives the notices for a refusal: the last share up to 100 %, and the last level of credits. They use up no other
+    /// notice, since the key may have much left for cheaper calls.
     package static func notify(_ account: inout Account, of ruling: borrowing Ruling, cost: Int64, at now: Moment) {
         guard let settings = account.policy?.bookkeeping, account.name != nil, !ruling.neverPasses else { return }
         // Tokens that may come back make a refusal last only for a moment.
@@ -56,11 +57,17 @@ package enum Notifier {
         }
         for window in refusing where window.limit! > 0 {
             let told: Int = share(toldOf: window, before: 0, in: &account, at: now)
-            for percent in settings.notifyAt where percent > told && percent <= 100 {
-                tell(percent, of: window, in: &account, at: now)
-            }
+            guard let last = settings.notifyAt.last(where: { $0 <= 100 }), last > told, !wasRefused(window, in: account)
+            else { continue }
+            account.effects.append(.notice(notice(last, of: window, isRefusal: true, in: account, at: now)))
+            note(told, wasRefused: true, of: window, in: &account, at: now)
         }
-        if let payer = refusing.first(where: \.terms.takesCredits) { tell(levelsFrom: 0, payer, in: &account, at: now) }
+        guard let payer = refusing.first(where: \.terms.takesCredits), let last = armedLevels(of: account).last,
+            !account.terms!.wasRefused
+        else { return }
+        var notice: Notice = notice(0, of: payer, isRefusal: true, in: account, at: now)
+        (notice.credits, account.terms!.wasRefused) = (last, true)
+        account.effects.append(.notice(notice))
     }
 
     // MARK: Shares
@@ -78,30 +85,40 @@ package enum Notifier {
         return account[counter: window.terms.id].told!.percent
     }
 
-    /// Lets a window have the notices again whose shares lie above this usage.
+    private static func wasRefused(_ window: Window, in account: Account) -> Bool {
+        account[counter: window.terms.id].told.map { $0.end == window.counter.end && $0.wasRefused } ?? false
+    }
+
+    /// Lets a window have the notices again whose shares lie above this usage, and that of a refusal.
     static func arm(_ window: Window, above used: Int64, in account: inout Account, at now: Moment) {
         guard !now.semantics.notifiesOnlyOnce, let told = account[counter: window.terms.id].told,
             told.end == window.counter.end
         else { return }
         let reached = Int(clamping: Int128(max(0, used)) * 100 / Int128(max(1, window.limit ?? told.limit)))
-        note(min(told.percent, reached), of: window, in: &account, at: now)
+        note(min(told.percent, reached), wasRefused: false, of: window, in: &account, at: now)
     }
 
     private static func tell(_ percent: Int, of window: Window, in account: inout Account, at now: Moment) {
         account.effects.append(.notice(notice(percent, of: window, in: account, at: now)))
-        note(percent, of: window, in: &account, at: now)
+        note(percent, wasRefused: wasRefused(window, in: account), of: window, in: &account, at: now)
     }
 
-    private static func note(_ percent: Int, of window: Window, in account: inout Account, at now: Moment) {
+    private static func note(
+        _ percent: Int, wasRefused: Bool, of window: Window, in account: inout Account, at now: Moment
+    ) {
         account[counter: window.terms.id].told = Tally.Told(
             percent: percent, limit: now.semantics.notifiesOnlyOnce ? 0 : window.limit ?? 0, end: window.counter.end,
-            isFixed: window.terms.isFixed)
+            isFixed: window.terms.isFixed, wasRefused: wasRefused)
     }
 
-    private static func notice(_ percent: Int, of window: Window, in account: Account, at now: Moment) -> Notice {
-        Notice(
+    private static func notice(
+        _ percent: Int, of window: Window, isRefusal: Bool = false, in account: Account, at now: Moment
+    ) -> Notice {
+        var notice = Notice(
             rule: account.policy!.name, key: account.name!.key.array, period: window.terms.period!.plain,
             end: window.counter.end, percent: percent, at: now.time)
+        notice.isRefusal = isRefusal
+        return notice
     }
 
     // MARK: Credits

@@ -17,9 +17,12 @@ package struct Tally: Sendable {
         package var end: Int64
         /// Whether the window keeps its dates when an operator sets the clock.
         package let isFixed: Bool
+        /// Whether it has had its notice of a refusal.
+        package let wasRefused: Bool
 
-        package init(percent: Int, limit: Int64, end: Int64, isFixed: Bool) {
-            (self.percent, self.limit, self.end, self.isFixed) = (percent, limit, end, isFixed)
+        package init(percent: Int, limit: Int64, end: Int64, isFixed: Bool, wasRefused: Bool) {
+            (self.percent, self.limit, self.end) = (percent, limit, end)
+            (self.isFixed, self.wasRefused) = (isFixed, wasRefused)
         }
     }
 

@@ -36,6 +36,8 @@ public struct Notice: Hashable, Sendable {
     public var percent: Int
     /// One of the rule's ``Bookkeeping/notifyAtCredits``. The period is then that of the quota which takes credits.
     public var credits: Int64?
+    /// Whether a quota has refused a call. The key need not have reached the share or the balance then.
+    public var isRefusal: Bool = false
     public var at: Int64
 
     /// How many notices are kept.

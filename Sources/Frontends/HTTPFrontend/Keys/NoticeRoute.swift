@@ -90,7 +90,7 @@ extension NoticeList {
             return Entry(
                 rule: notice.rule, key: KeyText.text(of: notice.key), per: QuotaText.render(notice.period),
                 end: TimeText.render(notice.end), percent: notice.credits == nil ? notice.percent : nil,
-                credits: notice.credits, at: TimeText.render(notice.at),
+                credits: notice.credits, refused: notice.isRefusal ? true : nil, at: TimeText.render(notice.at),
                 cursor: entry.cursor.description)
         }
         self.init(notices: entries, next: page.next.description, hasMissed: page.missed)

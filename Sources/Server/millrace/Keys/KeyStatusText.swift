@@ -79,8 +79,9 @@ enum KeyStatusText {
         let share: String =
             "\(notice.percent ?? 0) % of its quota per \(notice.per), which lasts until \(time(notice.end))"
         let balance: String? = notice.credits.map { $0 == 0 ? "out of credits" : "at most \(count($0, "credit")) left" }
-        return "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule) + ": "
-            + (balance ?? share).visible
+        let lack: String = notice.credits == nil ? "quota per \(notice.per)" : "credits"
+        let text: String = notice.refused == true ? "a call was refused for lack of \(lack)" : balance ?? share
+        return "\(time(notice.at))  ".visible + name(of: notice.key, in: notice.rule) + ": " + text.visible
     }
 
     private static func then(_ plan: String?, _ isInNewWindow: Bool?) -> String {

@@ -114,10 +114,10 @@ test("notices tell of a refusal and of low credits", async () => {
   await client.acquire("prepaid", "noticed", { cost: 450 });
   const notices = (await all(client.notices({ follow: false }))).filter((notice) => notice.key === "noticed");
   assert.deepEqual(
-    notices.map(({ percent, credits }) => [percent, credits]),
+    notices.map(({ percent, credits, refused }) => [percent, credits, refused]),
     [
-      [100, undefined],
-      [0, 100],
+      [100, undefined, true],
+      [0, 100, undefined],
     ],
   );
 });
