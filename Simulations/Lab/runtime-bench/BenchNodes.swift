@@ -105,7 +105,7 @@ final class BenchNodes {
     }
 
     private func carryOutOutputs(of node: Node) {
-        node.hasNews = !node.outputs.writes.isEmpty || node.outputs.image != nil
+        node.hasNews = !node.outputs.writes.isEmpty || node.outputs.hasImage
         if let directory = node.outputs.directory {
             node.directory = directory
             node.runtime.store.setDirectory(directory)
@@ -117,7 +117,7 @@ final class BenchNodes {
             peer.hasNews = true
         }
         if let write = node.outputs.writes.last { node.runtime.written(write.number, now: now) }
-        if let image = node.outputs.image.take() { node.runtime.encoded(EncodedImage(image)) }
+        if node.outputs.hasImage, let image = node.outputs.image.take() { node.runtime.encoded(EncodedImage(image)) }
     }
 
     private func count(_ decision: Decision) {

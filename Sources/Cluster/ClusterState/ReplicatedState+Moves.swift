@@ -72,8 +72,9 @@ extension ReplicatedState {
 
     /// Takes over the keys that their owners have written down. Call it right after a batch.
     mutating func takeOverKeys() {
+        guard !accounts.homes.moving.isEmpty else { return }
         var taken: Int = 0
-        for range in RangeID.all where !accounts.homes.moving.isEmpty && taken < ReplicatedState.keysPerBatch {
+        for range in RangeID.all where taken < ReplicatedState.keysPerBatch {
             let due: [UInt64] = accounts.homes.due(in: range, followed: ranges[range].followed)
             guard !due.isEmpty else { continue }
             taken += takeOverKeys(of: due, in: range)

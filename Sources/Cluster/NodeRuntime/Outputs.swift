@@ -89,7 +89,13 @@ public struct Outputs: Sendable {
     public var writes: [Write] = []
     /// A copy of this node's state. Encode it on another thread, and pass the result to
     /// ``NodeRuntime/encoded(_:)``.
-    public var image: StateImage?
+    public var image: StateImage? {
+        get { images.first }
+        set { images = newValue.map { [$0] } ?? [] }
+    }
+    /// At most one. An image is too large to lie in the outputs of every batch.
+    private var images: [StateImage] = []
+    package var hasImage: Bool { !images.isEmpty }
     /// A snapshot of this node's own state. Save it when there is time.
     public var snapshot: Snapshot?
     /// Whether to store ``NodeRuntime/savedAxes(at:)`` when there is time, in place of the last ones.
@@ -141,7 +147,7 @@ public struct Outputs: Sendable {
     /// Removes everything. The arrays keep their capacity for the next batch.
     package mutating func removeAll() {
         writes.clear()
-        image = nil
+        images = []
         snapshot = nil
         savesAxes = false
         returnedTo.clear()

@@ -217,9 +217,7 @@ extension ByteReader {
             let terms: CallTerms? = kind == 15 ? try CallTerms(from: &self) : nil
             if terms != nil { kind = try read() }
             guard RequestParts.areValid(kind) else { throw DecodingFailure("the terms of a call without its request") }
-            var request: AccountRequest = try readRequest(kind: kind, terms: terms)
-            request.note = note
-            return .request(request)
+            return .request(try readRequest(kind: kind, terms: terms, note: note))
         case let kind where kind == 2 || kind == 13: return .putBack(try readReturn(kind: kind))
         case 3: return .lockOut(try readBucketID(), rule: try read())
         case 4: return .change(try readKeyRequest(), by: try readOrigin())
@@ -249,7 +247,9 @@ extension ByteReader {
     }
 
     @inline(__always)
-    private mutating func readRequest(kind: UInt8, terms: CallTerms?) throws(DecodingFailure) -> AccountRequest {
+    private mutating func readRequest(kind: UInt8, terms: CallTerms?, note: CallNote? = nil) throws(DecodingFailure)
+        -> AccountRequest
+    {
         let (account, limits) = (try readBucketID(), try readAccountLimits())
         guard let purpose = Purpose(rawValue: try read()) else { throw DecodingFailure("an unknown purpose") }
         let mayDrain: Bool = try readBool()
@@ -258,7 +258,7 @@ extension ByteReader {
             count: UInt32(try readVarying(upTo: Int64(AccountRequest.maximumCount))))
         (request.want, request.mayDrain, request.mayOpen) = (try readVarying(), mayDrain, kind % 2 == 0)
         let parts = RequestParts(rawValue: kind)
-        (request.needsLog, request.terms) = (parts.contains(.needsLog), terms)
+        (request.needsLog, request.terms, request.note) = (parts.contains(.needsLog), terms, note)
         if parts.contains(.call) { request.call = try read(UInt32.self, otherThan: 0) }
         if parts.contains(.key) { request.key = try readKey() }
         if parts.contains(.id) { request.id = try CallID(from: &self) }

@@ -211,7 +211,7 @@ package struct AccountBatcher: Sendable {
         guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
             pendingByAccount[request.account] == nil, !table.plain.has(request, at: table.clock),
             !table.hasChangedRules,
-            let answer = answer(to: request, by: ruling, knowsTime: estimate != nil)
+            let answer = Self.answer(to: request, by: ruling, delay: estimate == nil ? nil : anchor?.delay)
         else { return nil }
         count(answer.refusal, of: request)
         return answer
@@ -242,12 +242,15 @@ package struct AccountBatcher: Sendable {
         return clock
     }
 
-    /// The answer of a ruling that stores nothing, if the log would give the same one.
-    private func answer(to request: AccountRequest, by ruling: Ruling, knowsTime: Bool) -> AccountAnswer? {
+    /// The answer of a ruling that stores nothing, if the log would give the same one. `delay` is how long the last batch
+    /// took; nil if this node does not know the cluster's time.
+    private static func answer(to request: borrowing AccountRequest, by ruling: borrowing Ruling, delay: Int64?)
+        -> AccountAnswer?
+    {
         var answer: AccountAnswer = ruling.answer
         guard answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
         guard ruling.dependsOnTime else { return answer }
-        guard knowsTime, let delay = anchor?.delay else { return nil }
+        guard let delay else { return nil }
         if answer.refusal == .noRoom { return answer }
         // The time may be later by as much as the last batch took.
         answer.life -= delay

@@ -388,7 +388,7 @@ final class NodeDriver: @unchecked Sendable {
         if !outputs.decided.isEmpty { deliver(outputs.decided) }
         if !outputs.plainAnswers.isEmpty { plainCallers.deliver(outputs.plainAnswers) }
         for write in outputs.writes { submit(write) }
-        if let image = outputs.image { encode(image) }
+        if outputs.hasImage, let image = outputs.image { encode(image) }
         if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
         if outputs.savesAxes { save(runtime.savedAxes(at: .beforeOutage())) }
         send(outputs.messages)
