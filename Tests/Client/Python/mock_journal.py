@@ -27,6 +27,7 @@ class MockJournal:
         self.window = JANUARY
         self.page_size = 10000
         self.export_fields = {}
+        self.oldest_age = 0
         self.before, self.after = {}, {}
         """For a path's last segment, what happens once before its answer is made, or before it is sent."""
 
@@ -76,6 +77,9 @@ class MockJournal:
 
     def _rules(self, _):
         return 200, {"rules": [{"name": "api", "journal": "month"}, {"name": "other"}]}
+
+    def _cluster(self, _):
+        return 200, {"members": [], "journal": {"oldestAgeSeconds": self.oldest_age}}
 
     def _usage(self, query):
         since = max(query["since"], self.export_fields.get("missingUntil", ""))

@@ -8,8 +8,9 @@ import threading
 import pytest
 
 from archives import Archive
-from guide import Step, follow, step_with, steps_of
+from guide import follow, step_with, steps_of
 from millrace_client import Client, testing
+from mock_nodes import eventually
 from real_nodes import BINARY, ENVIRONMENT, RealNodes
 
 pytestmark = pytest.mark.system
@@ -21,12 +22,35 @@ def dev(*rules):
     return testing.cluster({"rules": list(rules)} if rules else None, date="2027-01-14", program=BINARY)
 
 
+def ask(archive, text):
+    """The rows of the guide's query that has this text."""
+    return archive.sql(step_with(text, "journal").command.partition("\n")[2].removesuffix("END"))
+
+
 def test_the_guide_prints_what_it_shows(database, tmp_path):
     install, start, *steps = steps_of("journal")
     assert "[postgres]" in install.command
     assert start.command.startswith("millrace dev --date 2027-01-14")
     with dev() as nodes:
         follow(steps, nodes.addresses, tmp_path, database)
+
+
+def test_the_guide_bills_a_job_with_its_further_charges_in_its_own_window(database):
+    with dev({"name": "llm", "quota": "10000/month", "journal": "month"}) as nodes:
+        limiter, archive = nodes.client(timeout=90), Archive(database, nodes.addresses)
+        archive.copy()
+        limiter.reserve("llm", "ann", 600, idempotency_key="job:restore", labels={"model": "large"}).commit(1200)
+        slow = limiter.reserve("llm", "ann", 100, idempotency_key="slow", ttl=1, on_expiry="progress")
+        eventually(lambda: not limiter.key_state("llm", "ann").limits[0].reserved)
+        slow.commit(130)
+        limiter.set_key("llm", "ann", time_zone="Asia/Tokyo", new_window=True)
+        nodes.skip("18d")
+        limiter.acquire("llm", "ann", 7, idempotency_key="february")
+        assert "lines have waited for" in archive.verify(code=1)
+        archive.copy()
+    assert [row[1:3] for row in ask(archive, "AS from_credits")] == [("job:restore", 1200), ("slow", 130)]
+    assert ask(archive, "AS model") == [("large", 1200), (None, 130)]
+    assert ask(archive, "AS billed") == [("ann", "slow", 130)]
 
 
 def test_every_kind_of_change_adds_up_while_calls_go_on(database):
@@ -105,7 +129,7 @@ def test_odd_bytes_stay_text(database):
         assert archive.verify() == "checked 3 lines and 2 rows of the export: no difference\n"
 
 
-def test_after_a_restore_the_guide_finds_the_purchases_to_repeat(database, tmp_path):
+def test_after_a_restore_the_guide_brings_the_balances_back(database, tmp_path):
     def millrace(*arguments):
         subprocess.run([BINARY, *arguments], cwd=tmp_path, env=ENVIRONMENT, check=True, timeout=120)
 
@@ -117,9 +141,8 @@ def test_after_a_restore_the_guide_finds_the_purchases_to_repeat(database, tmp_p
         archive.addresses = nodes.addresses
         return nodes
 
-    def expect_lost_purchases(*rows):
-        query = step_with("AS lost", "journal").command
-        follow([Step(query, ["rule,key,id,credits", *rows])], ["unused"], tmp_path, database)
+    def balances():
+        return [limiter.key_state("api", key).credits for key in ("ann", "cy")]
 
     archive = Archive(database, [])
     with cluster("old") as nodes, Client(nodes.addresses, timeout=90) as limiter:
@@ -128,8 +151,15 @@ def test_after_a_restore_the_guide_finds_the_purchases_to_repeat(database, tmp_p
         limiter.acquire("api", "bob", 5, exactly_once=True)
         archive.copy()
         millrace("backup", "backup", "--http", nodes.addresses[0])
-        limiter.grant("api", "ann", 200, lasting=True, idempotency_key="order-2")
+        limiter.grant("api", "ann", 500, lasting=True, idempotency_key="order-2")
+        limiter.grant("api", "ann", -200, lasting=True, idempotency_key="back-1")
+        limiter.acquire("api", "ann", 1_000_030, exactly_once=True)
+        limiter.set_key("api", "ann", credits=1000, idempotency_key="a-set")
+        gift = f"{nodes.addresses[0]}/v1/rules/api/keys/cy/grant"
+        for _ in range(2):
+            subprocess.run(["curl", "-sSf", gift, "-d", '{"tokens":100,"lasting":true}'], check=True, timeout=120)
         limiter.delete_key("api", "bob")
+        assert balances() == [1000, 200]
         archive.copy()
     for name in ("restored", "restored again"):
         with cluster(name) as nodes, Client(nodes.addresses, timeout=90) as limiter:
@@ -139,10 +169,13 @@ def test_after_a_restore_the_guide_finds_the_purchases_to_repeat(database, tmp_p
             else:
                 assert "--adopt" in archive.copy(code=78)
                 archive.copy("--adopt")
-            expect_lost_purchases("api,ann,order-2,200")
             assert "key 'bob'" in archive.verify()
-            limiter.grant("api", "ann", 200, lasting=True, idempotency_key="order-2")
+            for rule, key, _, call, credits, after in ask(archive, "AS lost"):
+                amount = [str(abs(credits)), *["--take-back"] * (credits < 0)]
+                millrace("key", "grant", rule, key, *amount, "--lasting", "--id", call, "--http", nodes.addresses[0])
+                assert limiter.key_state(rule, key).credits == after
+            assert balances() == [1000, 200]
             limiter.delete_key("api", "bob")
             archive.copy()
-            expect_lost_purchases()
+            assert ask(archive, "AS lost") == []
             assert "note" not in archive.verify()

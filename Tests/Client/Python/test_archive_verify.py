@@ -132,7 +132,7 @@ def test_usage_from_before_the_journal_is_a_note(journal, archive):
 
 
 @pytest.mark.parametrize("follows", ["nothing", "a waiting line", "a stored line"])
-def test_a_gap_is_a_note(february, archive, follows):
+def test_a_gap_is_a_difference(february, archive, follows):
     february.call("ann", 1, 1)
     february.call("cy", 1)
     february.freed = len(february.lines)
@@ -140,11 +140,35 @@ def test_a_gap_is_a_note(february, archive, follows):
         february.call("ann", 1)
     if follows == "a stored line":
         archive.copy()
-    output = archive.verify()
-    assert (
-        f"note: rule api, key 'cy', window {FEBRUARY}: the export has 1, and the lines end at 0 (position 6" in output
-    )
-    assert "note: lines are missing in a gap at position 6" in output
+    output = archive.verify(code=1)
+    assert f"differs: rule api, key 'cy', window {FEBRUARY}: the export has 1, and the lines end at 0 (pos" in output
+    assert "differs: lines are missing in a gap at position 6" in output
+    assert f"checked {5 if follows == 'nothing' else 6} lines" in output
+    assert ("is 1 line behind" in output) == (follows == "a waiting line")
+
+
+@pytest.mark.parametrize("tokens", [7, 0], ids=["a sum shows it", "no sum shows it"])
+def test_a_gap_fails_until_its_windows_are_no_longer_checked(journal, archive, tokens):
+    journal.start().call("ann", 10, 100)
+    archive.copy()
+    journal.call("ann", tokens, -tokens, kind="commit")
+    journal.freed = len(journal.lines)
+    journal.call("bob")
+    journal.window = FEBRUARY
+    journal.call("ann")
+    archive.copy()
+    assert "gap at position 3" in archive.verify("--since", "2027-01-31", code=1)
+    assert archive.verify("--since", "2027-02-01") == "checked 2 lines and 1 row of the export: no difference\n"
+
+
+def test_a_copier_may_be_an_hour_behind(february, archive):
+    february.call("ann")
+    february.oldest_age = 3600
+    assert "note: the archive is 1 line behind the cluster" in archive.verify()
+    february.oldest_age = 3660
+    assert "differs: the archive is 1 line behind the cluster, and lines have waited for 61" in archive.verify(code=1)
+    archive.copy()
+    archive.verify()
 
 
 def test_a_break_excuses_only_what_lies_across_it(february, archive):
@@ -200,6 +224,33 @@ def test_since_reads_whole_windows_and_lets_older_lines_go(journal, archive):
     assert archive.verify("--since", "2027-02-20") == "checked 3 lines and 1 row of the export: no difference\n"
     archive.sql("DELETE FROM millrace_journal WHERE position = 5")
     assert "position 5 was deleted" in archive.verify("--since", "2027-02-20", code=1)
+
+
+@pytest.mark.parametrize("remains", ["nothing", "the first line"])
+@pytest.mark.parametrize("deleted", ["before the next copy", "afterwards"])
+def test_the_last_line_before_the_checked_windows_may_go(journal, archive, remains, deleted):
+    def delete_january():
+        archive.sql(f"DELETE FROM millrace_journal WHERE at < '{FEBRUARY}' AND position > {int(remains != 'nothing')}")
+
+    journal.start().call("ann", 10, 100)
+    journal.call("ann", 10)
+    archive.copy()
+    if deleted != "afterwards":
+        delete_january()
+        assert archive.verify("--since", "2027-02-01") == "checked 0 lines and 0 rows of the export: no difference\n"
+    journal.window = FEBRUARY
+    journal.call("ann", 0, 50, kind="credits")
+    journal.call("ann", 20, -5)
+    archive.copy()
+    delete_january()
+    assert archive.verify("--since", "2027-02-01") == "checked 2 lines and 1 row of the export: no difference\n"
+    # No sum needs this purchase.
+    archive.sql("DELETE FROM millrace_journal WHERE position = 4")
+    output = archive.verify("--since", "2027-02-01", code=1)
+    assert "to 4 were deleted" in output
+    assert f"checked {archive.count()} line" in output
+    archive.sql("DELETE FROM millrace_journal")
+    assert "1 to 5 were deleted" in archive.verify("--since", "2027-02-01", code=1)
 
 
 def test_a_cluster_without_a_journal_does_not_pass(journal, archive, mock):

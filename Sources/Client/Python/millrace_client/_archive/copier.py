@@ -102,17 +102,17 @@ class Copier:
                 return None
             new = replace(state, cursor=page.next, position=state.position + len(rows))
             if rows:
-                new = replace(new, number=rows[-1]["number"])
+                new = replace(new, number=rows[-1]["number"], at=datetime.fromisoformat(rows[-1]["at"]))
                 if is_second_restore:
                     _take_back_first_restore(connection, state, rows[0]["at"])
                 if rows[0]["number"] <= last_number:
                     _mark_lost(connection, rows[0])
                 new = _with_former(new, state, reading.after, rows)
-                _append(connection, rows, state.position)
+                _append(connection, rows, state)
             connection.execute(
                 "UPDATE millrace_archive"
-                " SET cursor = %s, position = %s, number = %s, former_cursor = %s, former_position = %s",
-                (new.cursor, new.position, new.number, new.former_cursor, new.former_position),
+                " SET cursor = %s, position = %s, number = %s, former_cursor = %s, former_position = %s, at = %s",
+                (new.cursor, new.position, new.number, new.former_cursor, new.former_position, new.at),
             )
         self.copied += len(lines)
         if rows and (is_second_restore or rows[0]["number"] <= last_number):
@@ -173,10 +173,14 @@ def _mark_lost(connection: Connection, first: Line) -> None:
     )
 
 
-def _append(connection: Connection, rows: list[Line], after: int) -> None:
-    connection.execute(f"INSERT INTO millrace_journal SELECT *, {tables.checksum()} FROM incoming")
+def _append(connection: Connection, rows: list[Line], after: State) -> None:
+    connection.execute(
+        f"INSERT INTO millrace_journal SELECT *, {tables.checksum()},"
+        " lag(at, 1, %s::timestamptz) OVER (ORDER BY position) FROM incoming",
+        [after.at],
+    )
     blank = tables.amendment(key="NULL::text", id="NULL::text", labels="NULL::jsonb", erased="true")
-    for position, line in enumerate(rows, after + 1):
+    for position, line in enumerate(rows, after.position + 1):
         if line["kind"] == "erase" and "key" in line:
             query = blank + " WHERE rule = %s AND key = %s AND position <= %s"
             connection.execute(query, (line["rule"], stored(line["key"]), position))

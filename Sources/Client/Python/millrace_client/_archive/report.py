@@ -38,7 +38,8 @@ class Report:
             elif excuse.reason in SWITCHES:  # That concerns every customer who was there at the time.
                 unjournaled.add(window)
             else:
-                self.note(f"{text} (position {excuse.position}: {_EXCUSES.get(excuse.reason, excuse.reason)})")
+                tell = self.difference if excuse.reason == "gap" else self.note
+                tell(f"{text} (position {excuse.position}: {_EXCUSES.get(excuse.reason, excuse.reason)})")
         self._unjournaled.update((rule, "window" if window else "balance") for window in unjournaled)
 
     def finish(self, lines: int, rows: int) -> None:

@@ -76,6 +76,11 @@ class Source:
         """Returns how many lines wait."""
         return self._client.acknowledge_journal(cursor)
 
+    def longest_wait(self) -> int:
+        """For how many seconds the oldest line has waited for its acknowledgement, by the cluster's clock."""
+        status = self._ask(Call("GET", target("cluster"), ("members",)))
+        return int(status.get("journal", {}).get("oldestAgeSeconds", 0))
+
     def periods(self) -> dict[str, str]:
         """For each rule with a journal, the period that its lines explain."""
         rules = self._ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"]

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterable
 from dataclasses import dataclass
+from datetime import datetime
 
 from .database import Connection
 from .failure import Exit, Failure
@@ -30,7 +31,9 @@ CREATE TABLE millrace_journal (
     reason text,
     erased boolean NOT NULL,
     lost_at timestamptz,
-    checksum bigint NOT NULL
+    checksum bigint NOT NULL,
+    -- That of the row before. It tells how old deleted rows were.
+    previous_at timestamptz
 );
 -- A B-tree would refuse the longest keys.
 CREATE INDEX millrace_journal_key ON millrace_journal USING spgist (key);
@@ -44,7 +47,8 @@ CREATE TABLE millrace_archive (
     position bigint NOT NULL,
     number bigint NOT NULL,
     former_cursor text,
-    former_position bigint
+    former_position bigint,
+    at timestamptz
 );
 INSERT INTO millrace_archive VALUES ({VERSION}, NULL, 0, 0);
 """
@@ -68,6 +72,8 @@ class State:
     former_cursor: str | None
     """The cursor before the latest restore. A second restore of the same cluster knows only this one."""
     former_position: int | None
+    at: datetime | None
+    """Of the last row, even if that has been deleted."""
 
 
 def exist(connection: Connection) -> bool:

@@ -25,6 +25,8 @@ from .text import counted, stored, utc
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MARGIN = timedelta(minutes=1)
 """A row's start may be shown some seconds late."""
+_MOST_SECONDS_BEHIND = 3600
+"""A copier that leaves lines waiting for longer has stopped, or cannot keep up."""
 _LINES = f"""(
     SELECT {", ".join(tables.COLUMNS)} FROM millrace_journal WHERE lost_at IS NULL AND number < %(first_waiting)s
     UNION ALL SELECT * FROM incoming) AS lines"""
@@ -93,7 +95,7 @@ class Verifier:
             self._lines_since = self._connection.execute(query, [self._since]).fetchall()[0][0] - _MARGIN
 
     def _check(self, state: State, outbox: Outbox, settled: int) -> None:
-        first = self._first_position()
+        first = self._first_position(state)
         values = {"first": first, "last": state.position, "first_waiting": outbox.first_number, "settled": settled}
         self._check_rows(values)
         breaks = self._breaks(values)
@@ -101,25 +103,46 @@ class Verifier:
             breaks.append((None, Break(state.position + outbox.count + 1, None, "gap")))
         for _, gap in breaks:
             if gap.reason == "gap" and gap.position >= first:
-                self._report.note(f"lines are missing in a gap at position {gap.position}")
+                until = f", before {utc(gap.at)}" if gap.at else ""
+                self._report.difference(f"lines are missing in a gap at position {gap.position}{until}")
         for rule, rows in itertools.groupby(self._select(_BY_KEY, values), lambda row: row[0]):
             own = [one for concerns, one in breaks if concerns in (None, rule)]
             scope = Scope(own, settled, self._lines_since if first > 1 else None, self._rows_since.get(rule))
             for key, entries in itertools.groupby(rows, lambda row: row[1]):
                 self._report.findings(rule, key, Audit(scope).findings(Entry._make(row[2:]) for row in entries))
-        if outbox.count:
-            self._report.note(f"the archive is {counted(outbox.count, 'line')} behind the cluster")
-        self._report.finish(state.position + outbox.count + 1 - first, self._rows)
+        waiting = self._count("incoming", first)
+        if waiting:
+            self._check_lag(waiting)
+        self._report.finish(self._count("millrace_journal", first) + waiting, self._rows)
 
-    def _first_position(self) -> int:
-        """That of the last line before those that count, so that no change at the border goes unnoticed."""
+    def _count(self, table: str, first: int) -> int:
+        query = f"SELECT count(*) FROM {table} WHERE position >= %s AND kind <> 'gap'"
+        return int(self._connection.execute(query, [first]).fetchall()[0][0])
+
+    def _check_lag(self, waiting: int) -> None:
+        text = f"the archive is {counted(waiting, 'line')} behind the cluster"
+        if (seconds := self._source.longest_wait()) > _MOST_SECONDS_BEHIND:
+            self._report.difference(f"{text}, and lines have waited for {seconds // 60} minutes: see that 'copy' runs")
+        else:
+            self._report.note(text)
+
+    def _first_position(self, state: State) -> int:
+        """That of the last line before those that count, so that no change at the border goes unnoticed.
+
+        If that line was deleted and was old enough for it, the check begins behind it.
+        """
         if self._lines_since is None:
             return 1
         # Times can go back, so the earliest position need not have the earliest time.
         query = """
-            SELECT coalesce(max(position), 1) FROM millrace_journal WHERE position < coalesce(
-                (SELECT min(position + 0) FROM millrace_journal WHERE at >= %s), 9223372036854775807)"""
-        return int(self._connection.execute(query, [self._lines_since]).fetchall()[0][0])
+            SELECT position, previous_at FROM millrace_journal
+            WHERE position = (SELECT min(position + 0) FROM millrace_journal WHERE at >= %s)"""
+        found = self._connection.execute(query, [self._lines_since]).fetchone()
+        first, previous_at = found or (state.position + 1, state.at)
+        query = "SELECT coalesce(max(position), 0) FROM millrace_journal WHERE position < %s"
+        before = self._connection.execute(query, [first]).fetchall()[0][0]
+        has_gone = before < first - 1 and previous_at is not None and previous_at < self._lines_since
+        return int(first if has_gone else max(before, 1))
 
     def _check_rows(self, values: dict[str, int]) -> None:
         """Finds changes that no sum shows, such as another label, or a missing line of 0 tokens."""
