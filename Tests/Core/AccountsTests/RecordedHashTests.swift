@@ -19,7 +19,7 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0x39b5_bbd8_08f6_9b6a, 0x7203_dc12_c378_1926, 0xbd36_75ab_ea9d_bf53, 0xf00f_342c_9b6e_93db,
+            0xdf86_27c2_f69b_e0a5, 0x7203_dc12_c378_1926, 0x270e_76ad_f66b_e47a, 0xf00f_342c_9b6e_93db,
             0x4cca_f213_2617_f185, 0xbd61_8c46_c9b0_b155,
         ],
     ]

@@ -93,7 +93,7 @@ struct BillingTests {
             #expect(run.change(change) == run.change(change, at: 1))
         }
         // 24 February 2027, 15:00 UTC.
-        #expect(run.look()?.quotas == [.init(limit: 500, used: 499, previousUsed: 0, end: 1_803_481_200)])
+        #expect(run.look()?.quotas == [.init(limit: 500, used: 499, previousUsed: 0, end: 1_803_481_200, reserved: 0)])
         #expect(run.take(1).status == .ok)
     }
 

@@ -101,7 +101,8 @@ struct WrongClockTests {
         run.take(100)
         let end = run.change(.plan("b")).state?.quotas.first?.end
         run.visitTomorrow()
-        #expect(run.look()?.quotas == [Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end)])
+        #expect(
+            run.look()?.quotas == [Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end, reserved: 0)])
         #expect(run.take(1).status == .refused)
     }
 

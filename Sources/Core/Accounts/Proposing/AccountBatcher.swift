@@ -242,8 +242,8 @@ package struct AccountBatcher: Sendable {
         return clock
     }
 
-    /// The answer of a ruling that stores nothing, if the log would give the same one. `delay` is how long the last batch
-    /// took; nil if this node does not know the cluster's time.
+    /// The answer of a ruling that stores nothing, if the log would give the same one. `delay` is how long the last
+    /// batch took; nil if this node does not know the cluster's time.
     private static func answer(to request: borrowing AccountRequest, by ruling: borrowing Ruling, delay: Int64?)
         -> AccountAnswer?
     {
