@@ -61,6 +61,7 @@ extension Model {
                 level < self[name].armedBelow
             else { continue }
             notice.credits = level
+            doubt(&notice, of: name) { $0.credits == level }
             add(notice, to: name) { $0.credits != nil }
             self[name].wasRefusedCredits = !notice.isOptional
         }
@@ -124,6 +125,7 @@ extension Model {
         guard let last = rules[name.rule]!.notifyAt.last(where: { $0 <= 100 }), last > told.percent, !told.wasRefused
         else { return }
         (notice.percent, told.wasRefused) = (last, true)
+        doubt(&notice, of: name) { ($0.per, $0.end, $0.percent) == (blank.per, blank.end, last) }
         add(notice, to: name) {
             ($0.per, $0.end, $0.percent) == (notice.per, notice.end, last) && $0.limit >= notice.limit
         }
@@ -150,6 +152,12 @@ extension Model {
             add(notice, to: name) { $0.credits == level }
             if !notice.isOptional { self[name].armedBelow = level }
         }
+    }
+
+    /// A refusal needs no notice if the key has had the one for what it has spent, and that may have come.
+    private func doubt(_ refusal: inout Notice, of name: Name, isSame: (Notice) -> Bool) {
+        guard self[name].notices.contains(where: { $0.isOptional && !$0.isRefusal && isSame($0) }) else { return }
+        (refusal.isCertain, refusal.isOptional) = (false, true)
     }
 
     /// A notice takes the place of the same one that was optional. That may have come already, in another window.

@@ -326,7 +326,9 @@ package struct AccountTable: ~Copyable {
         guard abs(step) >= ClockStep.smallest else { return }
         precedents.forget(in: &books.store.keys)
         // A key's counters may move in separate rounds of this loop, and the clock moves after it. The invariants do
-        // not hold meanwhile, so this bypasses `Books.save`.
+        // not hold meanwhile, so they are checked at the end.
+        let before: [Account] = books.accountsToCheck()
+        defer { books.check(since: before) }
         for (id, counters) in books.store.everythingTimed {
             let account: Account = books.store.load(id, in: Account.Setting(), counters: counters, at: old)
             books.store.save(account.moved(by: step, from: books.now), at: old)

@@ -100,6 +100,14 @@ struct Books: Sendable {
         check(old, since: old)
     }
 
+    /// All named keys, for ``check(since:)`` after a step that changes them all. None in a release build.
+    func accountsToCheck() -> [Account] {
+        guard checksAccounts.load(ordering: .relaxed) else { return [] }
+        return store.keys.customers.cells.ids.compactMap { load(named: $0).map { reloaded($0) } }
+    }
+
+    func check(since accounts: [Account]) { for old in accounts { check(old, since: old) } }
+
     private func check(_ account: Account, since old: Account) {
         guard let fault = account.brokenInvariant(saved: reloaded(account), since: old, at: now) else { return }
         preconditionFailure("the account \(account.id) is broken: \(fault)")

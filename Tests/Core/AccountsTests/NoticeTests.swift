@@ -79,6 +79,16 @@ struct NoticeTests {
         #expect(log.shares == Array(repeating: 80, count: times) + [100])
     }
 
+    @Test(arguments: [(.refund(50), 1), (.plan("pro"), 2)] as [(KeyRequest.Action, Int)])
+    func soDoesAShareThatAnEarlierFormatHasTold(action: KeyRequest.Action, times: Int) {
+        let log = RateLog(rule(quota(100), plans: shopPlans).keeping(notifyAt: [80, 100]), format: 13)
+        log.take(90)
+        log.use(format: 14)
+        log.edit(action)
+        _ = log.takeAll()
+        #expect(log.shares == Array(repeating: 80, count: times) + [100])
+    }
+
     @Test func aLargerQuotaInTheRuleArmsThemToo() {
         log.take(100)
         log.follow([rule(quota(1_000)).keeping(notifyAt: [5, 80, 100])])

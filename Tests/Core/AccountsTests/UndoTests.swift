@@ -60,6 +60,19 @@ struct UndoTests {
         #expect(log.undo() == .undone && log.billed() == 10 && log.state?.terms.credits == 40)
     }
 
+    @Test(arguments: [0, 7] as [Int64])
+    func itLeavesReservationsAloneInTheMonthThatHasEnded(usedSince: Int64) {
+        log.edit(.credit(50), .quotas([quota(0)]))
+        log.wait(until: date(1, 2) - second)
+        log.acquire()
+        log.reserve(Invoked(cost: 10, id: "open"))
+        log.edit(.refund(30))
+        log.wait(2 * second)
+        if usedSince > 0 { log.take(usedSince) }
+        #expect(log.undo() == .undone && log.state?.terms.credits == 40 - usedSince)
+        #expect(log.rows().first.map { [$0.used, $0.fromCredits] } == [10, 10])
+    }
+
     @Test(arguments: [.reset, .used(3, per: nil), .erase] as [KeyRequest.Action], [false, true])
     func itTakesNothingOffWhatCameAfterAReset(action: KeyRequest.Action, endsWindow: Bool) {
         log.acquire()

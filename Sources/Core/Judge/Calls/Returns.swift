@@ -196,6 +196,9 @@ package struct Returns {
         }
         let billed: Bill.Window? = isLatest ? bill?.current : bill?.previous
         if !isLatest, account.wasReset(after: time, before: billed?.end ?? counter.start) { return .gone }
+        // How many windows ago they were counted.
+        let age: Int = (isLatest ? 0 : 1) + (now.time < counter.end ? 0 : 1)
+        let held: Held = age == 0 ? tally.held : age == 1 ? tally.heldBefore : (0, 0)
         var freed: Int64 = 0
         switch credits {
         case .upTo(let paid), .paidByTurn(let paid):
@@ -204,7 +207,7 @@ package struct Returns {
             {
                 return .final
             }
-            freed = max(0, min((billed?.fromCredits ?? 0) - (isLatest ? tally.held.credits : 0), paid))
+            freed = max(0, min((billed?.fromCredits ?? 0) - held.credits, paid))
         case .of(let returned):
             guard var billed else { break }
             if let terms, isClosed(isLatest ? counter.end : billed.end, terms, to: credits) { return .final }
@@ -216,8 +219,9 @@ package struct Returns {
             if isLatest, terms?.takesCredits == true, let limit = terms?.limit(of: counter) { billed.limit = limit }
             freed = max(ofOthers, returned.credits(freedIn: billed, used: used, terms))
         }
-        if isLatest { counter.used = max(min(tally.held.tokens, counter.used), counter.used - tokens) }
-        if !isLatest { counter.previousUsed = max(0, counter.previousUsed - tokens) }
+        func rest(of used: Int64) -> Int64 { max(min(held.tokens, used), used - tokens) }
+        if isLatest { counter.used = rest(of: counter.used) }
+        if !isLatest { counter.previousUsed = rest(of: counter.previousUsed) }
         if freed > 0 {
             if isLatest { bill!.current.fromCredits -= freed } else { bill!.previous.fromCredits -= freed }
             account[counter: id].ownBill = bill

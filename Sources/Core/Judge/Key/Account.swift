@@ -169,8 +169,12 @@ package struct Account: Sendable {
     ) {
         reservedCredits = credits
         for terms in counters(under: .rule(setting.rule, plan: .none), at: now.clock) {
-            let start: Int64 = window(terms, at: now).counter.start
-            self[counter: terms.id].held = held(terms.id, start)
+            let window: Window = window(terms, at: now)
+            let present: Held = held(terms.id, window.counter.start)
+            self[counter: terms.id].held = present
+            guard let start = self[counter: terms.id].startOfEnded(before: window, at: now) else { continue }
+            let both: Held = held(terms.id, min(start, window.counter.start))
+            self[counter: terms.id].heldBefore = (both.tokens - present.tokens, both.credits - present.credits)
         }
     }
 

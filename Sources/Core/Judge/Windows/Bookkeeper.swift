@@ -43,6 +43,11 @@ package struct Bookkeeper {
     private func writeBill(of window: Window, as counter: Counter, in account: inout Account) {
         let terms: CounterTerms = window.terms
         let bill: Bill = account[counter: terms.id].bill(of: window, keptUntil: counter.keptUntil, at: now.time)
+        if account[counter: terms.id].told?.limit == 0, !now.semantics.notifiesOnlyOnce,
+            case let limit = account[counter: terms.id].toldLimit, limit != bill.current.limit
+        {
+            account[counter: terms.id].told!.limit = limit
+        }
         account[counter: terms.id].ownBill = bill
         if terms.isFixed, terms.credits == nil, counter.granted == 0, bill.previous.granted == 0,
             bill.current.hasRoundDates, counter.previousUsed == 0 || bill.previous.hasRoundDates

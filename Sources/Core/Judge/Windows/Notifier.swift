@@ -78,7 +78,7 @@ package enum Notifier {
         -> Int
     {
         guard let told = account[counter: window.terms.id].told, told.end == window.counter.end else { return 0 }
-        if window.limit! > told.limit {
+        if window.limit! > account[counter: window.terms.id].toldLimit {
             let spent: Int64 = Unsettled(in: window, of: account, at: now).spent(of: window.counter.used)
             arm(window, above: spent - new, in: &account, at: now)
         }

@@ -12,8 +12,8 @@ package struct Tally: Sendable {
     /// The highest share that a window has had a notice for.
     package struct Told: Sendable {
         package let percent: Int
-        /// The window's limit then; 0 if that is not known. A larger one arms the shares again that lie ahead.
-        package let limit: Int64
+        /// The window's limit then. A larger one arms the shares again that lie ahead. See ``Tally/toldLimit``.
+        package var limit: Int64
         package var end: Int64
         /// Whether the window keeps its dates when an operator sets the clock.
         package let isFixed: Bool
@@ -50,6 +50,8 @@ package struct Tally: Sendable {
     package var told: Told? { didSet { changes.insert(.told) } }
     /// See ``Account/noteHolds(at:credits:_:)``.
     var held: Held = (0, 0)
+    /// The same for the window that has ended last.
+    var heldBefore: Held = (0, 0)
     package private(set) var changes = Changes()
     private let inPlace = InPlace()
 
@@ -78,6 +80,19 @@ package struct Tally: Sendable {
             window.fromCredits = bill(of: current)?.current.fromCredits ?? 0
         }
         return window
+    }
+
+    /// The limit of the last notice. Earlier formats have noted 0 instead, and then the window's bill has it.
+    var toldLimit: Int64 {
+        if let told, told.limit > 0 { return told.limit }
+        return max(1, counter.flatMap(bill)?.current.limit ?? 0)
+    }
+
+    /// When the window has begun that has ended last; nil if it has no usage.
+    func startOfEnded(before window: Window, at now: Moment) -> Int64? {
+        guard let stored = window.stored else { return nil }
+        if now.time >= stored.end { return stored.start }
+        return stored.previousUsed > 0 ? bill(of: stored)?.previous.start : nil
     }
 
     // MARK: Bills
