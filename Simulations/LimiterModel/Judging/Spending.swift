@@ -46,24 +46,27 @@ struct Spending {
                 limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! }))
     }
 
-    /// Ends a reservation or a turn, which has used so many tokens.
-    mutating func settle(_ ticket: Witness.Ticket, at used: Int) {
+    /// Ends a reservation or a turn, which has used so many tokens. A commit that has failed may have left it open.
+    mutating func settle(_ ticket: Witness.Ticket, at used: Int, mayStayOpen: Bool = false) {
         guard let at = entries.lastIndex(where: { $0.ticket == ticket }) else { return }
         let entry: Entry = entries[at]
         (entries[at].tokens, entries[at].admitted) = (min(entry.tokens, used), min(entry.admitted, used))
-        (entries[at].ticket, entries[at].spentAt) = (nil, entry.time)
+        (entries[at].ticket, entries[at].spentAt) = (mayStayOpen ? ticket : nil, entry.time)
     }
 
     /// Takes tokens off those that are spent by `time`. The latest go first, since all open windows have them.
     mutating func refund(_ tokens: Int, by time: Double) {
-        for field in [\Entry.tokens, \Entry.admitted] {
+        func take(_ field: WritableKeyPath<Entry, Int>, where counts: (Entry) -> Bool) {
             var left: Int = tokens
-            for i in entries.indices.reversed() where entries[i].spentAt <= time {
+            for i in entries.indices.reversed() where entries[i].spentAt <= time && counts(entries[i]) {
                 let part: Int = min(left, entries[i][keyPath: field])
                 entries[i][keyPath: field] -= part
                 left -= part
             }
         }
+        take(\.tokens) { _ in true }
+        // Under plans with different periods, nobody knows which quota has admitted the returned tokens.
+        for periods in Set(entries.map { Set($0.limits.keys) }) { take(\.admitted) { Set($0.limits.keys) == periods } }
     }
 
     /// Takes a call's tokens off. If a refund has taken them first, other spent ones go.

@@ -27,7 +27,9 @@ struct Witness {
     mutating func see(_ calls: [Histories.Concurrent], at time: Double, lasting duration: Double = 0) -> String? {
         let moment: ClosedRange<Double> = time - precision...time + max(2 * precision, duration)
         // Tokens that came back may have been used by the calls beside them, even if nobody has confirmed the return.
-        for call in calls where call.answer?.status != .invalid { noteReturns(of: call.call, at: moment) }
+        for call in calls where call.answer?.status != .invalid {
+            noteReturns(of: call.call, at: moment, mayStayOpen: call.answer?.status != .ok)
+        }
         for (id, stream) in streams where stream.deadline <= moment.upperBound {
             noteReturns(of: .commit(id: id, actual: stream.used), at: moment)
             streams[id] = nil
@@ -58,7 +60,7 @@ struct Witness {
 
     // MARK: Tokens
 
-    private mutating func noteReturns(of call: Model.Call, at moment: ClosedRange<Double>) {
+    private mutating func noteReturns(of call: Model.Call, at moment: ClosedRange<Double>, mayStayOpen: Bool = false) {
         for permit in call.takings where permit.cost < 0 {
             keys[permit.name]?.passes.giveBack(-permit.cost, at: moment)
         }
@@ -67,7 +69,7 @@ struct Witness {
             for permit in 0..<Witness.maximumPermits {
                 let (ticket, used): (Ticket, Int) = (.reservation(id, permit: permit), actual[permit % actual.count])
                 keys[name]!.passes.reduce(ticket, to: used)
-                keys[name]!.spending.settle(ticket, at: used)
+                keys[name]!.spending.settle(ticket, at: used, mayStayOpen: mayStayOpen)
             }
         }
     }

@@ -72,7 +72,7 @@ extension Model {
     /// Does what an operator would have done at that moment.
     mutating func endPlan(of name: Name, as end: PlanEnd) {
         store(plan: end.then, for: name)
-        if end.newWindow == true, let limits = limits(of: name, plan: nil) { beginWindows(of: name, limits) }
+        if end.newWindow == true, let limits = usualLimits(of: name) { beginWindows(of: name, limits) }
     }
 
     /// Ends the open windows now, and begins whole ones. Reservations stay with the windows that have counted them.
@@ -111,9 +111,10 @@ extension Model {
         self[name].blockedUntil = 0
         if rule.hasRates { self[name].bucket.reset() }
         // Envoy's requests may bring a month of their own, so a reset reaches that under any rule.
-        if !limits.periods.contains(where: { $0.period.counter == .calendar(.month) }) {
-            self[name].windows[.calendar(.month)] = self[name].windows[.calendar(.month)]?.afterReset(at: now)
-            self[name].windows[.calendar(.month)]?.previousOpened = nil
+        if !limits.periods.contains(where: { $0.period.counter == .calendar(.month) }),
+            let month = self[name].windows[.calendar(.month)], now < month.end
+        {
+            self[name].windows[.calendar(.month)] = month.afterReset(at: now)
         }
         for (period, tokens) in limits.periods {
             let window: Window = window(of: name, period, tokens: tokens)

@@ -41,7 +41,7 @@ extension Model {
     }
 
     /// A quota that would refuse a cost even if all held tokens came back gives one notice, and so do the credits
-    /// behind it. The notices for what the key spends still come.
+    /// behind it. That is the window's only notice for its share. All others still come.
     mutating func noteRefusal(of cost: Int, for name: Name, _ limits: Limits) {
         for quota in limits.fixedQuotas {
             let (period, takesCredits): (Period, Bool) = (quota.period, quota.period == limits.longest)
@@ -93,8 +93,8 @@ extension Model {
         self[name].credits = balance
     }
 
-    /// The limits that a key's notices go by while no call names a plan.
-    private func usualLimits(of name: Name) -> Limits? {
+    /// The limits that a key goes by while no call names a plan.
+    func usualLimits(of name: Name) -> Limits? {
         rules[name.rule].map { rule in
             let asked: String? = self[name].askedPlan ?? rule.plan(ofAddress: name.key)
             return rule.limits(
@@ -137,8 +137,15 @@ extension Model {
         for percent in rules[name.rule]!.notifyAt where percent > told.percent && percent <= highest {
             var notice: Notice = blank
             notice.percent = percent
-            add(notice, to: name) {
-                ($0.per, $0.end, $0.percent) == (notice.per, notice.end, percent) && $0.limit >= notice.limit
+            func isSame(_ other: Notice) -> Bool {
+                (other.per, other.end, other.percent) == (blank.per, blank.end, percent) && other.limit >= blank.limit
+            }
+            // A refusal may have told this share.
+            if self[name].notices.contains(where: { $0.isRefusal && $0.isOptional && isSame($0) }) {
+                notice.isCertain = false
+            }
+            if !told.wasRefused || percent != rules[name.rule]!.notifyAt.last(where: { $0 <= 100 }) {
+                add(notice, to: name, isSame: isSame)
             }
             told.percent = percent
             if !notice.isOptional { self[name].told[period.counter] = told }

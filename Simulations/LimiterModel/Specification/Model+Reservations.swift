@@ -37,9 +37,9 @@ extension Model {
         guard used.count == 1 || used.count == parts.count else { return Answer(.invalid) }
         guard reservations[parts[0]]!.progress != nil else { return Answer(.neverPasses) }
         let highest: [Int] = parts.indices.map { max(reservations[parts[$0]]!.progress!, used[$0 % used.count]) }
-        guard zip(parts, highest).allSatisfy({ $1 <= reservations[$0]!.permit.cost }) else {
-            return Answer(.neverPasses)
-        }
+        // As in a commit, a permit that a shadow rule has not counted cannot use too much.
+        guard zip(parts, highest).allSatisfy({ !reservations[$0]!.isCounted || $1 <= reservations[$0]!.permit.cost })
+        else { return Answer(.neverPasses) }
         for (part, tokens) in zip(parts, highest) { reservations[part]!.progress = tokens }
         var answer = Answer(.ok)
         answer.progress = used.count == 1 ? [highest.max()!] : highest

@@ -43,7 +43,8 @@ extension Model {
         }
         let enforced: [Waits] = all.filter { !$0.rule.isShadow }
         let wait: Double = enforced.map(\.longest).max() ?? 0
-        if reserving == nil { countRefusals(of: all, canEverPass: wait < .infinity) }
+        let drained: [Int: [Period.Counter: Window]] =
+            reserving == nil ? countRefusals(of: all, canEverPass: wait < .infinity) : [:]
         guard wait < .infinity else { return Answer(.neverPasses, retryAfter: wait) }
         guard wait == 0 else {
             for waits in enforced where waits.block == 0 && waits.quota > 0 {
@@ -57,7 +58,9 @@ extension Model {
         if mayWait { lastTurn -= 1 }
         var answer = Answer(.ok)
         answer.counted = all.enumerated().map { i, waits in
-            admit(waits, keepingAs: mayWait ? (lastTurn, delay + 60) : reserving.map { (part(i, of: $0.id), $0.life) })
+            let kept: (Int, Double)? =
+                mayWait ? (lastTurn, delay + 60) : reserving.map { (part(i, of: $0.id), $0.life) }
+            return admit(waits, keepingAs: kept, drained: drained[i] ?? [:])
         }
         for waits in all where waits.longest == 0 && !waits.limits.quotas.isEmpty { review(waits.name) }
         answer.dueIn = enforced.first?.turn ?? 0
@@ -123,9 +126,12 @@ extension Model {
     }
 
     /// Takes a permit's tokens, and returns where they have gone. If they are not spent yet, it keeps a reservation.
-    private mutating func admit(_ waits: Waits, keepingAs kept: (id: Int, life: Double)?) -> Reservation {
+    /// Under a shadow rule, the windows that are `drained` have counted its refusal.
+    private mutating func admit(
+        _ waits: Waits, keepingAs kept: (id: Int, life: Double)?, drained: [Period.Counter: Window]
+    ) -> Reservation {
         let (name, cost, credits) = (waits.name, waits.permit.cost, self[waits.name].credits)
-        var windows: [Period.Counter: Window] = [:]
+        var windows: [Period.Counter: Window] = drained
         if waits.longest == 0 {
             if let dead = waits.deadTurn {
                 self[name].bucket.revive(dead, as: kept?.id)
@@ -167,17 +173,19 @@ extension Model {
 
     /// With `countsRefused`, refused tokens count until a window is used up. They cost no credits. A key counts a call
     /// once, up to its last permit that is over such a quota. A call that can never pass counts only in a quota that
-    /// it can never fit.
-    private mutating func countRefusals(of all: [Waits], canEverPass: Bool) {
-        let over: [Waits] = all.filter { waits in
+    /// it can never fit. Returns the windows, by the places of those permits.
+    private mutating func countRefusals(of all: [Waits], canEverPass: Bool) -> [Int: [Period.Counter: Window]] {
+        let over: [(offset: Int, element: Waits)] = all.enumerated().filter { _, waits in
             waits.quota > 0 && waits.block == 0 && (canEverPass && waits.rate < .infinity || waits.quota == .infinity)
                 && waits.limits.quotas.contains(where: \.countsRefused) && self[waits.name].credits == 0
                 && waits.limits.quotas.allSatisfy { room(of: waits.name, in: $0, waits.limits) > 0 }
         }
-        for (name, last) in Dictionary(over.map { ($0.name, $0) }, uniquingKeysWith: { $1 }) {
-            count(last.quotaCost, for: name, last.limits)
+        var drained: [Int: [Period.Counter: Window]] = [:]
+        for (name, last) in Dictionary(over.map { ($1.name, $0) }, uniquingKeysWith: { $1 }) {
+            drained[last] = count(all[last].quotaCost, for: name, all[last].limits)
             review(name)
         }
+        return drained
     }
 
     /// Counts tokens in the periods of all plans, unless the key's plan has no quota. Returns the windows.

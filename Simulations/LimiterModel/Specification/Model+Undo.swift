@@ -26,7 +26,8 @@ extension Model {
             $0.number.map { $0 > 0 && before.reservations[$0] != nil } == true
         }
         noteLines(of: whole, labels: cancelled?.labels ?? whole.labels, since: before)
-        bury(attempt, of: call, under: id, as: answer.undo!)
+        // An invocation has one list of permits, so its first key knows it.
+        bury(attempt, of: call, under: id, in: [call.permits[0].name], as: answer.undo!)
         return answer
     }
 
@@ -35,8 +36,8 @@ extension Model {
         attempt.flatMap { attempt in names.compactMap { self[$0].ids["\(id) \(attempt)"] }.first }
     }
 
-    mutating func bury(_ attempt: String, of call: Call, under id: String, as outcome: Undo) {
-        for name in names(of: call) {
+    mutating func bury(_ attempt: String, of call: Call, under id: String, in names: [Name], as outcome: Undo) {
+        for name in names {
             self[name].ids["\(id) \(attempt)"] = Remembered(
                 call: call.essence, status: .ok, since: now, until: now + Model.undoTime, undo: outcome)
         }

@@ -29,7 +29,7 @@ extension Mutant {
         Mutant(
             "model.reserved-tokens-are-spent",
             "Refunds and notices take the tokens of an open reservation for spent.",
-            .remove("self[counter: terms.id].held = held(terms.id, start)", in: "Sources/Core/Judge/Key/Account.swift")),
+            .remove("self[counter: terms.id].held = present", in: "Sources/Core/Judge/Key/Account.swift")),
         Mutant(
             "model.refund-keeps-credits",
             "A refund does not return the credits that its tokens have taken.",

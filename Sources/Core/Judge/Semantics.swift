@@ -13,6 +13,8 @@ package struct Semantics: Equatable, Sendable {
     package var keepsOneWindow: Bool = false
     /// Past usage expires by the cluster's clock, however that leaps, and goes early when memory is short.
     package var dropsUsageEarly: Bool = false
+    /// A rule that has lost all its quotas and gets one again claims that none of its windows is missing.
+    package var forgetsLostQuotas: Bool = false
 
     // MARK: Calls
 

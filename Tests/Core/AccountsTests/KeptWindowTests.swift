@@ -147,6 +147,24 @@ struct KeptWindowTests {
         #expect(log.page(.since(newYear), per: .month).missingUntil == nil)
     }
 
+    @Test func soAreTheWindowsFromBeforeARuleHadNoQuota() {
+        let log = RateLog(rule(quota(100)).keeping(1))
+        use([1], in: log)
+        log.follow([rule(rate())])
+        log.wait(until: date(10, 4))
+        log.follow([rule(quota(100)).keeping(12)])
+        #expect(log.rows() == [] && log.page(.since(newYear)).missingUntil != nil)
+    }
+
+    @Test func aReservationReturnsToAnEndedDayAlthoughTheMonthsUsageWasSet() {
+        let log = RateLog(rule(quota(100)).keeping(by: .day))
+        log.reserve()
+        log.edit(.used(4, per: .calendar(.month)))
+        log.edit(.newWindow)
+        log.end(1, actual: 10)
+        #expect(log.rows(per: .month).map(\.used) == [4] && log.rows(per: .day).map(\.used) == [10])
+    }
+
     @Test func anUpgradeKeepsTheWindowsThatFormat12StillHas() {
         var ledger = Ledger(rule(quota(100)))
         ledger.use(format: 12)

@@ -24,7 +24,7 @@ struct NoticeTests {
         #expect(log.shares == [80, 100, 80, 100])
     }
 
-    @Test func aRefusalHasOneNoticeOfItsOwnAndUsesUpNoOther() {
+    @Test func aRefusalTellsTheLastShareOnceAndUsesUpNoOther() {
         for _ in 0..<2 { log.take(30) }
         let needsLog = { [log] in !log.ledger.table.ruling(on: log.permit(50), drift: .standard).isReadOnly }
         #expect(needsLog() && log.take(101).admitted == 0 && log.shares == [])
@@ -32,7 +32,7 @@ struct NoticeTests {
         log.take(30)
         #expect(log.take(50).admitted == 0 && log.shares == [100, 80] && !needsLog())
         log.take(10)
-        #expect(log.shares == [100, 80, 100] && log.notices().notices.map(\.notice.isRefusal) == [true, false, false])
+        #expect(log.shares == [100, 80] && log.notices().notices.map(\.notice.isRefusal) == [true, false])
     }
 
     @Test func aRefusalThatAReservationOrAShadowRuleCausesTellsNothing() {

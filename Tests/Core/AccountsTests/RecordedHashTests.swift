@@ -19,8 +19,8 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0xdf86_27c2_f69b_e0a5, 0x7203_dc12_c378_1926, 0x270e_76ad_f66b_e47a, 0xf00f_342c_9b6e_93db,
-            0x4cca_f213_2617_f185, 0xbd61_8c46_c9b0_b155,
+            0xf6ed_876b_4741_ec23, 0x524a_ad48_bab3_e366, 0xf0a5_833d_bf75_554b, 0x8cc0_2467_44cf_4bff,
+            0xced3_f5ed_1f17_e2b9, 0x6df6_bd37_c0be_e913,
         ],
     ]
 

@@ -73,6 +73,24 @@ struct UndoTests {
         #expect(log.rows().first.map { [$0.used, $0.fromCredits] } == [10, 10])
     }
 
+    @Test func itLeavesAWaitingCallAlone() {
+        log.follow([rule(rate(), quota(1_000))])
+        log.acquire()
+        log.take(100, within: hour)
+        log.edit(.refund(30))
+        #expect(log.billed() == 100 && log.undo() == .undone && log.billed() == 100)
+    }
+
+    @Test func itsCreditsLeaveTheRowThatTheyHavePaidFor() throws {
+        log.follow([rule(quota(3), plans: [try Plan(name: "daily", quotas: [quota(10, .calendar(.day))])])])
+        log.edit(.credit(50), .plan("daily"))
+        log.acquire()
+        log.edit(.plan(nil))
+        log.take(2)
+        #expect(log.undo() == .undone && log.state?.terms.credits == 48)
+        #expect(log.rows().map { [$0.used, $0.fromCredits] } == [[2, 2], [2, 0]])
+    }
+
     @Test(arguments: [.reset, .used(3, per: nil), .erase] as [KeyRequest.Action], [false, true])
     func itTakesNothingOffWhatCameAfterAReset(action: KeyRequest.Action, endsWindow: Bool) {
         log.acquire()

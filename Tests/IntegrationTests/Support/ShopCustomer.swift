@@ -46,7 +46,7 @@ struct ShopCustomer {
         noteMails()
     }
 
-    /// The first refusal has a mail of its own if some tokens are left.
+    /// If some tokens are left, the first refusal's mail takes the place of that for 100 %.
     mutating func refuse() {
         if mailedPercent < 100, !wasRefused { mails.append("\(open.end) refused") }
         wasRefused = true
@@ -83,7 +83,7 @@ struct ShopCustomer {
 
     private mutating func noteMails() {
         for percent in [80, 100] where percent > mailedPercent && 100 * open.used >= percent * quota {
-            mails.append("\(open.end) \(percent)")
+            if percent < 100 || !wasRefused { mails.append("\(open.end) \(percent)") }
             mailedPercent = percent
         }
     }

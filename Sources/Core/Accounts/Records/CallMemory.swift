@@ -63,9 +63,10 @@ struct CallMemory: Sendable {
         let life: Int64 = max(
             policy?.rememberIdsFor ?? IdempotencyKey.defaultLife, isGrant ? IdempotencyKey.lifeOfGrants : 0)
         let id: BucketID = CallMemory.identity(of: call.key, in: scope, at: now)
-        if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != call.attempt {
-            Invocation(call: id, attempt: earlier).end(
-                as: .undone, fingerprint: call.fingerprint, in: &ids, at: now.clock)
+        if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != call.attempt,
+            case let former = Invocation(call: id, attempt: earlier), !former.isMarked(in: ids, at: now.clock)
+        {
+            former.end(as: .undone, fingerprint: call.fingerprint, in: &ids, at: now.clock)
         }
         let claim: RememberedCalls.Claim? =
             call.attempt == 0 ? nil : receipt.map { RememberedCalls.Claim(receipt: $0, attempt: call.attempt) }

@@ -45,10 +45,10 @@ struct RememberedCalls: Sendable {
     /// What an undo needs beside a call's entry.
     struct Claim: Sendable, BitwiseCopyable {
         var receipt: Receipt
+        /// How many invocations were told that it has passed, and have not undone it; `.max` if it stays for good.
+        var callers: UInt16 = 1
         /// The invocation that has counted the call.
         let attempt: UInt32
-        /// How many invocations were told that it has passed, and have not undone it; `.max` if it stays for good.
-        var callers: UInt32 = 1
     }
 
     private(set) var entries: ShardedTable<Entry> = ShardedTable()
@@ -179,18 +179,20 @@ struct RememberedCalls: Sendable {
             writer.write(call.claim.receipt.time)
             writer.write(varying: call.claim.receipt.tokens)
             writer.write(varying: call.claim.receipt.credits)
-            writer.write(call.claim.attempt)
+            if call.claim.receipt.credits > 0 { writer.write(call.claim.receipt.payer) }
             writer.write(varying: Int64(call.claim.callers - 1))
+            writer.write(call.claim.attempt)
         }
     }
 
     mutating func readClaims(from reader: inout ByteReader) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(bytesEach: 55, for: &claimed)) {
             let (id, entry): (BucketID, Entry) = try (reader.readBucketID(), reader.readEntry())
-            let claim = try Claim(
-                receipt: Receipt(time: reader.readTime(), tokens: reader.readVarying(), credits: reader.readVarying()),
-                attempt: reader.read(), callers: UInt32(reader.readVarying(upTo: Int64(UInt32.max - 1))) + 1)
-            set(id, to: entry, claim: claim)
+            var receipt = try Receipt(
+                time: reader.readTime(), tokens: reader.readVarying(), credits: reader.readVarying())
+            if receipt.credits > 0 { receipt.payer = try reader.read() }
+            let callers: UInt16 = try UInt16(reader.readVarying(upTo: Int64(UInt16.max - 1))) + 1
+            try set(id, to: entry, claim: Claim(receipt: receipt, callers: callers, attempt: reader.read()))
         }
     }
 }

@@ -66,7 +66,7 @@ struct Retention: Sendable {
                 (one.span, one.wantedSpan) = (min(one.span, span), span)
                 all.append(one)
             }
-            series[rule] = all.isEmpty ? nil : all
+            series[rule] = all.isEmpty && (known == nil || books.now.semantics.forgetsLostQuotas) ? nil : all
         }
         if series.count > Retention.maximumRules { series = series.filter { policies[$0.key] != nil } }
         guard begins else { return }

@@ -7,14 +7,24 @@ package struct Receipt: Sendable, BitwiseCopyable {
     /// 0 if no quota has counted the call.
     package var tokens: Int64
     package var credits: Int64
+    /// A short name of the counter in which the credits have paid; 0 if they have in several.
+    package var payer: UInt16 = 0
 
     package init(time: Int64, tokens: Int64 = 0, credits: Int64 = 0) {
         (self.time, self.tokens, self.credits) = (time, tokens, credits)
     }
 
+    /// Whether its credits may have paid in this counter. Plans may differ in their longest periods.
+    func mayHavePaid(in counter: BucketID) -> Bool { payer == 0 || payer == Receipt.name(of: counter) }
+
+    private static func name(of counter: BucketID) -> UInt16 { max(1, UInt16(counter.high >> 48)) }
+
     /// Adds one of the key's permits.
     package mutating func add(_ ruling: borrowing Ruling) {
         guard !ruling.windows.isEmpty else { return }
+        if ruling.paid > 0, let counter = ruling.windows.first(where: \.terms.takesCredits)?.terms.id {
+            payer = credits == 0 || payer == Receipt.name(of: counter) ? Receipt.name(of: counter) : 0
+        }
         (tokens, credits) = ((Amount(tokens) + ruling.answer.counted).value, (Amount(credits) + ruling.paid).value)
     }
 }

@@ -85,8 +85,9 @@ package struct Returns {
         guard receipt.tokens > 0 else { return .undone }
         var (outcome, credits): (UndoOutcome, Int64) = (.reset, receipt.credits)
         for terms in account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock) {
-            switch putBack(receipt.tokens, countedAt: receipt.time, to: terms.id, terms, .paidByTurn(credits), &account)
-            {
+            holdTurns(in: terms, of: &account)
+            let paid: Credits = .paidByTurn(receipt.mayHavePaid(in: terms.id) ? credits : 0)
+            switch putBack(receipt.tokens, countedAt: receipt.time, to: terms.id, terms, paid, &account) {
             case .freed(let freed):
                 account.addCredits(freed)
                 (outcome, credits) = (.undone, credits - freed)
@@ -102,6 +103,23 @@ package struct Returns {
             }
         }
         return outcome
+    }
+
+    /// Makes the tokens of waiting calls as safe as those of reservations. A refund may have taken those of the call
+    /// that is undone.
+    private func holdTurns(in terms: CounterTerms, of account: inout Account) {
+        guard let turns = account.bucket?.pledges.turns, !turns.isEmpty else { return }
+        let window: Window = account.window(terms, at: now)
+        let earliest: Int64 = account[counter: terms.id].startOfEnded(before: window, at: now) ?? window.counter.start
+        for turn in turns where !turn.isDead && turn.id >= min(earliest, window.counter.start) {
+            guard let counted = turn.counted else { continue }
+            let which: WritableKeyPath<Tally, Held> = turn.id >= window.counter.start ? \.held : \.heldBefore
+            let held: Held = account[counter: terms.id][keyPath: which]
+            let credits: Int64 = counted.payer == terms.period!.counter ? counted.credits : 0
+            account[counter: terms.id][keyPath: which] = (
+                (Amount(held.tokens) + counted.tokens).value, (Amount(held.credits) + credits).value
+            )
+        }
     }
 
     // MARK: Reservations
@@ -195,7 +213,7 @@ package struct Returns {
             return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
         }
         let billed: Bill.Window? = isLatest ? bill?.current : bill?.previous
-        if !isLatest, account.wasReset(after: time, before: billed?.end ?? counter.start) { return .gone }
+        if !isLatest, wasReset(account, after: time, before: billed?.end ?? counter.start, credits) { return .gone }
         // How many windows ago they were counted.
         let age: Int = (isLatest ? 0 : 1) + (now.time < counter.end ? 0 : 1)
         let held: Held = age == 0 ? tally.held : age == 1 ? tally.heldBefore : (0, 0)
@@ -239,7 +257,7 @@ package struct Returns {
         guard let terms, let kept = account.kept, case var all = kept.all,
             let at = all.firstIndex(where: {
                 $0.counter == terms.period?.counter && $0.billed.start <= time && time < $0.billed.end
-            }), !account.wasReset(after: time, before: all[at].billed.end)
+            }), !wasReset(account, after: time, before: all[at].billed.end, credits)
         else { return .gone }
         guard !isClosed(all[at].billed.end, terms, to: credits) else { return .final }
         let paid: Int64 =
@@ -252,6 +270,12 @@ package struct Returns {
         all[at].billed.fromCredits -= freed
         account.kept = KeptWindows(all, keptUntil: kept.keptUntil)
         return .freed(credits: freed)
+    }
+
+    /// A reservation has lost the counters that were reset. Other tokens know only that one of the key's counters was.
+    private func wasReset(_ account: Account, after time: Int64, before end: Int64, _ credits: Credits) -> Bool {
+        if case .upTo = credits { return false }
+        return account.wasReset(after: time, before: end)
     }
 
     private func isClosed(_ end: Int64, _ terms: CounterTerms, to credits: Credits) -> Bool {

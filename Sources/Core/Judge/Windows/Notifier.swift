@@ -41,8 +41,8 @@ package enum Notifier {
         tell(levelsFrom: balance, payer, in: &account, at: now)
     }
 
-    /// Gives the notices for a refusal: the last share up to 100 %, and the last level of credits. They use up no other
-    /// notice, since the key may have much left for cheaper calls.
+    /// Gives the notices for a refusal: the last share up to 100 %, and the last level of credits. The lower shares and
+    /// all levels still come, since the key may have much left for cheaper calls.
     package static func notify(_ account: inout Account, of ruling: borrowing Ruling, cost: Int64, at now: Moment) {
         guard let settings = account.policy?.bookkeeping, account.name != nil, !ruling.neverPasses else { return }
         // Tokens that may come back make a refusal last only for a moment.
@@ -57,7 +57,7 @@ package enum Notifier {
         }
         for window in refusing where window.limit! > 0 {
             let told: Int = share(toldOf: window, before: 0, in: &account, at: now)
-            guard let last = settings.notifyAt.last(where: { $0 <= 100 }), last > told, !wasRefused(window, in: account)
+            guard let last = settings.shareOfRefusal, last > told, !wasRefused(window, in: account)
             else { continue }
             account.effects.append(.notice(notice(last, of: window, isRefusal: true, in: account, at: now)))
             note(told, wasRefused: true, of: window, in: &account, at: now)
@@ -99,8 +99,12 @@ package enum Notifier {
     }
 
     private static func tell(_ percent: Int, of window: Window, in account: inout Account, at now: Moment) {
-        account.effects.append(.notice(notice(percent, of: window, in: account, at: now)))
-        note(percent, wasRefused: wasRefused(window, in: account), of: window, in: &account, at: now)
+        let wasRefused: Bool = wasRefused(window, in: account)
+        // Readers rely on getting each share once.
+        if !wasRefused || percent != account.policy!.bookkeeping.shareOfRefusal {
+            account.effects.append(.notice(notice(percent, of: window, in: account, at: now)))
+        }
+        note(percent, wasRefused: wasRefused, of: window, in: &account, at: now)
     }
 
     private static func note(
@@ -136,4 +140,8 @@ package enum Notifier {
             account.effects.append(.notice(notice))
         }
     }
+}
+
+extension Bookkeeping {
+    fileprivate var shareOfRefusal: Int? { notifyAt.last { $0 <= 100 } }
 }
