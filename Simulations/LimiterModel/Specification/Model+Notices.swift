@@ -52,7 +52,9 @@ extension Model {
             }
             guard cost > window.room(quota.tokens) + (takesCredits ? self[name].credits + heldCredits(of: name) : 0)
             else { continue }
-            arm(name, under: limits)
+            var refusing: Limits = limits
+            refusing.periods.removeAll { $0.period.counter != period.counter }
+            arm(name, under: refusing)
             var notice = Notice(key: name.key, per: period.text, end: window.end, percent: 0)
             (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
             (notice.limit, notice.isRefusal) = (window.limit(quota.tokens), true)

@@ -178,7 +178,7 @@ struct Books: Sendable {
         if holds.hasAny(of: account.id) {
             account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held)
         }
-        Notifier.notify(&account, of: ruling, cost: request.cost, at: now)
+        Notifier.notify(&account, of: ruling, cost: request.cost + ruling.answer.earlier, at: now)
     }
 }
 

@@ -42,6 +42,13 @@ struct NoticeTests {
         #expect(log.ask(log.permit(40, need: .optional)).admitted == 0 && log.shares == [])
     }
 
+    @Test func thePermitsOfOneKeyAreRefusedForTheirSum() {
+        log.take(45)
+        log.call([log.permit(45)], reserving: 1)
+        log.call([log.permit(50), log.permit(8)])
+        #expect(log.shares == [100])
+    }
+
     @Test func creditsTellAsTheyFallAndAPurchaseArmsThemAgain() {
         log.follow([rule(quota(0)).notifying(atCredits: 100, 20, 0)])
         var levels: [Int64?] { log.notices().notices.map(\.notice.credits) }

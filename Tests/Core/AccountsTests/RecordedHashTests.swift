@@ -19,7 +19,7 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0xf6ed_876b_4741_ec23, 0x524a_ad48_bab3_e366, 0xf0a5_833d_bf75_554b, 0x8cc0_2467_44cf_4bff,
+            0xf6ed_876b_4741_ec23, 0x5cdf_9205_31e9_fb46, 0xf0a5_833d_bf75_554b, 0x7ffe_061e_33c2_a06c,
             0xced3_f5ed_1f17_e2b9, 0x6df6_bd37_c0be_e913,
         ],
     ]

@@ -127,6 +127,12 @@ struct UndoTests {
         #expect(log.ask(log.permit(0, key: "team")).windows[0].used == 0)
     }
 
+    @Test func aSlidingQuotaThatHasNotCountedItCannotSayThatItIsUndone() {
+        log.acquire()
+        log.follow([rule(quota(100, .sliding(hour)))])
+        #expect(log.undo() == .reset)
+    }
+
     @Test func aTurnThatStillWaitsIsGivenUp() {
         log.follow([rule(rate(), quota(1_000))])
         log.take(100)

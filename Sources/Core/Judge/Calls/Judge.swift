@@ -53,7 +53,8 @@ package struct Judge {
         package let verdict: Verdict
         /// One for each permit.
         package var answers: [AccountAnswer]
-        /// What each permit has found by itself, on top of the permits before it.
+        /// What each permit has found by itself, on top of the permits before it. If the call was refused, that is
+        /// about the sum of its key's permits so far.
         package let rulings: [Ruling]
         /// The copies on which a call was tried, unless they have become its accounts. Only
         /// ``Semantics/leavesTracesOfRefusals`` needs them.
@@ -98,11 +99,14 @@ package struct Judge {
             (permits[$0].request.terms?.need ?? .required, rulings[$0].answer.admitted > 0)
         }
         if let first = JointCall.refusing(needs).first {
-            let (answers, isHopeless) = refuse(permits, tried: rulings, on: &accounts)
+            let sums: [Ruling] = permits.indices.map {
+                refusal(of: $0, among: permits, rulings, accounts[permits[$0].key])
+            }
+            let (answers, isHopeless) = refuse(permits, by: sums, tried: rulings, on: &accounts)
             // A request for no tokens at all has not passed either.
             let verdict: Verdict = verdicts[first] == .admitted ? .overQuota : verdicts[first]
             return Decision(
-                verdict: verdict, answers: answers, rulings: rulings, dropped: tried, isHopeless: isHopeless)
+                verdict: verdict, answers: answers, rulings: sums, dropped: tried, isHopeless: isHopeless)
         }
         accounts = tried
         return Decision(
@@ -159,12 +163,9 @@ package struct Judge {
     // MARK: A refused call
 
     /// Enters the penalties of a refused call, and returns its answers.
-    private func refuse(_ permits: [Permit], tried: [Ruling], on accounts: inout [Account]) -> (
+    private func refuse(_ permits: [Permit], by rulings: [Ruling], tried: [Ruling], on accounts: inout [Account]) -> (
         answers: [AccountAnswer], isHopeless: Bool
     ) {
-        let rulings: [Ruling] = permits.indices.map {
-            refusal(of: $0, among: permits, tried, accounts[permits[$0].key])
-        }
         // A call that can never pass blocks nobody. Only its permits that can never pass may count as refused.
         let isHopeless: Bool = zip(permits, rulings).contains { $1.neverPasses && $0.request.terms?.need == .required }
         var answers: [AccountAnswer] = rulings.map(\.answer)

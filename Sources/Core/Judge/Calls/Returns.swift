@@ -96,7 +96,10 @@ package struct Returns {
                 // A sliding quota has taken the tokens back, unless they have slid out by themselves.
                 if terms.period!.isSliding {
                     let hasCounted: Bool = account[counter: terms.id].counter?.start ?? .max <= receipt.time
-                    if hasCounted || !account.wasReset(after: receipt.time, before: .max) { outcome = .undone }
+                    let hasSlidOut: Bool =
+                        now.time - receipt.time >= terms.period!.length
+                        && !account.wasReset(after: receipt.time, before: .max)
+                    if hasCounted || hasSlidOut { outcome = .undone }
                 } else if outcome == .reset, isClosed(terms.end(ofWindowAt: receipt.time), terms, to: .paidByTurn(0)) {
                     outcome = .final
                 }

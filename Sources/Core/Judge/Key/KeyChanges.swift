@@ -246,8 +246,9 @@ package struct KeyChanges {
             let used: Int64 = kept.filter { $0.counter == period.counter }.map(\.used).reduce(start, +).value
             return used > 0 ? try! Quota(tokens: min(used, Quota.maximumTokens), per: period.plain) : nil
         }
+        let hasUsed: Bool = !usage.isEmpty || account.tallies.contains { $0.slide != nil }
         account = account.erased(at: now.time)
-        if !usage.isEmpty, !now.semantics.forgetsResets { account.resetAt = now.time }
+        if hasUsed, !now.semantics.forgetsResets { account.resetAt = now.time }
         if account.policy?.hasRates == true { KeyRate.reset(&account, at: now) }
         account.effects.append(.changeHolds(.erase(marks: !now.semantics.erasesInPart)))
         let erasure = KeyRequest.Item(key: [], action: .erase)
