@@ -64,7 +64,9 @@ extension Model {
         trial.noteLines(of: whole, labels: whole.labels, since: self)
         self = trial
         // Late attempts of the cancelled job have no part in the new one.
-        for earlier in former where hasActed { bury(earlier, of: call, under: id, in: names, as: .undone) }
+        for earlier in former where hasActed && tombstone(of: earlier, under: id, in: names) == nil {
+            bury(earlier, of: call, under: id, in: names, as: .undone)
+        }
         for name in names where hasActed {
             let life: Double = (rules[name.rule] ?? rules[names[0].rule])?.rememberIdsFor ?? 3_600
             first.until = now + max(call.leastMemory, life)
