@@ -97,6 +97,7 @@ package struct LoggedBucket: Sendable {
             id: Pledges.Turn.ofOwner, time: time, tolerance: 0, due: pledges.ownersQueueEnd - time, run: 0,
             counted: Pledges.Counted(tokens: 0, credits: 0, payer: 0))
         pledges.turns.insert(turn, at: 0)
+        pledges.firstDue = min(pledges.firstDue, turn.due)
         (cell.tat, pledges.areTurnsApart) = (now, true)
     }
 
@@ -132,6 +133,7 @@ package struct LoggedBucket: Sendable {
             keepPlace(as: turn.id)
         }
         pledges.turns.append(turn)
+        pledges.firstDue = min(pledges.firstDue, turn.due)
     }
 
     /// The first dead turn that a request can have. The request gets the turn unchanged, so no later turn moves.
@@ -145,7 +147,8 @@ package struct LoggedBucket: Sendable {
 
     mutating func revive(turn: Int, as id: UInt64) {
         if let at = pledges.places.firstIndex(where: { $0.id == pledges.turns[turn].id }) { pledges.places[at].id = id }
-        (pledges.turns[turn].id, pledges.turns[turn].isDead) = (id, false)
+        pledges.turns[turn].id = id
+        pledges.turns[turn].isDead = false
     }
 
     mutating func lend(_ loan: Pledges.Loan) {

@@ -48,9 +48,11 @@ package struct Pledges: Sendable {
 
     /// Each list is in the order in which its entries were made.
     var places: [Place] = []
-    var turns: [Turn] = []
+    var turns: ChunkedList<Turn> = []
     var loans: [Loan] = []
     var shares = Shares()
+    /// No turn is due before this time. It saves a walk over all turns whenever the key is loaded.
+    var firstDue: Int64 = .min
     /// Whether the rate has changed while the turns wait. Then their tokens are not in the `tat`, and have no places.
     var areTurnsApart: Bool = false
     /// Where the turns end that an owner gave before the key's rule moved; 0 if none can wait. The log knows no more of
@@ -70,7 +72,10 @@ package struct Pledges: Sendable {
     mutating func dropPassed(at now: Int64) {
         guard count > 0 else { return }
         if places.first?.end ?? .max <= now { places.removeFirst(places.prefix { $0.end <= now }.count) }
-        if turns.contains(where: { $0.due <= now }) { turns.removeAll { $0.due <= now } }
+        if firstDue <= now {
+            turns.removeAll { $0.due <= now }
+            firstDue = turns.lazy.map(\.due).min() ?? .max
+        }
         if turns.isEmpty { areTurnsApart = false }
         if ownersQueueEnd <= now { ownersQueueEnd = 0 }
         shares.dropSatisfied(at: now)
