@@ -333,8 +333,10 @@ package struct AccountTable: ~Copyable {
             let account: Account = books.store.load(id, in: Account.Setting(), counters: counters, at: old)
             books.store.save(account.moved(by: step, from: books.now), at: old)
         }
-        books.holds.moveTimes { $0.moved(by: old.part(of: step, forTimesFrom: $0)) }
-        calls.ids.moveTimes { $0.moved(by: old.part(of: step, forTimesFrom: $0)) }
+        let moved = { (time: Int64) -> Int64 in time.moved(by: old.part(of: step, forTimesFrom: time)) }
+        books.holds.moveTimes(moved)
+        books.rules.pastPeriods.moveTimes(moved)
+        calls.ids.moveTimes(moved)
         plain.move(by: step, from: old)
         retention.move(by: step, from: old)
         books.now.setClock(by: step)

@@ -23,7 +23,7 @@ struct AccountPartTests {
             log.ask(request)
         case .kept: for _ in 0..<2 { log.edit(.used(1, per: nil), .newWindow); log.wait(second) }
         case .erasedAt: for action in [.credit(5), .erase] as [KeyRequest.Action] { log.edit(action) }
-        case .resetAt: for action in [.used(5, per: nil), .reset] as [KeyRequest.Action] { log.edit(action) }
+        case .resets: for action in [.used(5, per: nil), .reset] as [KeyRequest.Action] { log.edit(action) }
         case .awaitsNotice:
             log.edit(.used(497, per: nil))
             log.take(1, want: 5)
@@ -44,7 +44,7 @@ struct AccountPartTests {
         case .waitingCalls: account.waitingCalls != nil
         case .kept: account.kept != nil
         case .erasedAt: account.erasedAt != nil
-        case .resetAt: account.resetAt != nil
+        case .resets: account.resets != nil
         case .awaitsNotice: account.awaitsNotice
         }
     }

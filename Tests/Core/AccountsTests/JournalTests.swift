@@ -32,6 +32,15 @@ struct JournalTests {
         #expect(Set(log.journal().entries.compactMap(\.line.figures?.window)) == [newYear])
     }
 
+    @Test func aPurchaseContinuesTheRowWhoseSecondAnEmptyWindowShares() {
+        log.edit(.used(4, per: nil), .newWindow)
+        log.take(1)
+        log.edit(.newWindow)
+        let breaks: Int = reasons.count
+        log.edit(.credit(7))
+        #expect(log.lines.last == "credits 0 1 7 7" && reasons.count == breaks)
+    }
+
     @Test func aLoanIsBorrowedAndItsRestReturned() {
         log.endLoan(of: log.take(1, want: 8), unspent: 3)
         #expect(log.lines == ["call 1 1 0 0", "borrow 8 9 0 0", "return -3 6 0 0"])

@@ -19,8 +19,8 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0xf6ed_876b_4741_ec23, 0x5cdf_9205_31e9_fb46, 0xf0a5_833d_bf75_554b, 0x7ffe_061e_33c2_a06c,
-            0xced3_f5ed_1f17_e2b9, 0x6df6_bd37_c0be_e913,
+            0x6201_3531_aaf3_d180, 0xe5f6_449d_4889_ee2d, 0x10c6_bdae_f77f_ae9a, 0x30a7_cc8f_b639_7dca,
+            0x1e85_9ec5_4b21_7078, 0xc0e1_a23d_f61b_c818,
         ],
     ]
 

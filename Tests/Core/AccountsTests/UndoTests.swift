@@ -35,6 +35,15 @@ struct UndoTests {
         #expect(log.undo() == .replayed && log.billed() == 30)
     }
 
+    @Test func aReplayIsForgottenWithItsCall() {
+        log.acquire()
+        log.wait(hour / 2)
+        log.acquire(other)
+        log.wait(hour / 2 + 5 * second)
+        log.acquire(Invoked(attempt: 3))
+        #expect(log.acquire(other).refusal == .replayed && log.billed() == 60)
+    }
+
     @Test func anotherCostIsAConflictAndChangesNothing() {
         log.acquire()
         #expect(log.undo(Invoked(cost: 31)) == nil && log.billed() == 30)
@@ -99,6 +108,41 @@ struct UndoTests {
         if endsWindow { log.edit(.newWindow) }
         let before: [WindowUsage] = log.rows()
         #expect(log.undo() == .reset && log.rows() == before)
+    }
+
+    @Test func aResetInTheNextWindowDoesNotHideTheOneBefore() {
+        log.acquire()
+        log.edit(.reset)
+        log.take(40)
+        log.edit(.newWindow)
+        log.take(5)
+        log.edit(.used(3, per: nil))
+        #expect(log.undo() == .reset && log.rows().map(\.used) == [40, 3])
+    }
+
+    @Test func settingTheUsageOfOnePeriodLeavesItInTheOthers() {
+        log.follow([rule(quota(100), quota(100, .calendar(.day)))])
+        log.acquire()
+        log.take(7)
+        log.edit(.used(50, per: .calendar(.day)))
+        log.edit(.newWindow)
+        #expect(log.undo() == .undone && log.rows(per: .month).map(\.used) == [7])
+        #expect(log.rows(per: .day).map(\.used) == [50])
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func itTakesNothingOffAPeriodThatItsRuleDidNotHave(hadItBefore: Bool, endsWindow: Bool) {
+        let both: Rule = rule(quota(100), quota(100, .calendar(.day)))
+        if hadItBefore {
+            log.follow([both])
+            log.take(1)
+            log.follow([rule(quota(100))])
+        }
+        log.acquire()
+        log.follow([both])
+        log.take(40)
+        if endsWindow { log.edit(.newWindow) }
+        #expect(log.undo() == .undone && log.rows(per: .day).map(\.used) == [hadItBefore ? 41 : 40])
     }
 
     @Test func aCallUnderAnUnlimitedPlanTakesNothingOffAnother() {

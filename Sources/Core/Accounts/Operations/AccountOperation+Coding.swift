@@ -279,7 +279,7 @@ extension ByteReader {
         return returned
     }
 
-    private mutating func readCounters() throws(DecodingFailure) -> [UInt64] {
+    mutating func readCounters() throws(DecodingFailure) -> [UInt64] {
         try readEach(limit: Quota.maximumPeriods, bytesEach: 8) {
             (reader: inout ByteReader) throws(DecodingFailure) -> UInt64 in try reader.read()
         }

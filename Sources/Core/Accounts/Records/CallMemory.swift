@@ -94,7 +94,7 @@ struct CallMemory: Sendable {
     mutating func noteReplay(of request: borrowing AccountRequest, at now: Moment) -> ReservationFate? {
         guard let call = request.id, !now.semantics.lacksUndo else { return nil }
         let invocation: Invocation = CallMemory.invocation(of: call, in: request.account, at: now)
-        invocation.noteReplay(in: &ids, hasRoom: call.use != .refuse, at: now.clock)
+        invocation.noteReplay(of: call, in: &ids, at: now.clock)
         return ids.entry(invocation.call, at: now.clock)?.ending(of: call)?.fate
     }
 

@@ -46,12 +46,14 @@ struct Invocation {
     }
 
     /// Notes that it has had a replay. Without an attempt or without memory, it can never undo that.
-    func noteReplay(in ids: inout RememberedCalls, hasRoom: Bool, at clock: ClusterClock) {
-        guard standing(in: ids, at: clock) == .stranger, ids.entry(call, at: clock) != nil else { return }
-        let (isNamed, first): (Bool, UInt32?) = (attempt != 0 && hasRoom, ids.claim(call, at: clock)?.claim.attempt)
+    func noteReplay(of id: CallID, in ids: inout RememberedCalls, at clock: ClusterClock) {
+        guard standing(in: ids, at: clock) == .stranger, let entry = ids.entry(call, at: clock) else { return }
+        let isNamed: Bool = attempt != 0 && id.use != .refuse
+        let first: UInt32? = ids.claim(call, at: clock)?.claim.attempt
+        // Once its call is forgotten, it is a stranger again. But a job may reserve anew, and must keep it out.
+        let life: Int64 = min(Invocation.life, id.reservation == 0 ? entry.life(at: clock) : .max)
         if isNamed {
-            ids.add(
-                mark, fingerprint: UInt64(first ?? 0), result: Invocation.replayed, life: Invocation.life, at: clock)
+            ids.add(mark, fingerprint: UInt64(first ?? 0), result: Invocation.replayed, life: life, at: clock)
         }
         guard first != nil else { return }
         ids.update(call, at: clock) { _, claim in

@@ -39,6 +39,9 @@ struct RememberedCalls: Sendable {
             }
         }
 
+        /// How long it is still remembered, in nanoseconds.
+        func life(at clock: ClusterClock) -> Int64 { Int64(until) * 1_000_000_000 + 999_999_999 - clock.steady }
+
         fileprivate func isOver(at second: UInt32, floor: UInt32) -> Bool { until < second || since < floor }
     }
 

@@ -16,6 +16,9 @@ struct Rulebook: Sendable {
     var lastConverted: BucketID?
 
     mutating func follow(_ rules: [Rule], at now: Moment) {
+        let old: [(rule: UInt64, counters: [UInt64])] = policies.keys().sorted().map {
+            ($0, policies[known: $0].counters)
+        }
         (policies, overrides) = (WorkTable(), WorkTable())
         for rule in rules {
             guard case let hash = now.hash(ofRule: rule.name), policies[hash] == nil else { continue }
@@ -28,6 +31,8 @@ struct Rulebook: Sendable {
         }
         hasNotices = rules.contains { $0.bookkeeping.hasNotices }
         notePeriods(of: rules, at: now)
+        guard !now.semantics.lacksUndo else { return }
+        pastPeriods.end(old.filter { policies[$0.rule]?.counters != $0.counters }, at: now.time)
     }
 
     /// Remembers rules and their periods, so that an erasure finds all counters of a key.

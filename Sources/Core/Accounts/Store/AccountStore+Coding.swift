@@ -123,7 +123,14 @@ extension AccountStore {
         }
         writer.write(each: awaitingNotices.sorted()) { $0.write($1) }
         writer.write(erasures, where: isRecent) { $0.write($1) }
-        if !now.semantics.lacksLedger { writer.write(resets, where: isRecent) { $0.write($1) } }
+        guard !now.semantics.lacksLedger else { return }
+        writer.write(resets, where: { isRecent($0.last!.time) }) { writer, all in
+            writer.write(each: all) { writer, reset in
+                writer.write(reset.counter != nil)
+                if let counter = reset.counter { writer.write(counter) }
+                writer.write(reset.time)
+            }
+        }
     }
 
     mutating func readSharesAndErasures(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
@@ -142,7 +149,12 @@ extension AccountStore {
             try erasures.set(reader.readBucketID(), to: reader.readTime())
         }
         for _ in 0..<(semantics.lacksLedger ? 0 : try reader.readCount(bytesEach: 24, for: &resets)) {
-            try resets.set(reader.readBucketID(), to: reader.readTime())
+            let account: BucketID = try reader.readBucketID()
+            let all: [Reset] = try reader.readEach(limit: Reset.maximumCount, bytesEach: 9) {
+                (reader: inout ByteReader) throws(DecodingFailure) -> Reset in
+                try Reset(of: reader.readBool() ? reader.readBucketID() : nil, at: reader.readTime())
+            }
+            resets.set(account, to: all.isEmpty ? nil : all)
         }
     }
 }

@@ -17,7 +17,7 @@ struct AccountStore: Sendable {
     var loans = OpenLoans()
     var waitingCalls = OpenLoans()
     var erasures: ShardedTable<Int64> = ShardedTable()
-    var resets: ShardedTable<Int64> = ShardedTable()
+    var resets: ShardedTable<[Reset]> = ShardedTable()
     /// The notices that each window has had, by its counter's identity.
     var told: ShardedTable<Tally.Told> = ShardedTable()
     var awaitingNotices: Set<BucketID> = []
@@ -43,7 +43,7 @@ struct AccountStore: Sendable {
         case .block: 2 * blocks.count
         case .kept: 2 * kept.places
         case .erasedAt: 2 * erasures.count
-        case .resetAt: resets.count
+        case .resets: 2 * resets.count
         case .awaitsNotice: awaitingNotices.count
         // Pledges, loans and waiting calls have fixed limits instead.
         case .bucket, .loans, .waitingCalls: 0
@@ -79,7 +79,7 @@ struct AccountStore: Sendable {
             loans: loans[id], waitingCalls: waitingCalls[id],
             kept: kept.cells[id].filter { !clock.isPast($0.keptUntil) },
             erasedAt: erasures[id].filter { clock.time - $0 <= AccountStore.lifeOfErasures },
-            resetAt: resets[id].filter { clock.time - $0 <= AccountStore.lifeOfErasures },
+            resets: resets[id].filter { clock.time - $0.last!.time <= AccountStore.lifeOfErasures },
             awaitsNotice: !awaitingNotices.isEmpty && awaitingNotices.contains(id), tallies: tallies)
     }
 
@@ -122,7 +122,7 @@ struct AccountStore: Sendable {
             case .waitingCalls: waitingCalls[id] = account.waitingCalls
             case .kept: kept.set(id, to: account.kept)
             case .erasedAt: erasures.set(id, to: account.erasedAt)
-            case .resetAt: resets.set(id, to: account.resetAt)
+            case .resets: resets.set(id, to: account.resets)
             case .awaitsNotice:
                 if account.awaitsNotice { awaitingNotices.insert(id) } else { awaitingNotices.remove(id) }
             }
@@ -208,7 +208,7 @@ struct AccountStore: Sendable {
         case .waitingCalls: waitingCalls.ids
         case .kept: kept.cells.ids
         case .erasedAt: erasures.ids
-        case .resetAt: resets.ids
+        case .resets: resets.ids
         case .awaitsNotice: Array(awaitingNotices)
         }
     }
@@ -248,7 +248,7 @@ struct AccountStore: Sendable {
             case .block: blocks.sweep(steps, where: { $0.until <= clock.time }) { blocksByLimit.add(-1, to: $0.limit) }
             case .kept: kept.sweep(steps, at: clock)
             case .erasedAt: erasures.sweep(steps, where: isOld) { _ in }
-            case .resetAt: resets.sweep(steps, where: isOld) { _ in }
+            case .resets: resets.sweep(steps, where: { isOld($0.last!.time) }) { _ in }
             // These three are in snapshots as they are, so all replicas sweep them at the same entries.
             case .loans: loans.sweep(from: before.steady, to: clock.steady)
             case .waitingCalls: waitingCalls.sweep(from: before.time, to: clock.time)

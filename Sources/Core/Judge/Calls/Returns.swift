@@ -84,7 +84,8 @@ package struct Returns {
         if account.bucket?.hasTurns == true { account.bucket!.giveUp(turn: UInt64(receipt.time)) }
         guard receipt.tokens > 0 else { return .undone }
         var (outcome, credits): (UndoOutcome, Int64) = (.reset, receipt.credits)
-        for terms in account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock) {
+        for terms in account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock)
+        where account.setting.had(terms, at: receipt.time) {
             holdTurns(in: terms, of: &account)
             let paid: Credits = .paidByTurn(receipt.mayHavePaid(in: terms.id) ? credits : 0)
             switch putBack(receipt.tokens, countedAt: receipt.time, to: terms.id, terms, paid, &account) {
@@ -98,7 +99,7 @@ package struct Returns {
                     let hasCounted: Bool = account[counter: terms.id].counter?.start ?? .max <= receipt.time
                     let hasSlidOut: Bool =
                         now.time - receipt.time >= terms.period!.length
-                        && !account.wasReset(after: receipt.time, before: .max)
+                        && !account.wasReset(terms.id, after: receipt.time, before: .max)
                     if hasCounted || hasSlidOut { outcome = .undone }
                 } else if outcome == .reset, isClosed(terms.end(ofWindowAt: receipt.time), terms, to: .paidByTurn(0)) {
                     outcome = .final
@@ -115,7 +116,7 @@ package struct Returns {
         let window: Window = account.window(terms, at: now)
         let earliest: Int64 = account[counter: terms.id].startOfEnded(before: window, at: now) ?? window.counter.start
         for turn in turns where !turn.isDead && turn.id >= min(earliest, window.counter.start) {
-            guard let counted = turn.counted else { continue }
+            guard let counted = turn.counted, account.setting.had(terms, at: Int64(clamping: turn.id)) else { continue }
             let which: WritableKeyPath<Tally, Held> = turn.id >= window.counter.start ? \.held : \.heldBefore
             let held: Held = account[counter: terms.id][keyPath: which]
             let credits: Int64 = counted.payer == terms.period!.counter ? counted.credits : 0
@@ -216,7 +217,7 @@ package struct Returns {
             return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
         }
         let billed: Bill.Window? = isLatest ? bill?.current : bill?.previous
-        if !isLatest, wasReset(account, after: time, before: billed?.end ?? counter.start, credits) { return .gone }
+        if !isLatest, wasReset(id, account, after: time, before: billed?.end ?? counter.start, credits) { return .gone }
         // How many windows ago they were counted.
         let age: Int = (isLatest ? 0 : 1) + (now.time < counter.end ? 0 : 1)
         let held: Held = age == 0 ? tally.held : age == 1 ? tally.heldBefore : (0, 0)
@@ -260,7 +261,7 @@ package struct Returns {
         guard let terms, let kept = account.kept, case var all = kept.all,
             let at = all.firstIndex(where: {
                 $0.counter == terms.period?.counter && $0.billed.start <= time && time < $0.billed.end
-            }), !wasReset(account, after: time, before: all[at].billed.end, credits)
+            }), !wasReset(terms.id, account, after: time, before: all[at].billed.end, credits)
         else { return .gone }
         guard !isClosed(all[at].billed.end, terms, to: credits) else { return .final }
         let paid: Int64 =
@@ -275,10 +276,12 @@ package struct Returns {
         return .freed(credits: freed)
     }
 
-    /// A reservation has lost the counters that were reset. Other tokens know only that one of the key's counters was.
-    private func wasReset(_ account: Account, after time: Int64, before end: Int64, _ credits: Credits) -> Bool {
+    /// A reservation has lost the counters that were reset.
+    private func wasReset(_ id: BucketID, _ account: Account, after time: Int64, before end: Int64, _ credits: Credits)
+        -> Bool
+    {
         if case .upTo = credits { return false }
-        return account.wasReset(after: time, before: end)
+        return account.wasReset(id, after: time, before: end)
     }
 
     private func isClosed(_ end: Int64, _ terms: CounterTerms, to credits: Credits) -> Bool {

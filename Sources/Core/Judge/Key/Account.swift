@@ -9,12 +9,12 @@ package import MillraceLimiterCore
 package struct Account: Sendable {
     /// The parts that are stored apart from each other, beside the tallies. `changedParts` has room for 16.
     package enum Part: UInt8, CaseIterable, Sendable {
-        case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, resetAt, awaitsNotice
+        case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, resets, awaitsNotice
 
         /// Whether it has times of the cluster's clock. Rates and loans have clocks of their own.
         package var hasTimes: Bool {
             switch self {
-            case .name, .planEnd, .block, .waitingCalls, .kept, .erasedAt, .resetAt: true
+            case .name, .planEnd, .block, .waitingCalls, .kept, .erasedAt, .resets: true
             case .plan, .terms, .zone, .bucket, .loans, .awaitsNotice: false
             }
         }
@@ -40,8 +40,8 @@ package struct Account: Sendable {
     package var kept: KeptWindows? { didSet { mark(.kept) } }
     /// When it was erased, if it has had credits. A turn from before must not give its credits to the new key.
     package var erasedAt: Int64? { didSet { mark(.erasedAt) } }
-    /// When usage of it was last forgotten, for as long as a call from before could come back.
-    package var resetAt: Int64? { didSet { mark(.resetAt) } }
+    /// When usage of it was forgotten, oldest first, for as long as a call from before could come back.
+    package var resets: [Reset]? { didSet { mark(.resets) } }
     /// Whether it may be due a notice once its loans are spent, or its waiting calls have passed.
     package var awaitsNotice: Bool { didSet { mark(.awaitsNotice) } }
     /// One for each period of its rule, and for any other counter that the operation names.
@@ -59,7 +59,7 @@ package struct Account: Sendable {
     package init(
         id: BucketID, setting: Setting, name: AccountName?, plan: StoredPlan?, planEnd: PlannedEnd?,
         terms: StoredTerms?, zone: TimeZoneRules?, block: Block?, bucket: LoggedBucket?, loans: KeyLoans?,
-        waitingCalls: KeyLoans?, kept: KeptWindows?, erasedAt: Int64?, resetAt: Int64?, awaitsNotice: Bool,
+        waitingCalls: KeyLoans?, kept: KeptWindows?, erasedAt: Int64?, resets: [Reset]?, awaitsNotice: Bool,
         tallies: [Tally]
     ) {
         self.id = id
@@ -75,7 +75,7 @@ package struct Account: Sendable {
         self.waitingCalls = waitingCalls
         self.kept = kept
         self.erasedAt = erasedAt
-        self.resetAt = resetAt
+        self.resets = resets
         self.awaitsNotice = awaitsNotice
         self.tallies = tallies
     }
@@ -103,7 +103,9 @@ package struct Account: Sendable {
 
     /// Whether tokens of this time were forgotten in a window that has ended since. A counter knows only of resets in
     /// its latest window.
-    func wasReset(after time: Int64, before end: Int64) -> Bool { resetAt.map { time < $0 && $0 <= end } ?? false }
+    func wasReset(_ counter: BucketID, after time: Int64, before end: Int64) -> Bool {
+        resets?.contains { ($0.counter ?? counter) == counter && time < $0.time && $0.time <= end } ?? false
+    }
 
     /// The plan that decides.
     package func tier(in policy: AccountPolicy, requested: PlanID, at time: Int64)
@@ -163,6 +165,16 @@ package struct Account: Sendable {
         change(&bucket!)
     }
 
+    /// Notes that a window's usage is forgotten. The last reset of the window before it stays known.
+    mutating func noteReset(of window: Window, at time: Int64) {
+        let id: BucketID = window.terms.id
+        let ended: Int64 =
+            window.counter.previousUsed > 0 ? self[counter: id].bill(of: window, at: time).previous.end : 0
+        let earlier: Reset? = resets?.last { $0.counter == id && $0.time <= ended }
+        let others: [Reset] = (resets ?? []).filter { $0.counter != id || $0 == earlier }
+        resets = (others + [Reset(of: id, at: time)]).suffix(Reset.maximumCount)
+    }
+
     /// Notes what open reservations hold of each window. Refunds and notices need that.
     package mutating func noteHolds(
         at now: Moment, credits: Int64, _ held: (_ counter: BucketID, _ since: Int64) -> Held
@@ -187,7 +199,7 @@ package struct Account: Sendable {
             id: id, setting: setting, name: nil, plan: nil, planEnd: nil, terms: nil, zone: nil, block: nil,
             bucket: nil,
             loans: nil, waitingCalls: nil, kept: nil, erasedAt: terms?.hasHadCredits == true ? time : erasedAt,
-            resetAt: nil, awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
+            resets: nil, awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
         (new.changedParts, new.effects) = (.max, effects)
         return new
     }
@@ -197,8 +209,8 @@ package struct Account: Sendable {
         var new = Account(
             id: id, setting: setting, name: name?.moved(by: step), plan: plan, planEnd: planEnd?.moved(by: step),
             terms: terms, zone: zone, block: block?.moved(by: step), bucket: bucket, loans: loans, waitingCalls: nil,
-            kept: kept?.moved(by: step, from: now.clock), erasedAt: nil, resetAt: resetAt?.moved(by: step),
-            awaitsNotice: awaitsNotice,
+            kept: kept?.moved(by: step, from: now.clock), erasedAt: nil,
+            resets: resets?.map { Reset(of: $0.counter, at: $0.time.moved(by: step)) }, awaitsNotice: awaitsNotice,
             tallies: tallies.map { $0.moved(by: step, from: now) })
         new.changedParts = Part.allCases.filter(\.hasTimes).reduce(0) { $0 | 1 << $1.rawValue }
         return new

@@ -131,7 +131,7 @@ package struct KeyChanges {
     /// again.
     private func forget(_ window: Window, leaving used: Int64, in account: inout Account) {
         account.effects.append(.changeHolds(.forgetCounter(window.terms.id, since: window.counter.start)))
-        if window.counter.used > 0, !now.semantics.forgetsResets { account.resetAt = now.time }
+        if window.counter.used > 0, !now.semantics.forgetsResets { account.noteReset(of: window, at: now.time) }
         Notifier.arm(window, above: used, in: &account, at: now)
     }
 
@@ -248,7 +248,7 @@ package struct KeyChanges {
         }
         let hasUsed: Bool = !usage.isEmpty || account.tallies.contains { $0.slide != nil }
         account = account.erased(at: now.time)
-        if hasUsed, !now.semantics.forgetsResets { account.resetAt = now.time }
+        if hasUsed, !now.semantics.forgetsResets { account.resets = [Reset(of: nil, at: now.time)] }
         if account.policy?.hasRates == true { KeyRate.reset(&account, at: now) }
         account.effects.append(.changeHolds(.erase(marks: !now.semantics.erasesInPart)))
         let erasure = KeyRequest.Item(key: [], action: .erase)

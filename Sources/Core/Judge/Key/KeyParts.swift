@@ -74,6 +74,18 @@ package struct StoredTerms: Sendable {
     package var isOnlyCalendar: Bool { !hasHadCredits && terms.credits == 0 && terms.quotas.isEmpty }
 }
 
+/// Says that a key's usage was forgotten or replaced.
+package struct Reset: Equatable, Sendable {
+    /// Nil for an erasure, which reaches all counters.
+    package let counter: BucketID?
+    package let time: Int64
+
+    /// A key remembers so many: two for each period, and an erasure.
+    package static let maximumCount: Int = 2 * Quota.maximumPeriods + 1
+
+    package init(of counter: BucketID?, at time: Int64) { (self.counter, self.time) = (counter, time) }
+}
+
 /// The time until which a key is blocked.
 package struct Block: Hashable, Sendable, BitwiseCopyable {
     package let until: Int64

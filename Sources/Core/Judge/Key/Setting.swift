@@ -7,6 +7,8 @@ extension Account {
         package var rule: UInt64 = 0
         /// Nil unless that rule is in force.
         package var policy: AccountPolicy?
+        /// Oldest first; empty unless the rule's periods have changed lately.
+        package var formerPeriods: [FormerPeriods] = []
         /// The rate that the rule gives this key alone.
         package var override: Limit?
         /// Nil while the rule's rates are at the owners.
@@ -21,6 +23,11 @@ extension Account {
         package var outlivesErasure: Bool = false
 
         package init() {}
+
+        /// Whether the rule had one of its present periods at this time, and so has counted the calls of then in it.
+        func had(_ terms: CounterTerms, at time: Int64) -> Bool {
+            formerPeriods.first { time <= $0.until }?.counters.contains(terms.period!.counter) ?? true
+        }
     }
 
     /// What a change of a key does to the rest of the state.
@@ -33,6 +40,14 @@ extension Account {
         /// Changes each open reservation of the key.
         case changeHolds(Reserved.Change)
     }
+}
+
+/// The ``Period/counter``s that a rule has had until a change.
+package struct FormerPeriods: Sendable {
+    package let counters: [UInt64]
+    package let until: Int64
+
+    package init(_ counters: [UInt64], until: Int64) { (self.counters, self.until) = (counters, until) }
 }
 
 /// Says since when the log counts a rule's rates.

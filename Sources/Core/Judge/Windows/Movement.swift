@@ -17,8 +17,8 @@ extension Account {
     /// time `counted` comes with a change of 0.
     package func movements(since old: Account, orIn counted: Int64?, at now: Moment) -> [Movement] {
         var (before, after): ([KeptWindow], [KeptWindow]) = (old.latestRows(at: now), latestRows(at: now))
-        let gainsOrLosesRow: Bool = (before.last!.used == 0) != (after.last!.used == 0)
-        if hasChanged(.kept) || gainsOrLosesRow || counted ?? .max < after[0].billed.start {
+        let lacksRow: Bool = before.last!.used == 0 || after.last!.used == 0
+        if hasChanged(.kept) || lacksRow || counted ?? .max < after[0].billed.start {
             (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
         }
         let all: [Movement] = after.enumerated().map { i, row in
@@ -35,7 +35,10 @@ extension Account {
         }.map { Movement(start: $0.billed.start, tokens: -$0.used, usedAfter: 0) }
         let changed: [Movement] = emptied + all.filter { $0.tokens != 0 }
         guard changed.isEmpty, let counted else { return changed }
-        return [all[after.lastIndex { $0.billed.start <= counted && counted < $0.billed.end } ?? all.count - 1]]
+        let at: Int = after.lastIndex { $0.billed.start <= counted && counted < $0.billed.end } ?? all.count - 1
+        // To a reader, a window without a row is the one that has begun in the same second.
+        let second: Int64 = JournalLine.Figures.rounded(all[at].start)
+        return [all[...at].last { $0.usedAfter > 0 && JournalLine.Figures.rounded($0.start) == second } ?? all[at]]
     }
 
     private func keptRows(at now: Moment) -> [KeptWindow] {

@@ -21,6 +21,7 @@ package struct Unsettled {
         // The credits of a turn that an owner has given are not known.
         var paid: Amount = now.semantics.spendsWaitingCalls ? .zero : tokens
         for turn in account.bucket?.pledges.turns ?? [] where !turn.isDead && turn.id >= counter.start {
+            guard account.setting.had(window.terms, at: Int64(clamping: turn.id)) else { continue }
             let rate: TokenTime = account.bucket!.cell.rate
             tokens += turn.counted?.tokens ?? (Amount(turn.time / rate.interval) * rate.unit).value
             if let counted = turn.counted, counted.payer == window.terms.period?.counter { paid += counted.credits }
