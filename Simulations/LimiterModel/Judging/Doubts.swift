@@ -23,7 +23,7 @@ struct Doubts {
 
     var homes = Homes()
     private var doubts: [Model.Name: Doubt] = [:]
-    /// The fastest rate that each reservation's key has had since.
+    /// The fastest rate that each reservation's key has had since. A judge that allows no doubt notes none.
     private var fastest: [Int: Double] = [:]
     /// What the log may have covered ahead for the keys that the last call has given another rate.
     private var outdatedCovers: [Model.Name: Double] = [:]
@@ -323,7 +323,7 @@ struct Doubts {
         for (id, held) in before.reservations.sorted(by: { $0.key < $1.key })
         where held.progress != nil && model.reservations[id] == nil {
             followEnd(of: id, from: before, to: model)
-            add(more: seconds * fastest[id]!, to: held.permit.name)
+            add(more: seconds * fastest[id, default: 0], to: held.permit.name)
         }
     }
 
@@ -337,12 +337,13 @@ struct Doubts {
             doubt.more += before[name].bucket.used - model[name].bucket.used
         }
         // What has drained of it depends on what was ahead of it.
-        doubt.fewer += precision * fastest[id]! + doubt.more
-        doubt.more += precision * fastest[id]!
+        doubt.fewer += precision * fastest[id, default: 0] + doubt.more
+        doubt.more += precision * fastest[id, default: 0]
         if !homes.isInLog(name), isSoonAfterCrash(name, at: reservation.takenAt) {
             // After its owner's crash, a turn counts as the first to drain.
             let kept: Double = max(0, crashedAt + Doubts.crashDoubt - model.now)
-            doubt.more += min(Double(reservation.permit.cost), (model.now - reservation.takenAt + kept) * fastest[id]!)
+            doubt.more += min(
+                Double(reservation.permit.cost), (model.now - reservation.takenAt + kept) * fastest[id, default: 0])
         }
         doubts[name] = doubt
     }

@@ -71,8 +71,10 @@ struct Spending {
 
     /// Takes a call's tokens off. If a refund has taken them first, other spent ones go.
     mutating func undo(_ id: String, cost: Int, by time: Double) {
-        let own: Int = entries.filter { $0.id == id }.total(\.admitted)
-        entries.removeAll { $0.id == id }
+        // An id that was forgotten may have served an earlier call.
+        let last: Double? = entries.last { $0.id == id }?.time
+        let own: Int = entries.filter { $0.id == id && $0.time == last }.total(\.admitted)
+        entries.removeAll { $0.id == id && $0.time == last }
         refund(max(0, cost - own), by: time)
     }
 

@@ -12,11 +12,16 @@ package struct JournalLaw {
         var since: Int64
         var credits: Int64?
         var used: [Int64: Int64] = [:]
+        /// The starts that two windows share, and whether a break has said that of the next line's.
+        var twins: Set<Int64> = []
+        var expectsTwin: Bool = false
 
         /// A key that has had nothing before its lines.
         static let empty = Book(since: .min, credits: 0)
 
-        func usage(ofWindow start: Int64) -> Int64? { used[start] ?? (start > since ? 0 : nil) }
+        func usage(ofWindow start: Int64) -> Int64? {
+            twins.contains(start) ? nil : used[start] ?? (start > since ? 0 : nil)
+        }
     }
 
     private struct Shelf {
@@ -71,6 +76,7 @@ package struct JournalLaw {
             guard let key = line.key, let figures = line.figures else { return "lacks its key or its figures" }
             guard let shelf = shelves[line.rule] else { return hasMissedLines ? nil : "is of a rule without a journal" }
             var book: Book = shelf.books[key] ?? shelf.blank
+            if book.expectsTwin { (book.twins, book.expectsTwin) = (book.twins.union([figures.window]), false) }
             if let used = book.usage(ofWindow: figures.window), used + figures.tokens != figures.usedAfter {
                 return "does not continue a usage of \(used)"
             }
@@ -89,7 +95,11 @@ package struct JournalLaw {
         case .started where newRules.remove(line.rule) != nil: shelves[line.rule] = Shelf(blank: .empty)
         case .started, .period: shelves[line.rule] = Shelf(blank: JournalLaw.unknown(at: line.at))
         case .stopped: shelves[line.rule] = nil
-        case .window: if let key = line.key { shelves[line.rule]?.books[key] = JournalLaw.unknown(at: line.at) }
+        case .window:
+            guard let key = line.key, let shelf = shelves[line.rule] else { return }
+            var book: Book = JournalLaw.unknown(at: line.at)
+            (book.twins, book.expectsTwin) = (shelf.books[key]?.twins ?? [], true)
+            shelves[line.rule]!.books[key] = book
         case .clock, .restore, nil: startAfresh(at: line.at)
         }
     }

@@ -13,7 +13,8 @@ package struct Semantics: Equatable, Sendable {
     package var keepsOneWindow: Bool = false
     /// Past usage expires by the cluster's clock, however that leaps, and goes early when memory is short.
     package var dropsUsageEarly: Bool = false
-    /// A rule that has lost all its quotas and gets one again claims that none of its windows is missing.
+    /// A rule that gets a lost period back may lose its open windows early. If it had lost all its quotas, it claims
+    /// that no window is missing.
     package var forgetsLostQuotas: Bool = false
 
     // MARK: Calls

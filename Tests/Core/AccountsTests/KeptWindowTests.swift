@@ -125,6 +125,16 @@ struct KeptWindowTests {
         #expect(log.page(.since(newYear)).missingUntil.map { $0 / second } == date(6, 2) / second)
     }
 
+    @Test func aPeriodThatComesBackKeepsItsOpenWindowsAsLongAsItSaysNow() {
+        let log = RateLog(rule(quota(100, .calendar(.hour))))
+        log.take(5)
+        log.follow([rule(quota(100))])
+        log.follow([rule(quota(100, .calendar(.hour))).keeping(12)])
+        log.wait(5 * hour)
+        log.sweep()
+        #expect(log.rows().map(\.used) == [5])
+    }
+
     @Test func aReviewOfManyKeysTakesSeveralBatches() {
         let log = RateLog(rule(quota(100)))
         log.snapshotInterval = 5
@@ -152,6 +162,7 @@ struct KeptWindowTests {
         use([1], in: log)
         log.follow([rule(rate())])
         log.wait(until: date(10, 4))
+        log.sweep()
         log.follow([rule(quota(100)).keeping(12)])
         #expect(log.rows() == [] && log.page(.since(newYear)).missingUntil != nil)
     }

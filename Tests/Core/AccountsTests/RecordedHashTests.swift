@@ -19,8 +19,8 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0x6201_3531_aaf3_d180, 0xe5f6_449d_4889_ee2d, 0x10c6_bdae_f77f_ae9a, 0x30a7_cc8f_b639_7dca,
-            0x1e85_9ec5_4b21_7078, 0xc0e1_a23d_f61b_c818,
+            0x6651_c629_47dd_989a, 0x9126_629b_3660_2f17, 0x5c52_945a_37c1_48d9, 0x7161_f087_592e_edaf,
+            0x85d1_b3fa_739a_bf99, 0xf8ee_a693_bfa6_3e43,
         ],
     ]
 

@@ -110,6 +110,15 @@ struct UndoTests {
         #expect(log.undo() == .reset && log.rows() == before)
     }
 
+    @Test(arguments: [[.erase, .erase], [.refund(30), .erase], [.refund(30), .reset]] as [[KeyRequest.Action]])
+    func aResetCountsAlsoIfItFindsNoUsage(actions: [KeyRequest.Action]) {
+        log.acquire()
+        for action in actions { log.edit(action) }
+        log.take(40)
+        log.edit(.newWindow)
+        #expect(log.undo() == .reset && log.rows().map(\.used) == [40])
+    }
+
     @Test func aResetInTheNextWindowDoesNotHideTheOneBefore() {
         log.acquire()
         log.edit(.reset)

@@ -11,7 +11,7 @@ struct WaitingCallTests {
             rate(burst: 50), quota(1_000),
             plans: try! [
                 Plan(name: "slow", limit: rate(9, burst: 50)), Plan(name: "fast", limit: rate(100, burst: 50)),
-                Plan(name: "uncounted", quotas: []),
+                Plan(name: "uncounted", quotas: []), Plan(name: "large", limit: rate(100, burst: 1_000)),
             ]))
 
     private func refund(_ tokens: Int64) -> Int64? {
@@ -34,6 +34,14 @@ struct WaitingCallTests {
         #expect(log.take(10, within: 10 * second).wait == 5_100)
         log.wait(5 * second + second / 5)
         #expect(log.takeAll() == 10)
+    }
+
+    @Test func aCallThatFitsIntoTheGapBeforeATurnIsToldWhatIsLeft() throws {
+        log.take(50)
+        log.take(50, within: 10 * second)
+        log.edit(.plan("large"))
+        let told: RateStanding = try #require(log.take(10).rate)
+        #expect(told.terms.tokens(in: told.usage) + 10 == log.used())
     }
 
     @Test func changesBackAndForthAddNoUsage() {

@@ -61,8 +61,11 @@ struct Retention: Sendable {
                     let last: Int64 = period.span(ofWindows: 1)
                     (new.span, new.wantedSpan, new.floor) = (last, last, max(0, now - period.length / 10))
                 }
-                var one: Series = known?.first { $0.counter == period.counter } ?? new
-                if span != one.wantedSpan, span > one.span { begins = true }
+                let old: Series? = known?.first { $0.counter == period.counter }
+                var one: Series = old ?? new
+                // Keys may still have open windows of a period that comes back, with the span that it had then.
+                let mayComeBack: Bool = known != nil && old == nil && !books.now.semantics.forgetsLostQuotas
+                if mayComeBack || span != one.wantedSpan && span > one.span { begins = true }
                 (one.span, one.wantedSpan) = (min(one.span, span), span)
                 all.append(one)
             }

@@ -131,7 +131,7 @@ package struct KeyChanges {
     /// again.
     private func forget(_ window: Window, leaving used: Int64, in account: inout Account) {
         account.effects.append(.changeHolds(.forgetCounter(window.terms.id, since: window.counter.start)))
-        if window.counter.used > 0, !now.semantics.forgetsResets { account.noteReset(of: window, at: now.time) }
+        if window.isOpen, !now.semantics.forgetsResets { account.noteReset(of: window, at: now.time) }
         Notifier.arm(window, above: used, in: &account, at: now)
     }
 
@@ -246,7 +246,7 @@ package struct KeyChanges {
             let used: Int64 = kept.filter { $0.counter == period.counter }.map(\.used).reduce(start, +).value
             return used > 0 ? try! Quota(tokens: min(used, Quota.maximumTokens), per: period.plain) : nil
         }
-        let hasUsed: Bool = !usage.isEmpty || account.tallies.contains { $0.slide != nil }
+        let hasUsed: Bool = !kept.isEmpty || account.resets != nil || account.tallies.contains { $0.counter != nil }
         account = account.erased(at: now.time)
         if hasUsed, !now.semantics.forgetsResets { account.resets = [Reset(of: nil, at: now.time)] }
         if account.policy?.hasRates == true { KeyRate.reset(&account, at: now) }

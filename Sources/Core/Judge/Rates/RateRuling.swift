@@ -133,7 +133,12 @@ package struct RateRuling: Sendable {
         }
         let tolerance: Int64 = standing.terms.tolerance
         standing.dueIn = max(0, standing.usage + Int64(answer.admitted) * time - tolerance)
-        guard standing.dueIn > 0, request.purpose == .take else { return bucket.take(Int64(answer.admitted) * time) }
-        bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn, run: run))
+        if standing.dueIn > 0, request.purpose == .take {
+            return bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn, run: run))
+        }
+        let taken: Int64 = Int64(answer.admitted) * time
+        bucket.take(taken)
+        // These tokens may drain in the gap before a turn of a slower rate, and then add less to the usage.
+        if bucket.pledges.areTurnsApart { standing.usage = min(standing.usage, max(0, bucket.used - taken)) }
     }
 }
