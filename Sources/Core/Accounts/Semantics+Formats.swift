@@ -17,7 +17,7 @@ extension Semantics {
             (dropsUsageEarly, forgetsTurnsAtNewRate, spendsWaitingCalls, losesCountOfLoans) = (true, true, true, true)
             (erasesInPart, forgetsGifts, leavesTracesOfRefusals, lacksLedger) = (true, true, true, true)
             (movesForHopelessCalls, returnsHeldTokens, lacksUndo, forgetsResets) = (true, true, true, true)
-            (resetsEndedWindows, notifiesOnlyOnce, forgetsLostQuotas) = (true, true, true)
+            (resetsEndedWindows, notifiesOnlyOnce, forgetsLostQuotas, sumsAcrossPlans) = (true, true, true, true)
         }
     }
 }

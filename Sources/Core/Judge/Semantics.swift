@@ -29,6 +29,8 @@ package struct Semantics: Equatable, Sendable {
     package var blocksAnyRefusal: Bool = false
     /// A call that can never pass moves its rules to the log all the same.
     package var movesForHopelessCalls: Bool = false
+    /// A refused call goes by the sum of a key's permits, even if credits pay for more or less under their plans.
+    package var sumsAcrossPlans: Bool = false
     /// A block gives its key the plan that the refused request has named.
     package var blockNamesPlan: Bool = false
     /// A refused call shows in snapshots: the bills that it would have written are shared, and its buckets are written.

@@ -19,8 +19,8 @@ struct RecordedHashTests {
             0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
         ],
         14: [
-            0x6651_c629_47dd_989a, 0x9126_629b_3660_2f17, 0x5c52_945a_37c1_48d9, 0x7161_f087_592e_edaf,
-            0x85d1_b3fa_739a_bf99, 0xf8ee_a693_bfa6_3e43,
+            0x6651_c629_47dd_989a, 0x3870_09da_d6b5_42f1, 0x6a55_0dc6_8d8f_3ac8, 0xab0e_3274_f983_f54e,
+            0x3aaf_befe_a942_b0e3, 0xae02_9b44_10e8_9bfb,
         ],
     ]
 

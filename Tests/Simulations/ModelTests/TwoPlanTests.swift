@@ -162,6 +162,24 @@ struct TwoPlanTests {
         #expect(run.look()?.credits == 15 && run.disagreement == nil)
     }
 
+    @Test func aCallThatPassesAfterABlockIsToldToWait() {
+        let run = ModelRun(Model.Rule("r", quotas: monthly(100), plans: ["b": .init(quotas: quota(3, in: hour))]))
+        let call = Model.Call.acquire([Model.Permit("r", "k", cost: 8), Model.Permit("r", "k", plan: "b")])
+        run.change(.credit(2))
+        run.change(.block(seconds: 30))
+        #expect(run.call(call).status == .refused)
+        run.perform(.wait(seconds: 40))
+        #expect(run.call(call).status == .ok && run.disagreement == nil)
+    }
+
+    @Test func aPermitWhoseCreditsAnotherPlanTakesEarnsABlock() {
+        let plans = ["a": Model.Plan(quotas: quota(10, in: day))]
+        let run = ModelRun(Model.Rule("r", quotas: monthly(1), plans: plans, blockFor: hour))
+        run.change(.credit(7))
+        let answer = run.call(.acquire([Model.Permit("r", "k", cost: 5), Model.Permit("r", "k", cost: 10, plan: "a")]))
+        #expect(answer.blocked == [true, true] && run.disagreement == nil)
+    }
+
     @Test(arguments: [0, ScriptStep.client], [false, true])
     func anUnlimitedPlanCountsNothing(node: Int, hasRate: Bool) {
         var staff = Model.Plan()

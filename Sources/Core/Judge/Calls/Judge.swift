@@ -171,6 +171,8 @@ package struct Judge {
         var answers: [AccountAnswer] = rulings.map(\.answer)
         for (i, permit) in permits.enumerated() {
             var penalty: Ruling = rulings[i]
+            // Under two plans, credits may pay for less than the sums say.
+            if penalty.answer.admitted > 0, !examiner.now.semantics.sumsAcrossPlans { penalty.block = tried[i].block }
             if isHopeless { penalty.block = nil }
             // A key counts a refusal once, with all that its permits have asked for.
             let countsLater: Bool = permits.indices.contains {
@@ -187,7 +189,6 @@ package struct Judge {
             }
         }
         for (i, permit) in permits.enumerated() {
-            // Under two plans, credits may pay for less than the sums say.
             if answers[i].admitted > 0 {
                 answers[i] = tried[i].answer.admitted > 0 ? look(at: permit, of: accounts[permit.key]) : tried[i].answer
             }
@@ -206,7 +207,11 @@ package struct Judge {
         var (sum, ahead, ruling): (Permit, Int64, Ruling) = (permits[i], 0, Ruling())
         // Add the earlier permits only if one of them, or this one, was refused. If all have fitted, their sum could
         // still be refused under this permit's plan, since other plans may have paid no credits.
-        for k in earlier where (earlier + [i]).contains(where: { tried[$0].answer.admitted == 0 }) {
+        let allFit: Bool =
+            account.block == nil || examiner.now.semantics.sumsAcrossPlans
+            ? (earlier + [i]).allSatisfy { tried[$0].answer.admitted > 0 }
+            : fit((earlier + [i]).map { permits[$0] }, afterBlockOf: account)
+        for k in earlier where !allFit {
             let cost: Int64 = permits[k].request.cost
             if !tried[k].answer.windows.isEmpty { sum.request.cost = min(sum.request.cost + cost, Quota.maximumTokens) }
             if tried[k].answer.rate != nil { ahead = min(ahead + cost, Quota.maximumTokens) }
@@ -215,6 +220,17 @@ package struct Judge {
         examiner.examine(sum, of: account, rateCost: (permits[i].request.cost, ahead), into: &ruling)
         ruling.answer.earlier = sum.request.cost - permits[i].request.cost
         return ruling
+    }
+
+    /// Whether only its block keeps a key's permits from passing.
+    private func fit(_ permits: [Permit], afterBlockOf account: Account) -> Bool {
+        var (free, ruling): (Account, Ruling) = (account, Ruling())
+        free.block = nil
+        return permits.allSatisfy { permit in
+            examiner.examine(permit, of: free, into: &ruling)
+            examiner.enter(ruling, about: permit, in: &free)
+            return ruling.answer.admitted > 0
+        }
     }
 
     /// Where a permit's key stands: the answer to a request for no tokens. Only if it `recalls` does the permit's
