@@ -418,15 +418,19 @@ package struct AccountTable: ~Copyable {
     /// their waits overlap.
     @inline(never)
     private func prefetch(_ operations: Span<AccountOperation>) {
-        var wanted = InlineArray<16, (account: BucketID, isOfRule: Bool)?>(repeating: nil)
+        var wanted = InlineArray<16, (account: BucketID, isOfRule: Bool, hasLine: Bool)?>(repeating: nil)
         operations.extracting(first: 16).forEachInPlace { i, operation in
-            if case .request(let request) = operation { wanted[i] = (request.account, request.limits.rule != nil) }
+            guard case .request(let request) = operation else { return }
+            wanted[i] = (request.account, request.limits.rule != nil, request.note != nil)
         }
         for i in wanted.indices {
             if let key = wanted[i] { books.store.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
         }
         for i in wanted.indices {
             if let key = wanted[i] { books.store.prefetch(key.account, isOfRule: key.isOfRule, .page) }
+        }
+        for i in wanted.indices {
+            if let key = wanted[i], key.hasLine { books.store.prefetchLine(of: key.account) }
         }
     }
 }

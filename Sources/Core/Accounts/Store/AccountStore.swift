@@ -103,6 +103,12 @@ struct AccountStore: Sendable {
         keys.otherCounters.prefetch(CounterTerms.id(of: .day, in: id), step)
     }
 
+    /// The same for what a line of the journal needs: the key's name, and the bill of the usual period.
+    func prefetchLine(of id: BucketID) {
+        if let cell = keys.customers.cells[id] { keys.customers.names.prefetch(cell.key) }
+        details.bills.prefetch(CounterTerms.id(of: .month, in: id))
+    }
+
     // MARK: Saving
 
     /// Stores the parts that have changed.

@@ -68,7 +68,7 @@ struct JournalJSON: ~Copyable {
     /// Adds a caller's bytes as ``KeyText``. A zero byte is escaped too, since databases take none in a text.
     private mutating func add(_ label: StaticString, _ bytes: [UInt8]) {
         let isPlain: Bool = bytes.allSatisfy { $0 >= 0x20 && $0 < 0x7F && $0 != 0x22 && $0 != 0x5C }
-        if isPlain { return text.add(label, quoted: String(decoding: bytes, as: UTF8.self)) }
+        if isPlain { return text.add(label, quoted: bytes) }
         let escaped: [UInt8] = Array(KeyText.text(of: bytes).utf8).split(separator: 0, omittingEmptySubsequences: false)
             .joined(separator: #"\x00"#.utf8).map(\.self)
         text.add(label)

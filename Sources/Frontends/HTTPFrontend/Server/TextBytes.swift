@@ -78,4 +78,12 @@ struct TextBytes: ~Copyable {
         self += name
         add("\"")
     }
+
+    /// The same for a name in ASCII.
+    mutating func add(_ label: StaticString, quoted name: [UInt8]) {
+        add(label)
+        add("\"")
+        name.withUnsafeBytes { extend(by: $0.count).copyMemory(from: $0) }
+        add("\"")
+    }
 }
