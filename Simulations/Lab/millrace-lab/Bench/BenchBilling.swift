@@ -64,15 +64,16 @@ extension Bench.Billing {
         try command(["rules", "apply"], file: Self.rules, at: nodes)
         let customers: String = (0..<count).map { "user:\($0),pro,\(1 + $0 % 28)\n" }.joined()
         try command(["key", "load", "billed"], file: "key,plan,startDay\n" + customers, at: nodes)
-        func rate(of rule: String = "plain", hasIDs: Bool = true, hasAttempts: Bool = false, hasTeam: Bool = false)
-            async throws -> Double
-        {
+        func rate(
+            of rule: String = "plain", hasIDs: Bool = true, hasAttempts: Bool = false, hasTeam: Bool = false,
+            inOrder: Bool = false
+        ) async throws -> Double {
             let labels: String = rule == "journaled" ? #","labels":{"model":"large","region":"eu"}"# : ""
             return try await LoadGenerator(
                 port: nodes.httpPort(of: 1), connections: load.connections, pipeline: 1, framing: .http
             ) { _ in
                 let number: UInt64 = Self.sent.add(1, ordering: .relaxed).newValue
-                let user: UInt64 = SplitMix64.mix(number) % UInt64(count)
+                let user: UInt64 = (inOrder ? number : SplitMix64.mix(number)) % UInt64(count)
                 let permit: String = #"{"rule":"\#(rule)","key":"user:\#(user)"\#(labels)}"#
                 let body: String =
                     hasTeam ? #"{"permits":[\#(permit),{"rule":"\#(rule)","key":"team:\#(user / 10)"}]}"# : permit
@@ -82,6 +83,14 @@ extension Bench.Billing {
                 let head: String = "POST /v1/acquire HTTP/1.1\r\nHost: localhost\r\n\(id)\(attempt)"
                 return Array("\(head)Content-Length: \(body.utf8.count)\r\n\r\n\(body)".utf8)
             }.rate(seconds: load.seconds, group: MultiThreadedEventLoopGroup.singleton.next())
+        }
+        // A key's first call in a window costs more. The plain keys serve four rows, and would have theirs soonest.
+        Bench.progress.advance("calling each key once")
+        for rule in ["plain", "journaled", "billed"] {
+            let last: UInt64 = Self.sent.load(ordering: .relaxed) + UInt64(count)
+            try await JournalReader.beside(port: nodes.httpPort(of: 2)) {
+                while Self.sent.load(ordering: .relaxed) < last { _ = try await rate(of: rule, inOrder: true) }
+            }
         }
         var (bare, plain, billed, teams): ([Double], [Double], [Double], [Double]) = ([], [], [], [])
         var (attempted, journaled): ([Double], [Double]) = ([], [])
