@@ -424,13 +424,15 @@ package struct AccountTable: ~Copyable {
             wanted[i] = (request.account, request.limits.rule != nil, request.note != nil)
         }
         for i in wanted.indices {
-            if let key = wanted[i] { books.store.prefetch(key.account, isOfRule: key.isOfRule, .chunk) }
+            guard let key = wanted[i] else { continue }
+            books.store.prefetch(key.account, isOfRule: key.isOfRule, hasLine: key.hasLine, .chunk)
         }
         for i in wanted.indices {
-            if let key = wanted[i] { books.store.prefetch(key.account, isOfRule: key.isOfRule, .page) }
+            guard let key = wanted[i] else { continue }
+            books.store.prefetch(key.account, isOfRule: key.isOfRule, hasLine: key.hasLine, .page)
         }
         for i in wanted.indices {
-            if let key = wanted[i], key.hasLine { books.store.prefetchLine(of: key.account) }
+            if let key = wanted[i], key.hasLine { books.store.prefetchName(of: key.account) }
         }
     }
 }

@@ -94,7 +94,7 @@ struct LatencyProbe: ~Copyable {
                 String(decoding: $0, as: UTF8.self).lowercased()
             }
             let length: Int = words.drop { $0 != "content-length:" }.dropFirst().first.flatMap { Int($0) } ?? 0
-            guard bytes.count >= gap.upperBound + length else { continue }
+            while bytes.count < gap.upperBound + length { try read(into: &bytes) }
             let status: Int = words.dropFirst().first.flatMap { Int($0) } ?? 0
             return (status, String(decoding: bytes[gap.upperBound...], as: UTF8.self))
         }

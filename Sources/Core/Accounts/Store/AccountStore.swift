@@ -94,19 +94,20 @@ struct AccountStore: Sendable {
     }
 
     /// Makes a later look-up of a key faster. A real customer also has a plan, a start day and the counter of a day.
+    /// A line of the journal needs a bill, which is usually that of a month.
     @inline(__always)
-    func prefetch(_ id: BucketID, isOfRule: Bool, _ step: LookUpStep) {
+    func prefetch(_ id: BucketID, isOfRule: Bool, hasLine: Bool, _ step: LookUpStep) {
         keys.prefetch(id, isOfRule: isOfRule, step)
+        if hasLine { details.bills.prefetch(CounterTerms.id(of: .month, in: id), step) }
         guard isOfRule, plans.count > 0 else { return }
         plans.prefetch(id, step)
         details.terms.prefetch(id, step)
         keys.otherCounters.prefetch(CounterTerms.id(of: .day, in: id), step)
     }
 
-    /// The same for what a line of the journal needs: the key's name, and the bill of the usual period.
-    func prefetchLine(of id: BucketID) {
+    /// It waits for the key's cell, so prefetch that first.
+    func prefetchName(of id: BucketID) {
         if let cell = keys.customers.cells[id] { keys.customers.names.prefetch(cell.key) }
-        details.bills.prefetch(CounterTerms.id(of: .month, in: id))
     }
 
     // MARK: Saving
