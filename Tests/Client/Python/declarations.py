@@ -44,7 +44,9 @@ def declarations():
         for name in module.__all__:
             value = getattr(module, name)
             path = f"{module.__name__}.{name}".removeprefix("millrace_client.")
-            found |= {path, *(of_class if inspect.isclass(value) else of_function)(path, value)}
+            found.add(path)
+            if callable(value):
+                found.update((of_class if inspect.isclass(value) else of_function)(path, value))
     return found
 
 

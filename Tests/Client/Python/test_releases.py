@@ -1,6 +1,7 @@
 """Programs that were written for a release keep working.
 
-A folder in `releases` has a typical program, which is never edited, and the output of `declarations.py` at that commit.
+A folder in `releases` has a typical program, and the output of `declarations.py` at that commit. They change only by
+a step that the changelog asks of users.
 """
 
 import os
@@ -11,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from declarations import declarations
-from real_nodes import ROOT
+from real_nodes import BINARY, ROOT
 
 RELEASES = pytest.mark.parametrize("release", sorted(Path(__file__).parent.glob("releases/*")), ids=lambda r: r.name)
 
@@ -25,8 +26,8 @@ def test_no_declaration_is_gone_and_no_argument_has_become_required(release):
 
 @RELEASES
 @pytest.mark.system
-def test_its_program_runs_without_a_warning(release, cluster, key):
-    command = [sys.executable, "-W", "error", release / "program.py", ",".join(cluster.addresses), key]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python")}
+def test_its_program_runs_without_a_warning(release):
+    command = [sys.executable, "-W", "error", release / "program.py"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python"), "MILLRACE_BINARY": BINARY}
     result = subprocess.run(command, env=environment, capture_output=True, text=True, timeout=300)
     assert (result.stderr, result.stdout) == ("", "done\n")

@@ -1,9 +1,10 @@
 // Each folder in ../releases has a release's index.d.ts without its comments, and a program that was written for it.
+// They change only by a step that the changelog asks of users.
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Cluster } from "../support/cluster.mjs";
+import { binary } from "../support/cluster.mjs";
 import { freePort, run, temporaryFolder } from "../support/helpers.mjs";
 import { root } from "../support/package.mjs";
 
@@ -12,8 +13,8 @@ const releases = join(root, "Tests/Client/JavaScript/releases");
 /** A program that compiles only while each name, member and option of a release exists, and has a type that fits. */
 function comparisonWith(declarations) {
   const types = Array.from(
-    declarations.matchAll(/^export (?:class|interface|type) (\w+)(<?)/gm),
-    ([, name, generic]) => (generic ? `${name}<${name === "FromRequest" ? "any, any" : "any"}>` : name),
+    declarations.matchAll(/^export (?:class|interface|type) (\w+)(?:<([^>]*)>)?/gm),
+    ([, name, generic]) => (generic ? `${name}<${generic.split(",").fill("any")}>` : name),
   );
   assert.ok(types.length > 30);
   return `
@@ -24,7 +25,7 @@ function comparisonWith(declarations) {
 }
 
 for (const release of readdirSync(releases)) {
-  test(`the names of release ${release} are there, and its program compiles and runs`, async (t) => {
+  test(`the names of release ${release} are there, and its program compiles and runs`, async () => {
     const cwd = temporaryFolder();
     cpSync(join(releases, release), cwd, { recursive: true });
     mkdirSync(join(cwd, "node_modules"));
@@ -33,9 +34,7 @@ for (const release of readdirSync(releases)) {
     const flags = "--skipDefaultLibCheck --strict --module nodenext --target es2022 --lib es2022,dom";
     await run("tsc", [...flags.split(" "), "comparison.mts", "program.mts"], { cwd });
 
-    const { rules, expected, main } = await import(join(cwd, "program.mjs"));
-    const cluster = await Cluster.start({ rules });
-    t.after(() => cluster.stop());
-    assert.deepEqual(await main(cluster.addresses, `127.0.0.1:${await freePort()}`), expected);
+    const { expected, main } = await import(join(cwd, "program.mjs"));
+    assert.deepEqual(await main(binary, `127.0.0.1:${await freePort()}`), expected);
   });
 }

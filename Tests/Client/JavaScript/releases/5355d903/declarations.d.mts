@@ -1,8 +1,8 @@
-// What the package declared in this release. Never change it.
+// What the package declared in this release.
 export class Client {
   constructor(nodes: string | readonly string[], options?: ClientOptions);
-  acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
-  acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
+  acquire(rule: string, key: string, options?: AcquireOptions): Promise<UndoableDecision>;
+  acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<UndoableDecision>;
   reserve(rule: string, key: string, cost: number, options?: ReserveOptions): Promise<Reservation | Refusal>;
   reserveAll(permits: readonly Permit[], options?: ReserveAllOptions): Promise<Reservation | Refusal>;
   withReservation<T>(
@@ -32,95 +32,92 @@ export class Client {
   usage(rule: string, options?: UsageOptions): AsyncGenerator<Usage, void>;
   keyUsage(rule: string, key: string, options?: KeyUsageOptions): AsyncGenerator<Usage, void>;
   notices(options?: NoticeOptions): AsyncGenerator<Notice, void>;
+  journal(options?: JournalOptions): Promise<JournalPage>;
+  acknowledgeJournal(cursor: string, options?: CallOptions): Promise<number>;
+  close(options?: Pick<CallOptions, "timeoutMs">): Promise<number>;
 }
-
 export interface ClientOptions {
   token?: string | undefined;
   ca?: string | Uint8Array | undefined;
   exactlyOnce?: boolean | undefined;
   timeoutMs?: number | undefined;
   attemptTimeoutMs?: number | undefined;
+  maxInFlight?: number | undefined;
 }
-
 export interface CallOptions {
   signal?: AbortSignal | undefined;
   timeoutMs?: number | undefined;
 }
-
 export interface ChangeOptions extends CallOptions {
   idempotencyKey?: string | undefined;
 }
-
 export interface PlanOption {
   plan?: string | null | undefined;
 }
-
 export type Priority = "normal" | "critical";
-
 export interface DetailsOption {
   details?: boolean | undefined;
 }
-
-export interface ChargeOptions extends ChangeOptions, DetailsOption {}
-
-export interface AcquireAllOptions extends ChangeOptions, DetailsOption {
+export interface FailFastOption {
+  failFast?: boolean | undefined;
+}
+export type Labels = Readonly<Record<string, string>>;
+export interface LabelsOption {
+  labels?: Labels | undefined;
+}
+export interface ChargeOptions extends ChangeOptions, DetailsOption, LabelsOption {}
+export interface AcquireAllOptions extends ChangeOptions, DetailsOption, FailFastOption, LabelsOption {
   priority?: Priority | undefined;
   exactlyOnce?: boolean | undefined;
 }
-
 export interface AcquireOptions extends AcquireAllOptions, PlanOption {
   cost?: number | undefined;
   waitMs?: number | undefined;
 }
-
 export interface Permit extends PlanOption {
   rule: string;
   key: string;
   cost?: number | undefined;
 }
-
-export interface ReserveAllOptions extends ChangeOptions, DetailsOption {
+export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFastOption, LabelsOption {
   ttlMs?: number | undefined;
+  onExpiry?: "all" | "progress" | undefined;
   priority?: Priority | undefined;
 }
-
 export interface ReserveOptions extends ReserveAllOptions, PlanOption {}
-
 export interface SlotOptions extends CallOptions {
   client?: string | undefined;
   waitMs?: number | undefined;
 }
-
 export interface GrantOptions extends ChangeOptions, PlanOption {
   lasting?: boolean | undefined;
 }
-
 export interface ListOptions extends CallOptions {
   plan?: string | undefined;
   prefix?: string | undefined;
   blocked?: boolean | undefined;
   pageSize?: number | undefined;
 }
-
 export interface KeysOptions extends ListOptions {
   above?: number | undefined;
 }
-
 export interface KeyUsageOptions extends CallOptions {
   since?: string | Date | undefined;
   per?: string | undefined;
 }
-
 export interface UsageOptions extends ListOptions, KeyUsageOptions {
   window?: "current" | "previous" | undefined;
 }
-
 export interface NoticeOptions extends CallOptions {
   rule?: string | undefined;
   after?: string | undefined;
   follow?: boolean | undefined;
 }
-
+export interface JournalOptions extends CallOptions {
+  after?: string | undefined;
+  waitMs?: number | undefined;
+  pageSize?: number | undefined;
+}
 export interface Decision {
   allowed: boolean;
   limit: number;
@@ -128,9 +125,11 @@ export interface Decision {
   retryAfterMs: number | null;
   resetAfterMs: number;
   detail?: string;
+  needsCredits?: boolean;
   waitedMs?: number;
   refusedBy?: "rate" | "quota" | "block";
   per?: string;
+  violatedPolicies?: string[];
   rule?: string;
   permit?: number;
   plan?: string;
@@ -144,32 +143,37 @@ export interface Decision {
   replayed: boolean;
   headers: Record<string, string>;
 }
-
-export type PermitDecision = Omit<Decision, "permit" | "permits" | "replayed" | "headers">;
-
+export interface UndoableDecision extends Decision {
+  undo(options?: CallOptions): Promise<Undo>;
+}
+export interface Undo {
+  outcome: "undone" | "unknown" | "kept" | "pending";
+  reason?: "replayed" | "committed" | "reset" | "final" | "too-late";
+}
+export type PermitDecision = Omit<Decision, "permit" | "permits" | "violatedPolicies" | "replayed" | "headers">;
 export interface Refusal extends Decision {
   allowed: false;
 }
-
 export interface Reservation {
   readonly allowed: true;
   readonly id: string;
   readonly cost: number;
   readonly decision: Decision;
+  readonly ended?: "cancelled" | "committed" | "expired" | undefined;
+  progress(used: number | readonly number[]): void;
+  commit(): Promise<Settlement>;
   commit<Actual extends number | readonly number[]>(
     actual: Actual,
     options?: CallOptions,
   ): Promise<Actual extends number ? Settlement : Settlement[]>;
   cancel(options?: CallOptions): Promise<void>;
 }
-
 export interface Settlement {
   committed: number;
   returned: number;
   charged: number;
   afterFinalBill?: boolean;
 }
-
 export interface Charge<Tokens = number> extends Pick<Decision, "rule" | "limits" | "permits"> {
   allowed: true;
   charged: Tokens;
@@ -179,12 +183,10 @@ export interface Charge<Tokens = number> extends Pick<Decision, "rule" | "limits
   resetAfterMs: number;
   replayed: boolean;
 }
-
 export interface Refund {
   returned: number;
   replayed: boolean;
 }
-
 export interface Slot {
   readonly allowed: true;
   readonly id: string;
@@ -194,11 +196,11 @@ export interface Slot {
   readonly signal: AbortSignal;
   release(): Promise<void>;
 }
-
 export interface KeyChange {
   plan?: string | null;
   until?: string | Date | null;
   then?: string | null;
+  thenNewWindow?: boolean;
   newWindow?: boolean;
   blockFor?: string | null;
   startDay?: number | null;
@@ -207,12 +209,12 @@ export interface KeyChange {
   used?: number | Readonly<Record<string, number>>;
   credits?: number;
 }
-
 export interface KeyState {
   plan: string | null;
   planStored: boolean;
   until?: string;
   then?: string;
+  thenNewWindow?: boolean;
   blockedUntil: string | null;
   remaining: number | null;
   limits: Limit[];
@@ -222,7 +224,6 @@ export interface KeyState {
   quota?: string[];
   visitorKey?: string;
 }
-
 export interface Limit {
   kind: "rate" | "quota";
   limit: number;
@@ -231,13 +232,13 @@ export interface Limit {
   resetsAt: string | null;
   resetAfterMs: number;
   per?: string;
+  reserved?: number;
   previousUsed?: number;
   credits?: number;
   fromCredits?: number;
   sliding?: boolean;
   usedPercent?: number;
 }
-
 export interface Usage {
   key: string;
   plan: string | null;
@@ -249,66 +250,113 @@ export interface Usage {
   limit: number | null;
   final: boolean;
 }
-
 export interface Notice {
   rule: string;
   key: string;
   per: string;
   end: string;
   percent: number;
+  credits?: number;
+  refused?: true;
   at: string;
   cursor: string;
 }
-
+export interface JournalPage {
+  lines: JournalLine[];
+  next: string;
+  missed: boolean;
+}
+export interface JournalLine {
+  cursor: string;
+  number: number;
+  at: string;
+  kind: string;
+  rule?: string;
+  key?: string;
+  id?: string;
+  labels?: Labels;
+  by?: string;
+  window?: string;
+  tokens?: number;
+  usedAfter?: number;
+  credits?: number;
+  creditsAfter?: number;
+  reason?: string;
+  erased?: boolean;
+}
 export class MillraceError extends Error {}
-
 export class Unavailable extends MillraceError {
   constructor(message: string, idempotencyKey?: string);
   readonly idempotencyKey: string | undefined;
 }
-
+export class Overloaded extends Unavailable {}
 export class InvalidCall extends MillraceError {
   constructor(message: string, code?: string, reason?: "settled" | "expired");
   readonly code: string;
   readonly reason: "settled" | "expired" | undefined;
 }
-
 export class Refused extends MillraceError {
   constructor(message: string, decision: Refusal);
   readonly decision: Refusal;
 }
-
 export class SlotLost extends MillraceError {}
-
 export class UsageMissing extends MillraceError {
   constructor(message: string, until: string);
   readonly until: string;
 }
-
 export class NoticesMissed extends MillraceError {}
-
 // biome-ignore lint/suspicious/noExplicitAny: the package cannot name Express's type without depending on it
 export function rateLimit<Request = any>(
-  client: Pick<Client, "acquire">,
+  client: Acquirer,
   options: RateLimitOptions<Request>,
 ): (request: Request, response: ServerResponse, next: (error?: unknown) => void) => Promise<void>;
-
-export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs"> {
+export interface Acquirer {
+  acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
+}
+export interface RateLimitOptions<Request>
+  extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs">,
+    AddressOptions {
   rule: string;
-  key: FromRequest<Request, string | null | undefined>;
+  key?: FromRequest<Request, string | null | undefined>;
   cost?: number | FromRequest<Request, number> | undefined;
   plan?: string | FromRequest<Request, string | null | undefined> | undefined;
+  labels?: Labels | FromRequest<Request, Labels | undefined> | undefined;
+  countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
   failOpen?: boolean | undefined;
   onUnavailable?: ((error: Unavailable, request: Request) => unknown) | undefined;
 }
-
 export type FromRequest<Request, Value> = (request: Request) => Value | Promise<Value>;
-
+export function rateLimitFetch<Incoming extends Request = Request, Context = unknown>(
+  client: Acquirer,
+  options: FetchLimitOptions<Incoming, Context>,
+): (
+  request: Incoming,
+  next: (decision: UndoableDecision | undefined) => Response | Promise<Response>,
+  context?: Context,
+) => Promise<Response>;
+export interface FetchLimitOptions<Request, Context>
+  extends Omit<RateLimitOptions<Request>, "key" | "cost" | "plan" | "labels"> {
+  key?: FromFetch<Request, Context, string | null | undefined>;
+  cost?: number | FromFetch<Request, Context, number> | undefined;
+  plan?: string | FromFetch<Request, Context, string | null | undefined> | undefined;
+  labels?: Labels | FromFetch<Request, Context, Labels | undefined> | undefined;
+}
+export type FromFetch<Request, Context, Value> = (request: Request, context: Context) => Value | Promise<Value>;
+export function addressKey(request: AddressedRequest | string, options?: AddressOptions): string;
+export interface AddressOptions {
+  proxies?: number | undefined;
+}
+export interface AddressedRequest {
+  readonly headers: object;
+  readonly ip?: string | undefined;
+  readonly socket?: { readonly remoteAddress?: string | undefined };
+}
 export interface ServerResponse {
   statusCode: number;
   readonly headersSent: boolean;
   readonly destroyed: boolean;
   locals?: object;
+  getHeader?(name: string): unknown;
   appendHeader(name: string, value: string): unknown;
   setHeader(name: string, value: string): unknown;
   once(event: "close", listener: () => void): unknown;

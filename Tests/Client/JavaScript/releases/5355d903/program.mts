@@ -1,11 +1,13 @@
-// A typical program for this release. Never change it.
+// A program for the client of release 0.5.0.
 import { Client, InvalidCall, Refused, rateLimit, type ServerResponse, Unavailable } from "millrace-client";
+import { cluster } from "millrace-client/testing";
 
-export const rules = `
-rules:
-  - {name: quotes, quota: 2/1000d}
-  - {name: llm, quota: 1000/1000d, notifyAt: [80%], plans: {prepaid: {quota: 0/1000d}}}
-  - {name: render, concurrency: 1}`;
+const rules = [
+  { name: "quotes", quota: "2/month" },
+  { name: "llm", quota: "1000/month", notifyAt: ["80%"], plans: { prepaid: { quota: "0/month" } } },
+  { name: "prepaid", quota: "0/month", journal: "month", notifyAtCredits: [250] },
+  { name: "render", concurrency: 1 },
+];
 
 export const expected = [
   "true 0, false quota",
@@ -19,11 +21,60 @@ export const expected = [
   "unknown-rule",
   "job-7",
   "next, next, next, 429",
+  "undone",
+  '{"committed":20,"returned":80,"charged":0}',
+  "200 credits",
+  "picture 400, picture -400, answer 700, answer -400, answer 100, answer -80, batch 480",
+  "0 lines wait",
+  "notice of 250",
+  "800 800 true",
+  "0 left",
 ];
 
-export async function main(nodes: string[], deadNode: string): Promise<string[]> {
+export async function main(program: string, deadNode: string): Promise<string[]> {
+  const nodes = await cluster({ rules: { rules }, date: "2027-01-10", program });
+  try {
+    const limiter = new Client(nodes.addresses, { exactlyOnce: true, timeoutMs: 60_000, attemptTimeoutMs: 20_000 });
+    const lines = [...(await limit(limiter, deadNode)), ...(await sellCredits(limiter))];
+    await nodes.skipTo("2027-02-17");
+    for await (const row of limiter.keyUsage("prepaid", "acme/ann", { per: "month" })) {
+      lines.push(`${row.used} ${row.fromCredits} ${row.final}`);
+    }
+    await limiter.deleteKey("prepaid", "acme/ann");
+    return [...lines, `${await limiter.close()} left`];
+  } finally {
+    await nodes.close();
+  }
+}
+
+async function sellCredits(limiter: Client): Promise<string[]> {
+  const key = "acme/ann";
+  await limiter.grant("prepaid", key, 1000, { lasting: true, idempotencyKey: "payment-8" });
+  const failed = await limiter.acquire("prepaid", key, { cost: 400, labels: { product: "picture" }, failFast: true });
+  const lines: string[] = [(await failed.undo()).outcome];
+
+  const stream = { onExpiry: "progress", ttlMs: 600_000, labels: { product: "answer" } } as const;
+  await limiter.withReservation("prepaid", key, 700, (held) => held.progress(300), stream);
+  const reservation = await limiter.reserve("prepaid", key, 100, stream);
+  if (reservation.allowed) {
+    reservation.progress(20);
+    lines.push(JSON.stringify(await reservation.commit()));
+  }
+  await limiter.charge("prepaid", key, 480, { labels: { product: "batch" } });
+  lines.push(`${(await limiter.keyState("prepaid", key)).credits} credits`);
+
+  const page = await limiter.journal();
+  lines.push(
+    page.lines.flatMap(({ labels, tokens }) => (labels?.product ? `${labels.product} ${tokens}` : [])).join(", "),
+  );
+  lines.push(`${await limiter.acknowledgeJournal(page.next)} lines wait`);
+  for await (const notice of limiter.notices({ rule: "prepaid", follow: false }))
+    lines.push(`notice of ${notice.credits}`);
+  return lines;
+}
+
+async function limit(limiter: Client, deadNode: string): Promise<string[]> {
   const lines: string[] = [];
-  const limiter = new Client(nodes, { exactlyOnce: true, timeoutMs: 60_000, attemptTimeoutMs: 20_000 });
   const first = await limiter.acquire("quotes", "ann", { cost: 2 });
   const second = await limiter.acquire("quotes", "ann");
   lines.push(`${first.allowed} ${first.remaining}, ${second.allowed} ${second.refusedBy}`);

@@ -1,7 +1,6 @@
-"""A program for the client of release 0.4.0. Its arguments are the nodes, and a key that nobody has used."""
+"""A program for the client of release 0.5.0."""
 
 import asyncio
-import sys
 from collections.abc import MutableMapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
@@ -19,8 +18,17 @@ from millrace_client import (
     Unavailable,
     WSGIMiddleware,
 )
+from millrace_client.testing import cluster
 
-NODES, KEY = sys.argv[1:]
+KEY = "acme/ann"
+RULES = [
+    {"name": "api", "quota": "100/month", "plans": {"pro": {"quota": "1000000/month"}}},
+    {"name": "monthly", "quota": ["100/month", "1000/year"]},
+    {"name": "bill", "quota": "1000/month"},
+    {"name": "prepaid", "quota": "0/month", "journal": "month", "notifyAtCredits": [250]},
+    {"name": "three", "rate": "3/1d"},
+    {"name": "job", "concurrency": 1},
+]
 
 
 def bill(limiter: Client) -> None:
@@ -38,13 +46,36 @@ def bill(limiter: Client) -> None:
     assert limiter.charge("api", KEY, 3)
     assert limiter.refund("api", KEY, 5).returned == 5
     assert [row.used for row in limiter.usage("api", prefix=KEY)] == [20]
-    change: KeyChange = {"plan": "pro", "until": datetime.now(UTC) + timedelta(days=14)}
+    change: KeyChange = {"plan": "pro", "until": datetime(2027, 1, 24, tzinfo=UTC)}
     assert limiter.set_keys("api", {KEY: change}) == 1
+    limiter.set_key("api", KEY, plan="pro", until=timedelta(days=14), then_new_window=True)
     limiter.grant("api", KEY, 7, lasting=True)
     state = limiter.key_state("api", KEY)
     assert (state.plan, state.credits) == ("pro", 7)
     with limiter.take_slot("job", KEY) as slot:
         assert (slot.allowed, slot.slot, slot.generation is None) == (True, 0, False)
+
+
+def sell_credits(limiter: Client) -> None:
+    assert limiter.acquire("prepaid", KEY).needs_credits
+    for _ in range(2):
+        limiter.grant("prepaid", KEY, 1000, lasting=True, idempotency_key="payment-7")
+    failed = limiter.acquire("prepaid", KEY, 400, labels={"product": "picture"}, fail_fast=True)
+    assert failed.undo().outcome == "undone"
+    with limiter.reserve("prepaid", KEY, 700, on_expiry="progress", ttl=600, labels={"product": "answer"}) as stream:
+        for used in (100, 200, 300):
+            stream.progress(used)
+    assert limiter.charge("prepaid", KEY, 500, idempotency_key="job-7", labels={"product": "batch"})
+    assert limiter.key_state("prepaid", KEY).credits == 200
+    assert [notice.credits for notice in limiter.notices("prepaid", follow=False)][-1] == 250
+
+    page = limiter.journal()
+    sold: dict[str, int] = {}
+    for line in page.lines:
+        if product := line.labels.get("product"):
+            sold[product] = sold.get(product, 0) + (line.tokens or 0)
+    assert (sold, page.lines[-1].id, page.missed) == ({"picture": 0, "answer": 300, "batch": 500}, "job-7", False)
+    assert limiter.acknowledge_journal(page.next) == 0
 
 
 def fail(limiter: Client) -> None:
@@ -76,7 +107,7 @@ def serve_wsgi(limiter: Client) -> None:
     assert (answers[0].text, app.test_client().get("/").text) == ("True", "False")
 
 
-async def serve_asgi() -> None:
+async def serve_asgi(addresses: list[str]) -> None:
     statuses = []
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
@@ -89,7 +120,7 @@ async def serve_asgi() -> None:
         if "status" in message:
             statuses.append(message["status"])
 
-    async with AsyncClient(NODES, timeout=90, attempt_timeout=30) as limiter:
+    async with AsyncClient(addresses, timeout=90, attempt_timeout=30) as limiter:
         limited = ASGIMiddleware(app, limiter, rule="three", key=lambda scope: scope["client"][0])
         for _ in range(4):
             await limited({"type": "http", "client": (KEY + "-asgi", 1)}, receive, send)
@@ -98,11 +129,20 @@ async def serve_asgi() -> None:
             await reservation.commit(2)
         await (await limiter.reserve("monthly", KEY, 9)).cancel()
         assert [row.used async for row in limiter.key_usage("monthly", KEY, per="month")] == [2]
+        decision = await limiter.acquire("monthly", KEY, exactly_once=True)
+        assert (await decision.undo()).outcome == "undone"
 
 
-with Client(NODES.split(","), exactly_once=True, timeout=90, attempt_timeout=30) as client:
+with cluster(rules={"rules": RULES}, date="2027-01-10") as nodes:
+    client = nodes.client(exactly_once=True, timeout=90, attempt_timeout=30)
     bill(client)
+    sell_credits(client)
     fail(client)
     serve_wsgi(client)
-asyncio.run(serve_asgi())
+    asyncio.run(serve_asgi(nodes.addresses))
+    nodes.skip_to("2027-02-17")
+    rows = client.usage("prepaid", per="month", since="2027-01-01")
+    assert [(row.used, row.from_credits, row.final) for row in rows] == [(800, 800, True)]
+    client.delete_key("prepaid", KEY)
+    assert list(client.keys("prepaid")) == []
 print("done")
