@@ -179,6 +179,33 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false]) func anImpatientCallerIsToldTheDelayOfTheRule(isQuick: Bool) async throws {
+        try await Bench.run(hasQuickPath: isQuick) { (bench) async throws in
+            func acquire(_ fields: String, patience: String) async throws -> Answer {
+                try await bench.call(
+                    "POST", "/v1/acquire", #"{"key":"k",\#(fields)}"#, headers: ["Millrace-Patience: \(patience)"])
+            }
+            let told: Answer = try await acquire(#""rule":"slow""#, patience: "1999")
+            #expect(told.status == 422 && told.body.contains(#""delayMs":2000"#))
+            #expect(try await acquire(#""rule":"api""#, patience: "soon").status == 400)
+            #expect(bench.handler.submitted.isEmpty)
+            #expect(try await acquire(#""rule":"slow""#, patience: "2000").status == 200)
+            for fields in [#""rule":"api""#, #""rule":"slow","cost":0"#, #""rule":"slow","waitMs":2000"#] {
+                #expect(try await acquire(fields, patience: "0").status == 200)
+            }
+        }
+    }
+
+    @Test func anyTextCanBeAnIdempotencyKey() {
+        func key(_ field: String) -> IdempotencyKey? { Invocation(field: field)?.key }
+        #expect(key("\"\"" + #";text=%"f%c3%bcr+""#) == IdempotencyKey("für+"))
+        #expect(key("\"\"" + #";text=%"%22a%22""#) == IdempotencyKey("\"\"a\"\""))
+        #expect(key("\"\"" + #";text=%"%22a%22""#) != key("a"))
+        for wrong in ["", "\"", "a", "%f\"", "%ff\"", String(repeating: "a", count: 256) + "\""] {
+            #expect(key("\"\"" + #";text=%""# + wrong) == nil)
+        }
+    }
+
     @Test func waitMsReplacesTheDelayOfTheRule() async throws {
         try await Bench.run { bench in
             for body in [

@@ -83,17 +83,26 @@ import Testing
                     [.startDay(nil), .timeZone(nil), .quotas([]), .used(0, per: nil)]
                 ),
             ] {
-                let answer: Answer = try await bench.call(
-                    method, path + suffix + "?plan=free", body, headers: ["Millrace-User: eve"])
-                #expect(answer.status == 200, "\(answer)")
-                let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: key, action: $0) }
-                #expect(requests(bench).last == KeyRequest(rule: "api", items: items, plan: "free"))
+                for target in [path + suffix + "?plan=free", "/v1/key\(suffix)?key=a/b%2b%ff%00&plan=free&rule=api"] {
+                    let answer: Answer = try await bench.call(method, target, body, headers: ["Millrace-User: eve"])
+                    #expect(answer.status == 200, "\(answer)")
+                    let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: key, action: $0) }
+                    #expect(requests(bench).last == KeyRequest(rule: "api", items: items, plan: "free"))
+                }
             }
             #expect(bench.control.state.withLock { $0.keyRequests.allSatisfy { $0.author == "user:eve" } })
             // Swift takes these two for the same string.
             let many: String = #"{"keys":{"\u00e9":{"plan":"pro","blockFor":"1h"},"e\u0301":{"plan":null}}}"#
             #expect(try await bench.call("PUT", "/v1/rules/api/keys", many).body == #"{"changed":2}"#)
             #expect(requests(bench).last?.items.map(\.key) == [[0xC3, 0xA9], [0xC3, 0xA9], [0x65, 0xCC, 0x81]])
+        }
+    }
+
+    @Test(arguments: ["", "?rule=api", "?key=k", "?rule=api&key=", "?rule=api&key=a&key=b", "?rule=a&rule=b&key=k"])
+    func aQueryMustNameOneRuleAndOneKey(query: String) async throws {
+        try await Bench.run { (bench) async throws in
+            #expect(try await bench.call("DELETE", "/v1/key" + query).status == 400)
+            #expect(requests(bench).isEmpty)
         }
     }
 

@@ -31,7 +31,7 @@ import Testing
         #expect(KeyTable.json(table.rows[...]) == #"{"keys":{"a\"\\\u000a":{"plan":"pro"},"b":{"plan":null}}}"#)
         #expect(
             KeyCommand.path(rule: "r", key: [0x61, 0x2F, 0xE9, 9], plan: "a&")
-                == "/v1/rules/r/keys/a%2F%E9%09?plan=a%26")
+                == "/v1/key?rule=r&key=a%2F%E9%09&plan=a%26")
     }
 
     @Test(arguments: [

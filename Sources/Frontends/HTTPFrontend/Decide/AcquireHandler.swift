@@ -295,7 +295,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             if let check = request.check {
                 try? router.checker.step(check, from: context.channel.remoteAddress)
             } else {
-                try? router.acquirer.step(request.body, by: request.invocation)
+                try? router.acquirer.step(request.body, by: request.invocation, patience: request.patience)
             }
         switch step {
         case .decided(let decision, let answer):

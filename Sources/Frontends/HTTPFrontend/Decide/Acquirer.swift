@@ -29,7 +29,8 @@ struct Acquirer: Sendable {
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
     func respond(to head: HTTPRequest, _ body: ByteBuffer, client channel: any Channel) async throws -> Response {
-        try await finish(step(body, by: Invocation(undoable: head)), for: head, client: channel)
+        try await finish(
+            step(body, by: Invocation(undoable: head), patience: Patience(of: head)), for: head, client: channel)
     }
 
     /// Does what is left after a step, and returns the answer.
@@ -96,7 +97,7 @@ struct Acquirer: Sendable {
     }
 
     /// Parses the request and decides it from the table if possible, without suspension.
-    func step(_ body: ByteBuffer, by invocation: Invocation? = nil) throws(Problem) -> Step {
+    func step(_ body: ByteBuffer, by invocation: Invocation? = nil, patience: Patience? = nil) throws(Problem) -> Step {
         let bytes = body.readableBytesUInt8Span
         let request: AcquireBody
         do {
@@ -121,6 +122,8 @@ struct Acquirer: Sendable {
             // `waitMs` replaces the delay that the rule allows.
             bucket.maximumWait = min(waitMs, Acquirer.maximumWait / 1_000_000) * 1_000_000
             answer.bucket = bucket
+        } else if bucket.maximumWait > 0, request.waitMs == nil, request.cost > 0 {
+            try patience?.check(delay: bucket.maximumWait)
         }
         var note: CallNote?
         if let invocation, request.cost > 0 {

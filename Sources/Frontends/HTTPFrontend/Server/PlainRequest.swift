@@ -17,6 +17,7 @@ struct PlainRequest {
     private(set) var host: String?
     private(set) var authorization: String?
     private(set) var invocation: Invocation?
+    private(set) var patience: Patience?
     private var attempt: Attempt?
     private var accept: String?
     private var length: Int?
@@ -59,6 +60,8 @@ struct PlainRequest {
             return value.isIntact && PlainRequest.set(&invocation, Invocation(field: value))
         case 16 where check == nil && name.isField("millrace-attempt"):
             return value.isIntact && PlainRequest.set(&attempt, Attempt(value))
+        case 17 where check == nil && name.isField("millrace-patience"):
+            return PlainRequest.set(&patience, Patience(field: value))
         case 17: return !name.isField("transfer-encoding")
         default: return true
         }

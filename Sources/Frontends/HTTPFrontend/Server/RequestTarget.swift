@@ -5,7 +5,8 @@ import MillraceRuleFiles
 struct RequestTarget: Equatable {
     /// The parts of the path between slashes.
     var segments: [String]
-    /// The key in `/v1/rules/{rule}/keys/{key}`. It may be any bytes, so its part in ``segments`` is empty.
+    /// The key in `/v1/rules/{rule}/keys/{key}` or `/v1/key?key=…`. It may be any bytes, so its part in ``segments``
+    /// or its value in ``query`` is empty.
     var key: [UInt8] = []
     /// The query parameters in their order. A parameter without `=` has an empty value.
     var query: [(name: String, value: String)]
@@ -27,10 +28,25 @@ struct RequestTarget: Equatable {
         for pair in text[text.utf8.index(after: mark)...].split(separator: "&") {
             let equals = pair.utf8.firstIndex(of: UInt8(ascii: "=")) ?? pair.endIndex
             guard let name = RequestTarget.decode(pair[..<equals].utf8),
-                let value = RequestTarget.decode(pair[equals...].utf8.dropFirst())
+                let bytes = RequestTarget.bytes(pair[equals...].utf8.dropFirst(), plusIsSpace: true)
             else { return nil }
+            let isKey: Bool = name == "key" && segments.starts(with: ["v1", "key"])
+            if isKey { key = bytes }
+            guard let value = isKey ? "" : String(plainText: bytes) else { return nil }
             query.append((name, value))
         }
+    }
+
+    /// Removes the parameters `rule` and `key`, and returns the rule. Throws unless the query has each of them once.
+    mutating func takeRule() throws(Problem) -> String {
+        let subject: [(name: String, value: String)] = query.filter { $0.name == "rule" || $0.name == "key" }
+            .sorted { $0.name < $1.name }
+        guard subject.map(\.name) == ["key", "rule"] else {
+            throw .malformed(
+                "the query must name one rule and one key", remedy: "add a query such as ?rule=api&key=ann")
+        }
+        query.removeAll { $0.name == "rule" || $0.name == "key" }
+        return subject[1].value
     }
 
     static func == (a: RequestTarget, b: RequestTarget) -> Bool {
@@ -41,7 +57,8 @@ struct RequestTarget: Equatable {
         bytes(parameter, plusIsSpace: true).flatMap { String(plainText: $0) }
     }
 
-    private static func bytes(_ text: Substring.UTF8View, plusIsSpace: Bool) -> [UInt8]? {
+    /// The bytes of a percent-encoded text; nil if its encoding is invalid.
+    static func bytes(_ text: Substring.UTF8View, plusIsSpace: Bool) -> [UInt8]? {
         var bytes: [UInt8] = []
         var rest = text
         while let byte = rest.popFirst() {

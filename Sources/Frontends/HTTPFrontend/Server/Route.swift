@@ -22,6 +22,10 @@ enum Route: String, CaseIterable {
     case keyReset = "/v1/rules/{rule}/keys/{key}/reset"
     case keyGrant = "/v1/rules/{rule}/keys/{key}/grant"
     case keyUsage = "/v1/rules/{rule}/keys/{key}/usage"
+    case queriedKey = "/v1/key"
+    case queriedKeyReset = "/v1/key/reset"
+    case queriedKeyGrant = "/v1/key/grant"
+    case queriedKeyUsage = "/v1/key/usage"
     case refund = "/v1/refund"
     case notices = "/v1/notices"
     case journal = "/v1/journal"
@@ -57,19 +61,19 @@ enum Route: String, CaseIterable {
     var methods: [HTTPRequest.Method] {
         switch self {
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
-            .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge:
+            .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge, .queriedKeyReset, .queriedKeyGrant:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]
         case .rules: [.get, .put, .post]
-        case .rule, .key: [.get, .put, .delete]
+        case .rule, .key, .queriedKey: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]
         case .domain: [.delete]
         case .ruleKeys: [.get, .put]
         case .rollback, .leader: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
             .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans,
-            .keyUsage, .notices, .journal:
+            .keyUsage, .queriedKeyUsage, .notices, .journal:
             [.get]
         }
     }
@@ -80,6 +84,18 @@ enum Route: String, CaseIterable {
         switch self {
         case .healthz, .readyz, .envoyHealth, .healthCheck, .liveCheck, .description, .page: true
         default: false
+        }
+    }
+
+    /// For a route whose query names a rule and a key, the route that does the same with both in its path. Proxies
+    /// rewrite paths, so the key `eve/../bob` may arrive there as `bob`. They leave a query alone.
+    var withKeyInPath: Route? {
+        switch self {
+        case .queriedKey: .key
+        case .queriedKeyReset: .keyReset
+        case .queriedKeyGrant: .keyGrant
+        case .queriedKeyUsage: .keyUsage
+        default: nil
         }
     }
 

@@ -58,10 +58,10 @@ struct Router: Sendable {
     private func route(
         _ head: HTTPRequest, client channel: any Channel, body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
-        guard let target = RequestTarget(head.path ?? "/") else {
+        guard var target = RequestTarget(head.path ?? "/") else {
             throw Problem.malformed("the path is not percent-encoded UTF-8", remedy: "encode it as RFC 3986 says")
         }
-        guard let (route, parameter) = Route.find(target.segments) else {
+        guard var (route, parameter) = Route.find(target.segments) else {
             // Authenticate first, because the error lists the valid paths.
             _ = try caller(of: head)
             throw unknownPath(head)
@@ -75,6 +75,7 @@ struct Router: Sendable {
         }
         let caller = try caller(of: head)
         let method = try method(head, of: route.methods)
+        if let same = route.withKeyInPath { (route, parameter) = (same, try target.takeRule()) }
         switch route {
         case .rules: return try await routeRules(method, head, target, caller, body: body)
         case .rule: return try await routeRule(parameter, method, caller, body: body)

@@ -13,7 +13,9 @@ struct ChangeID: ParsableArguments {
 
     func validate() throws {
         guard let given else { return }
-        if IdempotencyKey(given) == nil || given.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F }) {
+        if !(1...IdempotencyKey.maximumBytes).contains(given.utf8.count)
+            || given.utf8.contains(where: { $0 < 0x20 || $0 == 0x7F })
+        {
             throw ValidationError("--id must have 1 to \(IdempotencyKey.maximumBytes) bytes of printable text")
         }
     }

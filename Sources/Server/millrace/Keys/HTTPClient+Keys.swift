@@ -11,13 +11,13 @@ extension HTTPClient {
     private static let patience: Duration = .seconds(15)
     /// Up to so many keys are looked at one by one. For more, it is quicker to list all keys of the rule.
     private static let maximumLooks: Int = 32
-    private static let olderNodes: String = "some nodes are too old for this change, or for --id: upgrade all nodes"
 
-    /// Nil if the node is of an earlier release, or has no such rule.
+    /// Nil if there is no such rule.
     func planList(ofRule rule: String) async throws -> PlanList? {
-        try await answerIfKnown("/v1/rules/\(rule)/plans").map {
-            try JSONDecoder().decode(PlanList.self, from: $0.body)
-        }
+        let answer: Answer = try await send("GET", "/v1/rules/\(rule)/plans", body: nil)
+        if answer.status == 404 { return nil }
+        guard answer.status == 200 else { throw failure(answer) }
+        return try JSONDecoder().decode(PlanList.self, from: answer.body)
     }
 
     func plans(ofRule rule: String) async throws -> [PlanList.Entry]? { try await planList(ofRule: rule)?.plans }
@@ -76,12 +76,6 @@ extension HTTPClient {
     /// One page of a list.
     func page(_ path: String) async throws -> Answer {
         let answer: Answer = try await sendPatiently("GET", path)
-        if answer.status == 405 || answer.says("unknown-path") {
-            throw StartFailure(.failed, "the node at \(answer.node) is too old to list keys or their usage: upgrade it")
-        }
-        for name in ["per", "since", "above", "sort"] where answer.says("unknown parameter '\(name)'") {
-            throw StartFailure(.failed, "the node at \(answer.node) is too old for --\(name): upgrade it")
-        }
         guard answer.status == 200, answer.headers.contains(name: KeyList.progressField) else { throw failure(answer) }
         return answer
     }
@@ -129,20 +123,7 @@ extension HTTPClient {
         } catch { throw unknown(error) }
         guard answer.status != 200 else { return answer }
         guard isFirst, answer.status < 500 || answer.needsUpgrade else { throw unknown(failure(answer)) }
-        guard answer.needsUpgrade || answer.status == 405 || answer.says("unknown-path") else { throw failure(answer) }
-        throw StartFailure(.failed, HTTPClient.olderNodes)
-    }
-
-    /// Grants tokens once, however often it must ask.
-    func grant(_ tokens: Int64, isLasting: Bool, id: ChangeID, at path: String) async throws -> Answer {
-        // A node of version 0.2 would ignore the id. The field `lasting` makes it refuse the request instead.
-        let body: String = #"{"tokens":\#(tokens),"lasting":\#(isLasting)}"#
-        do { return try await change("POST", path, body: body, id: id, needsID: true) } catch let failure
-            as StartFailure
-            where failure.description == HTTPClient.olderNodes && id.given == nil && !isLasting
-        {
-            return try await answer("POST", path, body: Data(#"{"tokens":\#(tokens)}"#.utf8))
-        }
+        throw failure(answer)
     }
 
     private func repeating(for patience: Duration = HTTPClient.patience, _ request: () async throws -> Answer)
@@ -166,8 +147,8 @@ extension HTTPClient.Answer {
 
     var isReplayed: Bool { headers.contains(name: Self.replayedField) }
 
-    /// The commands write only fields that nodes know, so an unknown field means an older node.
-    fileprivate var needsUpgrade: Bool { says("unknown field '") || status == 503 && says(": upgrade") }
+    /// Whether the log's format does not have the call yet. A repeat helps only once all nodes are upgraded.
+    fileprivate var needsUpgrade: Bool { status == 503 && says(": upgrade") }
 
     func says(_ problem: String) -> Bool {
         status >= 400 && String(decoding: body, as: UTF8.self).contains(problem)

@@ -169,8 +169,7 @@ extension KeyCommand {
             }
             guard !table.columns.hasOnlyPlans || newWindow else { return }
             guard let list = try await client.planList(ofRule: rule) else {
-                throw StartFailure(
-                    .failed, "this node's release stores only plans: upgrade it, or omit the other columns")
+                throw StartFailure(.failed, "the rule '\(rule)' has just been deleted")
             }
             var idle = RowWarning()
             for row in table.rows {

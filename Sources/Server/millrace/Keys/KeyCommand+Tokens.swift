@@ -37,7 +37,8 @@ extension KeyCommand {
                 suffix: "/grant", done: takeBack ? "took back up to \(count)" : "granted \(count)",
                 actions: takeBack ? [] : [lasting ? .credit(amount) : .grant(amount)]
             ) { client, path in
-                try await client.grant(amount, isLasting: lasting, id: id, at: path)
+                try await client.change(
+                    "POST", path, body: #"{"tokens":\#(amount),"lasting":\#(lasting)}"#, id: id, needsID: true)
             }
         }
     }

@@ -307,8 +307,10 @@ struct KeyCommand: AsyncParsableCommand {
         }
     }
 
+    /// The path and the query of a call about one key. The key goes into the query, since proxies rewrite paths.
     static func path(rule: String, key: [UInt8], _ suffix: String = "", plan: String?) -> String {
-        "/v1/rules/\(rule)/keys/\(encoded(key))\(suffix)" + (plan.map { "?plan=" + encoded($0.utf8) } ?? "")
+        "/v1/key\(suffix)?rule=\(encoded(rule.utf8))&key=\(encoded(key))"
+            + (plan.map { "&plan=" + encoded($0.utf8) } ?? "")
     }
 
     /// Percent-encodes all but letters and digits.

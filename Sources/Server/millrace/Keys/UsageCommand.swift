@@ -73,7 +73,8 @@ struct UsageCommand: AsyncParsableCommand {
 
     private func printUsage(of key: String, query: String, text: (Data) -> Data) async throws {
         try RulesCommand.checkName(list.rule)
-        let path: String = KeyCommand.path(rule: list.rule, key: KeyText.key(of: key), "/usage?" + query, plan: nil)
+        let path: String =
+            KeyCommand.path(rule: list.rule, key: KeyText.key(of: key), "/usage", plan: nil) + "&" + query
         let answer: HTTPClient.Answer = try await HTTPClient(list.target.http).page(path)
         try writeOutput(list.json ? answer.body + [0x0A] : text(answer.body))
         var gaps = ListGaps()

@@ -75,13 +75,6 @@ struct HTTPClient {
         return answer
     }
 
-    /// Nil if a node of an earlier release does not have the route.
-    func answerIfKnown(_ path: String) async throws -> Answer? {
-        let answer: Answer = try await send("GET", path, body: nil, type: "")
-        guard (200..<300).contains(answer.status) || answer.status == 404 else { throw failure(answer) }
-        return answer.status == 404 ? nil : answer
-    }
-
     /// What an `application/problem+json` answer says.
     func failure(_ answer: Answer) -> StartFailure {
         let problem: Problem? = try? JSONDecoder().decode(Problem.self, from: answer.body)
@@ -95,7 +88,7 @@ struct HTTPClient {
         async throws -> Answer
     {
         var headers: HTTPHeaders = headers
-        if let id { headers.add(name: "Idempotency-Key", value: id) }
+        if let id { headers.add(name: "Idempotency-Key", value: HTTPClient.idempotencyField(id)) }
         if body != nil { headers.add(name: "Content-Type", value: type) }
         return try await withNode(silence: HTTPClient.timeout, waitsForStart: true) { node, exchange in
             try await exchange.run(
@@ -108,6 +101,15 @@ struct HTTPClient {
                     headers: head.headers)
             }
         }
+    }
+
+    /// The id itself if a header field keeps it as it is, or else its percent-encoded form.
+    static func idempotencyField(_ id: String) -> String {
+        let isPlain: Bool =
+            id.utf8.allSatisfy { (0x20...0x7E).contains($0) } && !id.hasPrefix("\"") && !id.hasPrefix(" ")
+            && !id.hasSuffix(" ")
+        guard !isPlain else { return id }
+        return "\"\";text=%\"" + id.utf8.map { String(format: "%%%02x", $0) }.joined() + "\""
     }
 
     private var headers: HTTPHeaders {

@@ -1,6 +1,6 @@
 /// The body of an answer with an error.
 ///
-/// A node words it for callers of HTTP. It is reworded here, so that nodes of earlier releases advise commands, too.
+/// A node words it for callers of HTTP, so it is reworded here for the users of commands.
 struct Problem: Decodable {
     var title: String?
     var detail: String?

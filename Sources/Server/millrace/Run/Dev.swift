@@ -57,6 +57,9 @@ struct Dev: AsyncParsableCommand {
     @Flag(help: "Choose free ports, and print them as one line of JSON once the rules are in force.")
     var freePorts: Bool = false
 
+    @Flag(help: "Stop when the standard input is closed, as when the program that has started this one is killed.")
+    var endWithInput: Bool = false
+
     func validate() throws {
         guard [1, 3, 5].contains(nodes) else {
             throw ValidationError("--nodes \(nodes): a cluster has 1, 3 or 5 nodes (a majority must be able to agree)")
@@ -82,8 +85,16 @@ struct Dev: AsyncParsableCommand {
             defer { withExtendedLifetime(ports) {} }
             let all: [NodeOptions] = try options(in: data, ports: &ports)
             let text: String = try freePorts ? addresses(of: all) : welcome(all)
-            try await NodeProcess(nodes: all, endsWithTerminal: true) { say(text) }.run()
+            try await NodeProcess(nodes: all, endsWithTerminal: true) { [endWithInput] in
+                say(text)
+                if endWithInput { Thread.detachNewThread { Dev.stopAtEndOfInput() } }
+            }.run()
         }
+    }
+
+    private static func stopAtEndOfInput() {
+        while getchar() != EOF {}
+        kill(getpid(), SIGTERM)
     }
 
     private func options(in data: URL, ports: inout DevPorts) throws -> [NodeOptions] {

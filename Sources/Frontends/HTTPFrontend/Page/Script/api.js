@@ -1,7 +1,7 @@
 // Calls to the node's HTTP API, and the access token for them.
 
 let token = sessionStorage.getItem('token') || '';
-// The scopes of that token; undefined if the node needs no token, or is too old to say.
+// The scopes of that token; undefined if the node needs no token.
 let scopes;
 
 // Whether the token may change a rule's `keys`, or the rule itself with `rules`.
@@ -29,7 +29,8 @@ const failure = error => 'That did not work: ' + shown(error.message);
 // `\xff` stands for one byte of a key.
 const encodedKey = key => key.toWellFormed().split(/\\x([0-9a-fA-F]{2})/)
   .map((part, i) => i % 2 ? '%' + part : encodeURIComponent(part)).join('');
-const pathOf = ({rule, key}) => `/v1/rules/${rule}/keys/` + encodedKey(key);
+// The key goes into the query, since browsers and proxies rewrite paths.
+const pathOf = ({rule, key}, suffix = '') => `/v1/key${suffix}?rule=${encodeURIComponent(rule)}&key=${encodedKey(key)}`;
 
 // A key as the body of a call names it: without escapes.
 function plainKey(key) {

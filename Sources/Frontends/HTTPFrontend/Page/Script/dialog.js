@@ -87,7 +87,7 @@ function ask(change) {
   (change ? $('editor-cancel') : editing.inputs[0]).focus();
 }
 
-async function sendChange(subject, {method = 'PUT', suffix = '', path = pathOf(subject) + suffix, body, isOnce}) {
+async function sendChange(subject, {method = 'PUT', suffix = '', path = pathOf(subject, suffix), body, isOnce}) {
   const name = path + JSON.stringify(body), other = $('key-token').value.trim();
   const fields = other ? {Authorization: 'Bearer ' + other} : {};
   if (isOnce) {

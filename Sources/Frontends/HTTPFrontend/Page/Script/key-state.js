@@ -31,7 +31,7 @@ function follow(key, rule) {
 function whyNoPath(key) {
   // Lists cut long keys off, and the beginning of a key is another key.
   if (key.endsWith('…') && new Blob([key]).size > 252) return 'only its beginning is known';
-  return ['', '.', '..'].includes(key) ? 'a browser cannot ask about this key' : '';
+  return key === '' ? 'a browser cannot ask about this key' : '';
 }
 
 // The tokens that the key has left, and its nearest limit; undefined if they are not known.
@@ -96,10 +96,11 @@ function takeStatus(subject, status, statusReason) {
 async function loadPast(subject) {
   if (!subject.status) return;
   const {rule, key, edits} = subject, read = path => get(path).catch(error => ({reason: error.message}));
+  const usagePath = pathOf(subject, '/usage');
   const [changes, ...usage] = await Promise.all([
     read('/v1/keys/history?' + new URLSearchParams({rule, key, top: mostChanges})),
     // Each period is kept for another time, so each is asked for by itself.
-    ...periodsOf(ruleNamed(rule) ?? {}).map(async per => ({per, ...await read(`${pathOf(subject)}/usage?per=${per}`)})),
+    ...periodsOf(ruleNamed(rule) ?? {}).map(async per => ({per, ...await read(`${usagePath}&per=${per}`)})),
   ]);
   if (edits === subject.edits) Object.assign(subject, {usage, changes});
   show();
@@ -123,9 +124,9 @@ async function findRules(subject) {
   const isNamed = ({name}) => changes.some(change => change.rule === name) || refusalsOf(name, key) > 0;
   const probed = rulesOfKeys().filter((rule, i) => i < probedRules || isNamed(rule)).slice(0, 2 * probedRules);
   const answers = await Promise.all(probed.map(async rule => {
-    const path = pathOf({rule: rule.name, key}), status = await read(path);
+    const there = {rule: rule.name, key}, status = await read(pathOf(there));
     const isKnown = status && (!isBlank(status) || isNamed(rule)
-      || hasWindows(rule) && (await read(path + '/usage'))?.usage.length > 0);
+      || hasWindows(rule) && (await read(pathOf(there, '/usage')))?.usage.length > 0);
     return isKnown ? [[rule.name, status]] : [];
   }));
   subject.elsewhere = new Map(answers.flat());
