@@ -117,7 +117,9 @@ extension SystemTests {
                     _ = try await client.charge("api", key: "k", cost: 3, idempotencyKey: "d", labels: labels)
                     _ = try await client.chargeAll(permits, idempotencyKey: "e", labels: labels)
                     try await client.grant("api", key: "k", tokens: 5, lasting: true, idempotencyKey: "f")
-                    _ = try await client.reserveAll(permits, for: .seconds(600), idempotencyKey: "g", labels: labels)
+                    let result: MillraceClient.ReserveResult = try await client.reserveAll(
+                        permits, for: .seconds(600), idempotencyKey: "g", labels: labels)
+                    if case .reserved(let reservation) = result { try reservation.commit() }
                     application.running.cancel()
                     try await application.running.value
                 }.get()

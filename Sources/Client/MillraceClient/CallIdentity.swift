@@ -10,12 +10,14 @@ struct CallIdentity {
     init(_ text: String? = nil, labels: [String: String] = [:]) throws(MillraceClientError) {
         let text: String = text ?? String(UInt128.random(in: 0 ... .max), radix: 32)
         self.text = text
-        guard let key = IdempotencyKey(text) else {
+        // The key and the note drop one pair of quotes, and the text's own quotes must count.
+        let quoted: String = "\"\(text)\""
+        guard let key = IdempotencyKey(quoted) else {
             throw MillraceClientError(
                 .invalidKey, "an idempotency key must have 1 to \(IdempotencyKey.maximumBytes) bytes: use a UUID")
         }
         let pairs: [CallNote.Label] = labels.sorted { $0.key < $1.key }.map { (Array($0.utf8), Array($1.utf8)) }
-        do { (self.key, note) = (key, try CallNote(id: Array(text.utf8), labels: pairs)) } catch {
+        do { (self.key, note) = (key, try CallNote(id: Array(quoted.utf8), labels: pairs)) } catch {
             throw MillraceClientError(.invalidLabels, "\(error)")
         }
     }

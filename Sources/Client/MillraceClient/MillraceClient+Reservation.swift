@@ -7,6 +7,9 @@ extension MillraceClient {
     ///
     /// End each reservation once: commit the tokens that were used, or call ``cancel()``. If neither happens in time,
     /// all of its tokens count as used, or with ``OnExpiry/progress`` only its progress.
+    ///
+    /// A reservation that you drop, as when the work throws, commits its progress and gives all other tokens back. A
+    /// client that shuts down commits the progress of the open ones.
     public final class Reservation: Sendable {
         private struct State {
             var isOpen: Bool
@@ -41,11 +44,19 @@ extension MillraceClient {
             (self.permits, costs, self.name, self.labels) = (permits, permits.map(\.cost), name, labels)
             reportDelay = onExpiry == .all ? nil : .nanoseconds(min(life / 3, Self.longestReportDelay))
             state = Mutex(State(isOpen: isOpen, used: permits.map { onExpiry == .all ? $0.cost : 0 }))
+            if onExpiry == .progress { client.streams.add(self) }
         }
 
         deinit {
             client.openReservations.subtract(1, ordering: .relaxed)
-            if isOpen { try? commit() }
+            if reportDelay != nil { client.streams.remove(ObjectIdentifier(self)) }
+            guard isOpen else { return }
+            if reportDelay != nil, state.withLock({ $0.used.contains { $0 > 0 } }) {
+                try? commit()
+            } else if client.path.clock() <= deadline {
+                // A cancel would also end it for the others who hold it under its idempotency key.
+                if let undo = decision.undoing { undo.start() } else { try? cancel() }
+            }
         }
 
         /// How many tokens are held. Of several permits, it is the largest number.
@@ -67,13 +78,13 @@ extension MillraceClient {
         /// }
         /// ```
         ///
-        /// The highest number counts. If it has risen, the client reports it within five seconds, or a third of the
-        /// reservation's time. If your process dies, the last report is billed. Progress does not extend the time.
+        /// The last number is committed. If it has risen, the client reports it within five seconds, or a third of the
+        /// reservation's time. If your process dies, the highest report is billed. Progress does not extend the time.
         ///
-        /// With several permits, each has used so many tokens, up to what it has reserved. Throws `noProgress` unless
+        /// One number stands for several permits only if they have reserved the same cost. Throws `noProgress` unless
         /// the reservation was made with ``OnExpiry/progress``. After the end, it does nothing.
         public func progress(_ used: Int) throws(MillraceClientError) {
-            try progress(costs.map { costs.count == 1 ? used : min(used, $0) })
+            try progress(forEachPermit(used))
         }
 
         /// Notes how many tokens each permit has used so far, in their order.
@@ -83,15 +94,16 @@ extension MillraceClient {
             }
             try validate(used)
             let needsReport: Bool = state.withLock { state in
-                guard state.isOpen, zip(used, state.used).contains(where: >) else { return false }
-                state.used = zip(used, state.used).map(max)
+                guard state.isOpen else { return false }
+                defer { state.used = used }
+                guard zip(used, state.used).contains(where: >) else { return false }
                 defer { state.isReportScheduled = true }
                 return !state.isReportScheduled
             }
             if needsReport { client.driver.loop.scheduleTask(in: reportDelay) { [weak self] in self?.report() } }
         }
 
-        /// Commits the last progress, or all tokens if the reservation takes no progress. So does dropping it.
+        /// Commits the last progress, or all tokens if the reservation takes no progress.
         public func commit() throws(MillraceClientError) { try commit(state.withLock { $0.used }) }
 
         /// Reports how many tokens were used, without waiting. The others go back a moment later, except to a
@@ -104,9 +116,10 @@ extension MillraceClient {
         /// With ``OnExpiry/progress``, a commit after the time limit does not throw. The expiry has billed the
         /// progress, and the client charges the rest.
         ///
-        /// With several permits, each has used `actual` tokens.
+        /// With several permits, each has used `actual` tokens. Throws `actualOfWrongLength` if their costs differ, as
+        /// for 1 request and 400 words.
         public func commit(_ actual: Int) throws(MillraceClientError) {
-            try commit(Array(repeating: actual, count: costs.count))
+            try commit(forEachPermit(actual))
         }
 
         /// Reports how many tokens each permit has used, in their order.
@@ -135,12 +148,22 @@ extension MillraceClient {
         /// Gives all tokens back. Throws as a commit does.
         public func cancel() throws(MillraceClientError) { try commit(0) }
 
+        private func forEachPermit(_ used: Int) throws(MillraceClientError) -> [Int] {
+            guard used == 0 || Set(costs).count == 1 else {
+                throw MillraceClientError(
+                    .actualOfWrongLength,
+                    "\(used) would count for each of the permits, which have reserved \(costs): give a list with one "
+                        + "number for each permit")
+            }
+            return Array(repeating: used, count: costs.count)
+        }
+
         private func validate(_ used: [Int]) throws(MillraceClientError) {
             guard used.count == costs.count else {
                 throw MillraceClientError(
                     .actualOfWrongLength,
                     "the list of actual costs has the length \(used.count), and that of the permits \(costs.count): "
-                        + "give one number for each permit, or one number for all")
+                        + "give one number for each permit")
             }
             if let negative = used.first(where: { $0 < 0 }) { throw .invalidCost(Int64(negative)) }
         }

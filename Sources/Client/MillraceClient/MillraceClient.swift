@@ -32,6 +32,7 @@ public final class MillraceClient: Service {
     var slotWaiters: Waiters<SlotAnswer> { driver.slotWaiters }
     private let life = Mutex(Life.made)
     let openReservations = Atomic<Int>(0)
+    let streams = OpenStreams()
 
     private enum Life { case made, running, stopped }
 
@@ -75,6 +76,7 @@ public final class MillraceClient: Service {
     }
 
     private func shutDown() async {
+        streams.commitAll()
         let driver = driver
         let left = driver.loop.flatSubmit { driver.leave() }
         let timeout = driver.loop.scheduleTask(in: .nanoseconds(configuration.shutdownTimeout.nanoseconds)) {

@@ -68,7 +68,8 @@ extension SystemTests {
                 repeats.append(try #require(result.reservation))
             }
             #expect(repeats.map(\.decision.isReplayed) == [false, true])
-            try repeats[1].commit(3)
+            #expect(await code { try repeats[1].commit(3) } == .actualOfWrongLength)
+            try repeats[1].commit([3, 3, 3])
             #expect(try await remaining(at: client) == [85, 17, 6])
             #expect(await code { _ = try await client.reserveAll(permits(1, 0, 1), for: .seconds(1)) } == .invalidCost)
             #expect(await code { _ = try await client.reserveAll([], for: .seconds(1)) } == .tooManyPermits)

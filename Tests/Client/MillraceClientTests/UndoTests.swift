@@ -78,7 +78,7 @@ import Testing
             var dropped: MillraceClient.Reservation? = try await reserve("dropped")
             for tokens in [30, 90, 60] { try dropped?.progress(tokens) }
             dropped = nil
-            #expect(try await eventually { try await used("dropped", by: client) == 90 })
+            #expect(try await eventually { try await used("dropped", by: client) == 60 })
 
             let late: MillraceClient.Reservation = try await reserve("late", for: 4)
             try late.progress(70)
@@ -91,6 +91,34 @@ import Testing
             #expect(await code { try open.progress(-1) } == .invalidCost)
             let plain = try await client.reserve("api", key: "plain", cost: 1, for: .seconds(9)).reservation
             #expect(await code { try plain?.progress(1) } == .noProgress)
+        }
+    }
+
+    @Test func aDroppedReservationHoldsNothingUnlessAnotherHoldsItToo() async throws {
+        try await withShop { client in
+            _ = try await client.reserve("api", key: "plain", cost: 80, for: .seconds(600))
+            #expect(try await eventually { try await used("plain", by: client) == 0 })
+
+            func reserve(as job: String) async throws -> MillraceClient.Reservation? {
+                try await client.reserve("api", key: job, cost: 80, for: .seconds(600), idempotencyKey: job).reservation
+            }
+            _ = try await reserve(as: "alone")
+            #expect(try await eventually { try await used("alone", by: client) == 0 })
+
+            let first: MillraceClient.Reservation = try #require(await reserve(as: "twice"))
+            _ = try await reserve(as: "twice")
+            try first.commit(30)
+            #expect(try await eventually { try await used("twice", by: client) == 30 })
+        }
+    }
+
+    @Test func quotesArePartOfAnIdempotencyKey() async throws {
+        try await withShop { client in
+            for id in ["a", "\"a\"", "\"\"", "a"] {
+                _ = try await client.tryAcquire("api", key: "k", idempotencyKey: id)
+            }
+            let total = try await used(by: client)
+            #expect(total == 3)
         }
     }
 

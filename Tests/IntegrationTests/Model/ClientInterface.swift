@@ -72,7 +72,7 @@ final class ClientInterface: ModelInterface {
             }
         case .commit(let id, let actual):
             let reservation: MillraceClient.Reservation = reservations.withLock { $0[id]! }
-            try actual.count == 1 ? reservation.commit(actual[0]) : reservation.commit(actual)
+            try reservation.commit(actual.count == 1 ? reservation.costs.map { _ in actual[0] } : actual)
         case .charge:
             if case .refused(let decision) = try await client.chargeAll(all) {
                 return Model.Answer(Model.Answer(decision).status == .unavailable ? .unavailable : .refused)
