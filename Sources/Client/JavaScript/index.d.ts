@@ -605,8 +605,7 @@ export class NoticesMissed extends MillraceError {}
 
 /**
  * Middleware for Express and Connect. It takes tokens for each request, sets the `RateLimit` fields, and answers a
- * refusal with 429. The next handler finds the decision in `response.locals.rateLimit`. A browser's preflight passes
- * uncounted.
+ * refusal with 429. The next handler finds the decision in `response.locals.rateLimit`.
  */
 // biome-ignore lint/suspicious/noExplicitAny: the package cannot name Express's type without depending on it
 export function rateLimit<Request = any>(
@@ -614,27 +613,36 @@ export function rateLimit<Request = any>(
   options: RateLimitOptions<Request>,
 ): (request: Request, response: ServerResponse, next: (error?: unknown) => void) => Promise<void>;
 
+/** What `key` or `permits` returns for a request that is not limited. */
+export const EXEMPT: Exempt;
+
+/** It is no `unique symbol`, which TypeScript would widen in the result of an async function. */
+export type Exempt = symbol & { readonly brand: "EXEMPT" };
+
 /** The part of `Client` that middleware uses. With `countIf`, its decisions need `undo`. */
 export interface Acquirer {
   acquire(rule: string, key: string, options?: AcquireOptions): Promise<Decision>;
+  /** Only the option `permits` needs it. */
+  acquireAll?(permits: readonly Permit[], options?: AcquireAllOptions): Promise<Decision>;
 }
 
-export interface RateLimitOptions<Request>
-  extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs">,
-    AddressOptions {
-  rule: string;
-  /**
-   * Finds the key. The default is `addressKey`. With null the request is not limited; undefined does the same, with a
-   * warning. An empty or overlong key gets 400.
-   */
-  key?: FromRequest<Request, string | null | undefined>;
+/** The middleware needs `rule` and `proxies`, `rule` and `key`, or `permits`. */
+export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs"> {
+  rule?: string;
+  /** Finds the key. Without it, and for a request that has none, the visitor's address counts. */
+  key?: FromRequest<Request, RequestKey | Exempt>;
+  /** In place of `rule`, `key`, `cost` and `plan`: finds up to 16 permits, which are taken all or none. */
+  permits?: FromRequest<Request, readonly RequestPermit[] | Exempt>;
+  /** The number of proxies in front of the application, as in `AddressOptions`. It has no default. */
+  proxies?: number | undefined;
   cost?: number | FromRequest<Request, number> | undefined;
   /** Never let visitors choose their plan. */
   plan?: string | FromRequest<Request, string | null | undefined> | undefined;
-  labels?: Labels | FromRequest<Request, Labels | undefined> | undefined;
+  labels?: Labels | FromRequest<Request, RequestLabels | undefined> | undefined;
   /**
    * Says by the response's status whether the request stays on the bill, such as `(status) => status < 500`. Only
-   * `false` undoes it, in the background. This implies `exactlyOnce`. A request that never gets a status stays counted.
+   * `false` undoes it, in the background. This implies `exactlyOnce`. A response that fails before its first chunk has
+   * the status 500.
    */
   countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
   /** Lets requests pass uncounted while the cluster is unavailable. By default, and if `Overloaded`, they get 503. */
@@ -645,11 +653,21 @@ export interface RateLimitOptions<Request>
 
 export type FromRequest<Request, Value> = (request: Request) => Value | Promise<Value>;
 
+/** With null, undefined or an empty text, the request counts by its address. An overlong key gets 400. */
+export type RequestKey = string | null | undefined;
+
+export interface RequestPermit extends Omit<Permit, "key"> {
+  key: RequestKey;
+}
+
+/** Missing values are omitted, and the longest values are cut until the labels fit into a call. */
+export type RequestLabels = Readonly<Record<string, string | null | undefined>>;
+
 /**
  * Middleware for `Request` and `Response`, as in Next.js, Hono and Deno. It answers a refusal itself. Otherwise it
  * calls `next`, and adds the `RateLimit` fields to that response. `next` gets no decision if nothing was counted.
  *
- * A `Request` has no address, so it needs `proxies` or `key`. The functions in the options also get `context`.
+ * The functions in the options also get `context`.
  */
 export function rateLimitFetch<Incoming extends Request = Request, Context = unknown>(
   client: Acquirer,
@@ -661,33 +679,37 @@ export function rateLimitFetch<Incoming extends Request = Request, Context = unk
 ) => Promise<Response>;
 
 export interface FetchLimitOptions<Request, Context>
-  extends Omit<RateLimitOptions<Request>, "key" | "cost" | "plan" | "labels"> {
-  key?: FromFetch<Request, Context, string | null | undefined>;
+  extends Omit<RateLimitOptions<Request>, "key" | "permits" | "cost" | "plan" | "labels"> {
+  /** Finds the address of the connection, which a `Request` lacks. `proxies: 0` needs it. */
+  address?: ((request: Request, context: Context) => string | undefined) | undefined;
+  key?: FromFetch<Request, Context, RequestKey | Exempt>;
+  permits?: FromFetch<Request, Context, readonly RequestPermit[] | Exempt>;
   cost?: number | FromFetch<Request, Context, number> | undefined;
   plan?: string | FromFetch<Request, Context, string | null | undefined> | undefined;
-  labels?: Labels | FromFetch<Request, Context, Labels | undefined> | undefined;
+  labels?: Labels | FromFetch<Request, Context, RequestLabels | undefined> | undefined;
 }
 
 export type FromFetch<Request, Context, Value> = (request: Request, context: Context) => Value | Promise<Value>;
 
 /**
- * The key of a request's visitor, or of an address: "192.0.2.7", or for IPv6 the network, such as "2001:db8:0:1::/64".
- * It throws `InvalidCall` with the code "no-address" if there is none.
+ * The key of a request's visitor: "192.0.2.7", or for IPv6 the network, such as "2001:db8:0:1::/64". It throws
+ * `InvalidCall` with the code "no-address" if the request has no address where `proxies` says.
  */
-export function addressKey(request: AddressedRequest | string, options?: AddressOptions): string;
+export function addressKey(request: AddressedRequest, options: AddressOptions): string;
+/** The key of an address. */
+export function addressKey(address: string): string;
 
 export interface AddressOptions {
   /**
-   * The number of proxies in front of the application, each of which appends to `X-Forwarded-For`. With 0, the default,
-   * the address is Express's `request.ip`, or else that of the connection.
+   * The number of proxies in front of the application, each of which appends to `X-Forwarded-For`. With 0, the address
+   * is that of the connection.
    */
-  proxies?: number | undefined;
+  proxies: number;
 }
 
 /** A request of Node, of Express or of `fetch`. */
 export interface AddressedRequest {
   readonly headers: object;
-  readonly ip?: string | undefined;
   readonly socket?: { readonly remoteAddress?: string | undefined };
 }
 

@@ -70,25 +70,18 @@ test("a mistake of the application gets 500, and never passes", async (t) => {
     const { served, visit } = await setUp(t, problem(401, "unauthorized"), { failOpen: true, ...options });
     assert.deepEqual([(await visit()).status, served], [500, []]);
   }
-  for (const options of [{}, { rule: "api", key: "ip" }, { rule: "api", key: undefined }]) {
-    assert.throws(() => rateLimit(null, options), /needs a rule.*'key' must be a function/);
+  for (const [options, message] of [
+    [{}, /needs a 'rule'/],
+    [{ rule: "api", key: "ip" }, /'key' must be a function/],
+    [{ rule: "api", key: undefined }, /proxies: 0 .*proxies: 1/],
+    [{ rule: "api", proxies: true }, /'proxies' must be a whole number/],
+    [{ rule: "api", key: String, countIf: 200 }, /'countIf' must be a function/],
+    [{ rule: "api", key: String, failopen: true }, /no option 'failopen'/],
+    [{ rule: "api", permits: Array }, /its own rule/],
+    [{ permits: Array, waitMs: 5 }, /omit 'waitMs'/],
+  ]) {
+    for (const make of [rateLimit, rateLimitFetch]) assert.throws(() => make(null, options), message);
   }
-  assert.throws(() => rateLimit(null, { rule: "api", key: String, proxies: 1 }), /use addressKey/);
-  assert.throws(() => rateLimit(null, { rule: "api", proxies: true }), /'proxies' must be a whole number/);
-  assert.throws(() => rateLimit(null, { rule: "api", key: String, failopen: true }), /no option 'failopen'/);
-});
-
-test("a request without a key is not limited, and one with an impossible key gets 400", async (t) => {
-  const { node, visit } = await setUp(t, allowed(), { failOpen: true });
-  const warn = t.mock.method(console, "warn", () => {});
-  assert.equal((await (await setUp(t, refused, { key: () => null })).visit()).status, 200);
-  assert.equal(warn.mock.callCount(), 0);
-  for (const _ of [1, 2]) assert.equal((await visit({})).status, 200);
-  assert.equal(warn.mock.callCount(), 1);
-  assert.match(warn.mock.calls[0].arguments[0], /returned undefined. Return null.*'proxies'/);
-  for (const key of ["", "a".repeat(4_097)]) assert.equal((await visit({ "x-user": key })).status, 400);
-  assert.equal(node.calls.length, 0);
-  assert.equal((await visit({ "x-user": "a".repeat(4_096) })).status, 200);
 });
 
 test("a visitor who leaves while waiting gives the turn back", async (t) => {
@@ -109,7 +102,13 @@ test("a flood does not open the limit", async (t) => {
   client.acquire("api", "ann", { signal: blocker.signal }).catch(() => {});
   t.after(() => blocker.abort());
   const errors = [];
-  const options = { rule: "api", failOpen: true, timeoutMs: 20, onUnavailable: (error) => errors.push(error) };
+  const options = {
+    rule: "api",
+    proxies: 0,
+    failOpen: true,
+    timeoutMs: 20,
+    onUnavailable: (error) => errors.push(error),
+  };
   const address = await serve(t, express().use(rateLimit(client, options)));
   assert.equal((await fetch(`http://${address}`)).status, 503);
   assert.ok(errors[0] instanceof Overloaded);
@@ -127,21 +126,6 @@ test("once an outage is known, requests get their answer without a call", async 
       node.calls.filter(({ body }) => body.key === "bob" && body.cost !== 0),
       [],
     );
-  }
-});
-
-test("a preflight passes uncounted, but a request that only resembles one counts", async (t) => {
-  const { node, address } = await setUp(t, refused, { key: () => "ann" });
-  const headers = { Origin: "http://a.test", "Access-Control-Request-Method": "PUT" };
-  const statusOf = async (request) => (await fetch(`http://${address}`, request)).status;
-  assert.deepEqual([await statusOf({ method: "OPTIONS", headers }), node.calls], [200, []]);
-  for (const request of [
-    { method: "GET", headers },
-    { method: "OPTIONS", headers: { Origin: headers.Origin } },
-    { method: "OPTIONS", headers, body: "work" },
-    { method: "OPTIONS", headers, body: new Blob(["work"]).stream(), duplex: "half" },
-  ]) {
-    assert.equal(await statusOf(request), 429);
   }
 });
 
@@ -174,7 +158,7 @@ test("of two limits, the fields describe the nearer one, or the one that refuses
 test("a handler's own fields stay only if its limit is nearer", async (t) => {
   const client = new Client((await mockNode(t, byName)).address, patient);
   const fieldsOf = ({ params: { left } }) => ({ "x-ratelimit-remaining": left, "x-ratelimit-limit": "99" });
-  const app = express().use(rateLimit(client, { rule: "5" }));
+  const app = express().use(rateLimit(client, { rule: "5", proxies: 0 }));
   app.get("/set/:left", (request, response) => response.set(fieldsOf(request)).end());
   app.get("/head/:left", (request, response) => response.writeHead(200, "Fine", fieldsOf(request)).end());
   app.get("/flat/:left", (request, response) =>
@@ -198,15 +182,17 @@ test("the middleware for fetch passes the context and the decision on, and copes
   assert.deepEqual(node.calls[0].body, { rule: "5", key: "ann", cost: 14 });
 });
 
-test("the middleware for fetch needs an address, refuses, lets preflights pass, and gives a turn back", async (t) => {
+test("the middleware for fetch needs an address, refuses, and gives a turn back", async (t) => {
   const node = await mockNode(t, () => refused);
   const client = new Client(node.address, patient);
-  assert.throws(() => rateLimitFetch(client, { rule: "api" }), { code: "no-address", message: /'proxies'/ });
+  assert.throws(() => rateLimitFetch(client, { rule: "api", proxies: 0 }), {
+    code: "no-address",
+    message: /'address'/,
+  });
   const limit = rateLimitFetch(client, { rule: "api", proxies: 1, waitMs: 60_000, failOpen: true });
   const visit = (init) => limit(new Request("http://a.test", init), () => new Response("served"));
   await assert.rejects(visit(), { code: "no-address" });
-  const headers = { "X-Forwarded-For": "192.0.2.7", Origin: "http://b.test", "Access-Control-Request-Method": "PUT" };
-  assert.equal(await (await visit({ method: "OPTIONS", headers })).text(), "served");
+  const headers = { "X-Forwarded-For": "192.0.2.7" };
   const refusal = await visit({ headers });
   assert.deepEqual([refusal.status, refusal.headers.get("content-type")], [429, "application/problem+json"]);
   assert.deepEqual(

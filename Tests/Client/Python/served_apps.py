@@ -24,14 +24,32 @@ async def home():
     return "served"
 
 
+async def greet(socket: fastapi.WebSocket):
+    await socket.accept()
+    await socket.close()
+
+
 def application(*outermost_first):
     app = fastapi.FastAPI(middleware=outermost_first)
     app.get("/")(home)
+    app.websocket("/")(greet)
     return app
 
 
-asgi, cors_outside, cors_inside = application(LIMIT), application(CORS, LIMIT), application(LIMIT, CORS)
+asgi, with_cors = application(LIMIT), application(CORS, LIMIT)
 
-wsgi = flask.Flask(__name__)
-wsgi.get("/")(lambda: "served")
-wsgi.wsgi_app = WSGIMiddleware(wsgi.wsgi_app, Client(nodes, **settings), **options)
+
+def broken_stream():
+    raise RuntimeError("the model is away")
+    yield
+
+
+def wsgi(**more):
+    app = flask.Flask(__name__)
+    app.get("/", endpoint="home")(lambda: "served")
+    app.get("/broken")(broken_stream)
+    return WSGIMiddleware(app, Client(nodes, **settings), **options, **more)
+
+
+def wsgi_by_status():
+    return wsgi(count_if=lambda status: status < 500)

@@ -22,6 +22,7 @@ from starlette.routing import Route
 
 from millrace_client import ASGIMiddleware, AsyncClient, Client, InvalidCall, WSGIMiddleware
 from mock_nodes import ALLOWED, UNDECIDED, problem
+from real_nodes import RealNodes
 
 
 def text(request_data):
@@ -120,6 +121,16 @@ def test_the_fourth_request_is_refused_although_all_have_the_visitors_id(serve, 
     assert answers[3][2]["RateLimit"] == f'"three";r=0;t={seconds};a=0;w={seconds}'
 
 
+@pytest.mark.system
+@pytest.mark.parametrize("serve", [with_fastapi, with_flask])
+def test_a_request_waits_for_the_turn_that_its_rule_gives_it(serve, tmp_path):
+    rules = "rules: [{name: api, rate: 1/4s, burst: 1, onLimit: {delay: 60s}}]"
+    with RealNodes(tmp_path, 1, rules=rules) as node:
+        node.wait_until_ready()
+        with serve(node.addresses, rule="api", timeout=3) as port:
+            assert [get(port, user)[0] for user in ("ann", "ann", "bob")] == [200, 200, 200]
+
+
 @pytest.mark.parametrize("serve", [with_fastapi, with_flask])
 class TestWithMocks:
     def test_the_application_chooses_cost_and_plan(self, serve, mock):
@@ -149,12 +160,12 @@ class TestWithMocks:
     def test_neither_a_bad_key_nor_a_wrong_rule_opens_the_limit(self, serve, mock):
         mock.answers = [problem(404, "unknown-rule")]
         with serve(mock.addresses, rule="apo", fail_open=True, timeout=90) as port:
-            assert [get(port, user)[0] for user in ("", "x" * 5000, "ann")] == [400, 400, 500]
+            assert [get(port, user)[0] for user in ("x" * 5000, "ann")] == [400, 500]
 
-    def test_a_request_without_a_key_is_not_limited(self, serve, mock):
-        with serve(mock.addresses, rule="api") as port:
-            assert get(port, None)[:2] == (200, "unchecked")
-        assert mock.requests == []
+    def test_a_request_without_a_key_counts_by_its_address(self, serve, mock):
+        with serve(mock.addresses, rule="api", timeout=90) as port:
+            assert get(port, None)[:2] == (200, "4 left")
+        assert mock.requests[0].body["key"] == "address:127.0.0.1"
 
 
 @pytest.mark.parametrize(("middleware", "wrong"), [(WSGIMiddleware, AsyncClient), (ASGIMiddleware, Client)])

@@ -1,4 +1,4 @@
-"""The middleware with its default key, in uvicorn and gunicorn, behind nginx, in a browser and in a flood."""
+"""The middleware by address, in uvicorn and gunicorn, behind nginx, in a browser and in a flood."""
 
 import http.client
 import json
@@ -25,7 +25,7 @@ rules:
   - {name: api, quota: 100000000/720h}
   - {name: paced, rate: 1/1m}
   - {name: billed, rate: 1/1m, quota: 100/720h}
-""" + "".join(f"  - {{name: three-{i}, quota: 3/720h}}\n" for i in range(10))
+""" + "".join(f"  - {{name: three-{i}, quota: 3/720h}}\n" for i in range(20))
 
 NGINX = """
 daemon off; master_process off; pid nginx.pid; error_log stderr;
@@ -35,12 +35,13 @@ http {
     server {
         listen 127.0.0.1:%d;
         location / {
-            proxy_pass http://unix:%s;
-            proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
+            proxy_pass http://%s;
+            %s
         }
     }
 }
 """
+FORWARD = "proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;"
 
 
 @pytest.fixture(scope="module")
@@ -51,7 +52,7 @@ def nodes(tmp_path_factory):
 
 
 @pytest.fixture
-def rule(_numbers=iter(range(10))):  # noqa: B008
+def rule(_numbers=iter(range(20))):  # noqa: B008
     """A quota of 3 that no other test uses."""
     return f"three-{next(_numbers)}"
 
@@ -73,7 +74,7 @@ class Servers:
     def served(self):
         return (self.folder / "served").stat().st_size
 
-    def start(self, command, address, **variables):
+    def start(self, command, address, must_run=True, **variables):
         paths = os.pathsep.join([str(ROOT / "Sources/Client/Python"), str(Path(__file__).parent)])
         environment = {**os.environ, "PYTHONPATH": paths, **variables}
         with open(self.folder / "log", "a") as log:
@@ -82,25 +83,29 @@ class Servers:
             )
         self.processes.append(process)
         eventually(lambda: process.poll() is not None or listens(address), within=120)
-        assert process.poll() is None, self.log
+        assert (process.poll() is None) == must_run, self.log
 
-    def application(self, server, *, app="asgi", unix=False, flags=(), settings=None, **options):
+    def application(self, server, *, app=None, unix=False, must_run=True, settings=None, **options):
         """Returns its port, or with `unix` that of nginx in front of it."""
         (port,) = free_ports(1)
         path = str(self.folder / "app.sock")
         if server == "uvicorn":
-            arguments = [f"served_apps:{app}", "--no-access-log", f"--uds={path}" if unix else f"--port={port}"]
+            bind = f"--uds={path}" if unix else f"--port={port}"
+            arguments = [f"served_apps:{app or 'asgi'}", "--no-access-log", bind]
         else:
             bind = f"unix:{path}" if unix else f"127.0.0.1:{port}"
-            arguments = ["served_apps:wsgi", "--preload", "--workers=2", f"--bind={bind}"]
+            arguments = [f"served_apps:{app or 'wsgi'}()", "--preload", "--workers=2", f"--bind={bind}"]
         settings = {"timeout": 90, "attempt_timeout": 30} if settings is None else settings
-        limit = json.dumps({"nodes": self.nodes.addresses, "settings": settings, **options})
-        command = [sys.executable, "-m", server, *arguments, *flags]
-        self.start(command, path if unix else ("127.0.0.1", port), LIMIT=limit, HOME=str(self.folder))
-        if unix:
-            (self.folder / "nginx.conf").write_text(NGINX % (port, path))
-            nginx = shutil.which("nginx") or "/usr/sbin/nginx"
-            self.start([nginx, "-e", "stderr", "-p", self.folder, "-c", "nginx.conf"], ("127.0.0.1", port))
+        limit = json.dumps({"nodes": self.nodes.addresses, "settings": settings, "proxies": 0, **options})
+        command = [sys.executable, "-m", server, *arguments]
+        self.start(command, path if unix else ("127.0.0.1", port), must_run, LIMIT=limit, HOME=str(self.folder))
+        return self.nginx(f"unix:{path}", FORWARD) if unix else port
+
+    def nginx(self, upstream, directive):
+        (port,) = free_ports(1)
+        (self.folder / "nginx.conf").write_text(NGINX % (port, upstream, directive))
+        nginx = shutil.which("nginx") or "/usr/sbin/nginx"
+        self.start([nginx, "-e", "stderr", "-p", self.folder, "-c", "nginx.conf"], ("127.0.0.1", port))
         return port
 
 
@@ -114,9 +119,9 @@ def servers(nodes, tmp_path_factory):
         process.wait()
 
 
-def visit(port, address, **headers):
+def visit(port, address, path="/", **headers):
     with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=120, source_address=(address, 0))) as connection:
-        connection.request("GET", "/", headers=headers)
+        connection.request("GET", path, headers=headers)
         return connection.getresponse().status
 
 
@@ -129,22 +134,50 @@ def test_each_visitor_has_a_limit_and_cannot_invent_another_address(servers, nod
     assert nodes.export(rule) == {"127.0.0.2": 3, "127.0.0.3": 1}
 
 
-@pytest.mark.parametrize(("flags", "last"), [((), 200), (("--no-proxy-headers",), 429)], ids=["default", "off"])
-def test_uvicorn_believes_a_forwarded_address_from_loopback_as_the_guide_warns(servers, rule, flags, last):
-    port = servers.application("uvicorn", flags=flags, rule=rule)
-    assert [visit(port, "127.0.0.1", **{"X-Forwarded-For": f"192.0.2.{i}"}) for i in range(4)] == [200, 200, 200, last]
-    assert ("visitors can invent theirs" in servers.log) == (last == 200)
+@pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])
+def test_without_a_key_or_proxies_the_server_does_not_start(servers, server):
+    servers.application(server, rule="api", proxies=None, must_run=False)
+    assert servers.processes[0].returncode != 0
+    assert "write proxies=0" in servers.log
+
+
+def test_what_uvicorn_believes_of_a_plain_proxy_never_counts(servers, nodes, rule):
+    port = servers.nginx(f"127.0.0.1:{servers.application('uvicorn', rule=rule)}", "")
+    invented = ["192.0.2.1", "192.0.2.2:80", "[2001:db8::3]:+8_0", "192.0.2.4, 127.0.0.1", "testclient", "a.test"]
+    assert [visit(port, "127.0.0.2", **{"X-Forwarded-For": text}) for text in invented] == 3 * [200] + 3 * [429]
+    assert nodes.export(rule) == {"127.0.0.1": 3}
+
+
+@pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])
+@pytest.mark.parametrize(("directive", "proxies"), [("", 1), (FORWARD, 2)], ids=["silent", "too few"])
+def test_a_proxy_that_is_not_as_declared_gives_an_error_that_names_the_setting(servers, server, directive, proxies):
+    port = servers.application(server, rule="api", proxies=proxies, fail_open=True)
+    assert visit(servers.nginx(f"127.0.0.1:{port}", directive), "127.0.0.2") == 500
+    eventually(lambda: f"'proxies' is {proxies}" in servers.log)
 
 
 @pytest.mark.parametrize("server", ["uvicorn", "gunicorn"])
 def test_on_a_unix_socket_the_error_names_the_setting(servers, server):
     assert visit(servers.application(server, unix=True, rule="api", fail_open=True), "127.0.0.2") == 500
-    eventually(lambda: "set 'proxies' to the number of proxies" in servers.log, within=20)
+    eventually(lambda: "'proxies' must be 1 or more" in servers.log)
 
 
-@pytest.mark.parametrize(("app", "refusal"), [("cors_outside", "429"), ("cors_inside", "unreadable")])
-def test_a_browsers_preflights_are_not_billed(servers, nodes, rule, mock, app, refusal):
-    port = servers.application("uvicorn", app=app, rule=rule)
+def test_websocket_handshakes_are_counted(servers, nodes, rule):
+    port = servers.application("uvicorn", rule=rule)
+    upgrade = {"Connection": "Upgrade", "Upgrade": "websocket"}
+    upgrade |= {"Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
+    assert [visit(port, "127.0.0.2", **upgrade) for _ in range(4)] == [101, 101, 101, 429]
+    assert nodes.export(rule) == {"127.0.0.2": 3}
+
+
+def test_a_stream_that_gunicorn_answers_with_500_is_not_billed(servers, nodes, rule):
+    port = servers.application("gunicorn", app="wsgi_by_status", rule=rule)
+    assert [visit(port, "127.0.0.2", path) for path in ("/broken", "/")] == [500, 200]
+    eventually(lambda: nodes.export(rule) == {"127.0.0.2": 1})
+
+
+def test_a_browsers_preflights_are_not_billed_if_cors_middleware_answers_them(servers, nodes, rule, mock):
+    port = servers.application("uvicorn", app="with_cors", rule=rule)
     page = f"""<body><script type="module">
         const statuses = [];
         for (let i = 0; i < 4; i++) {{
@@ -159,7 +192,7 @@ def test_a_browsers_preflights_are_not_billed(servers, nodes, rule, mock, app, r
     command = ["chromium", *flags.split(), only_loopback, "--user-data-dir=profile", f"http://{mock.addresses[0]}/"]
     servers.start(command, ("127.0.0.1", port), HOME=str(servers.folder))
     eventually(lambda: any(path.startswith("/result/") for path in mock.paths), within=120)
-    assert f"/result/200-200-200-{refusal}" in mock.paths
+    assert "/result/200-200-200-429" in mock.paths
     assert nodes.export(rule) == {"127.0.0.1": 3}
 
 

@@ -13,8 +13,6 @@ from millrace_client import ASGIMiddleware, AsyncClient, Client, InvalidCall, Ov
 from mock_nodes import ALLOWED, HANG, REFUSED, UNDECIDED, eventually
 from real_nodes import RealNodes
 
-PREFLIGHT = {"Origin": "https://app.example", "Access-Control-Request-Method": "POST"}
-
 
 @dataclass
 class Reply:
@@ -36,8 +34,7 @@ class WSGI:
     @staticmethod
     def request(address, headers, method="GET"):
         fields = {"HTTP_" + name.upper().replace("-", "_"): value for name, value in headers.items()}
-        length = fields.pop("HTTP_CONTENT_LENGTH", "")
-        return {"REQUEST_METHOD": method, "REMOTE_ADDR": address or "", "CONTENT_LENGTH": length, **fields}
+        return {"REQUEST_METHOD": method, "REMOTE_ADDR": address or "", **fields}
 
     def call(self, app, address="192.0.2.7", headers=None, method="GET"):
         started = []
@@ -83,6 +80,7 @@ def web(request, loop):
 
 
 def limited(web, nodes, app=None, rule="api", **options):
+    options = {"proxies": 0, **options}
     return web.middleware(app or web.app(), web.client(nodes, timeout=90, attempt_timeout=30), rule=rule, **options)
 
 
@@ -99,66 +97,50 @@ def test_an_address_has_the_key_that_the_nodes_give_it(make_client, tmp_path):
             assert limiter.acquire("api", key, 0).remaining == 99, (address, key)
 
 
-def test_without_a_key_the_addresses_of_one_network_share_a_limit(web, mock):
+def test_a_forwarded_request_without_proxies_gets_one_warning(web, mock, caplog):
     app = limited(web, mock.addresses)
-    for address in ("2001:db8:0:1::1", "2001:db8:0:1:ffff::2", "fe80::1%eth0", "192.0.2.7"):
-        assert web.call(app, address).body == b"served"
-    keys = ["2001:db8:0:1::/64", "2001:db8:0:1::/64", "fe80:0:0:0::/64", "192.0.2.7"]
-    assert [request.body["key"] for request in mock.requests] == keys
+    for _ in range(2):
+        web.call(app, "10.0.0.1", {"X-Forwarded-For": "192.0.2.2"})
+    assert caplog.text.count("X-Forwarded-For is ignored") == 1
 
 
 @pytest.mark.parametrize(
-    ("proxies", "key"), [(0, "10.0.0.1"), (1, "192.0.2.3"), (2, "192.0.2.2"), (4, "10.0.0.1")], ids=str
+    ("options", "advice"),
+    [
+        ({"proxies": None}, "proxies=0 .* proxies=1"),
+        ({"proxies": -1}, "'proxies'"),
+        ({"proxies": True}, "'proxies'"),
+        ({"rule": None}, "needs a 'rule'"),
+        ({"key": "ann"}, "'key' must be a function"),
+        ({"permits": list}, "its own rule"),
+        ({"permits": list, "rule": None, "cost": 2}, "its own rule"),
+        ({"permits": list, "rule": None, "wait": 5}, "omit 'wait'"),
+    ],
+    ids=str,
 )
-def test_only_the_entries_of_the_named_proxies_are_believed(web, mock, caplog, proxies, key):
-    app = limited(web, mock.addresses, proxies=proxies)
-    for _ in range(2):
-        web.call(app, "10.0.0.1", {"X-Forwarded-For": "invented, 192.0.2.2,192.0.2.3"})
-    assert mock.requests[0].body["key"] == key
-    assert caplog.text.count("set 'proxies'") == (proxies == 0)
-
-
-@pytest.mark.parametrize(("proxies", "forwarded"), [(0, "192.0.2.7"), (1, ""), (1, "192.0.2.7, unix:")])
-def test_a_missing_address_is_no_free_pass(web, mock, proxies, forwarded):
-    with pytest.raises(InvalidCall, match="set 'proxies'") as caught:
-        web.call(limited(web, mock.addresses, proxies=proxies, fail_open=True), None, {"X-Forwarded-For": forwarded})
-    assert (caught.value.code, mock.requests) == ("no-address", [])
-
-
-def test_a_key_function_that_reads_a_missing_address_is_told_why(loop, mock, caplog):
-    assert WSGI().call(limited(WSGI, mock.addresses, key=lambda environ: environ["REMOTE_ADDR"]), None).status == 400
-    assert "set 'proxies'" in caplog.text
-    with pytest.raises(TypeError, match="set 'proxies'"):
-        ASGI(loop).call(limited(ASGI, mock.addresses, key=lambda scope: scope["client"][0]), None)
-
-
-@pytest.mark.parametrize("options", [{"proxies": -1}, {"proxies": True}, {"proxies": 1, "key": str}], ids=str)
-def test_a_wrong_number_of_proxies_fails_at_once(web, mock, options):
-    with pytest.raises(InvalidCall, match="'proxies'"):
+def test_a_wrong_setting_fails_at_once(web, mock, options, advice):
+    with pytest.raises(InvalidCall, match=advice):
         limited(web, mock.addresses, **options)
 
 
 def test_the_default_key_works_in_starlettes_test_client(mock):
     app = fastapi.FastAPI()
-    app.add_middleware(ASGIMiddleware, client=AsyncClient(mock.addresses), rule="api")
+    app.add_middleware(ASGIMiddleware, client=AsyncClient(mock.addresses), rule="api", proxies=0)
     mock.answers = [REFUSED]
     assert TestClient(app).get("/").status_code == 429
 
 
-@pytest.mark.parametrize(
-    ("method", "headers", "status"),
-    [
-        ("OPTIONS", PREFLIGHT, 200),
-        ("OPTIONS", {"Origin": "https://app.example"}, 429),
-        ("OPTIONS", {**PREFLIGHT, "Content-Length": "5"}, 429),
-        ("OPTIONS", {**PREFLIGHT, "Transfer-Encoding": "chunked"}, 429),
-        ("GET", PREFLIGHT, 429),
-    ],
-)
-def test_only_a_preflight_passes_uncounted(web, mock, method, headers, status):
-    mock.answers = [REFUSED]
-    assert web.call(limited(web, mock.addresses), headers=headers, method=method).status == status
-    assert len(mock.requests) == (status == 429)
+@pytest.mark.parametrize(("answer", "sent"), [(ALLOWED, "websocket.accept"), (REFUSED, "websocket.close")])
+def test_a_server_without_responses_to_handshakes_gets_a_close(loop, mock, answer, sent):
+    mock.answers, messages = [answer], []
+
+    async def send(message):
+        messages.append(message["type"])
+
+    app = limited(ASGI, mock.addresses, lambda scope, receive, send: send({"type": "websocket.accept"}))
+    scope = {"type": "websocket", "client": ("192.0.2.7", 50000), "headers": []}
+    asyncio.run_coroutine_threadsafe(app(scope, None, send), loop).result(60)
+    assert messages == [sent]
 
 
 def with_fields(answer, rule, remaining):
@@ -171,7 +153,7 @@ def with_fields(answer, rule, remaining):
 )
 def test_two_limiters_show_the_nearer_limit_once(web, mock, outer, inner, verdict, shown):
     mock.answers = [with_fields(ALLOWED, "outer", outer), with_fields(verdict, "inner", inner)]
-    reply = web.call(limited(web, mock.addresses, limited(web, mock.addresses)))
+    reply = web.call(limited(web, mock.addresses, limited(web, mock.addresses, rule="inner")))
     singles = [reply.values(f"X-RateLimit-{name}") for name in ("Limit", "Remaining", "Reset")]
     assert singles == [[f"{shown}0"], [f"{shown}"], [f"{shown}"]]
     assert reply.values("RateLimit") == [f'"inner";r={inner}', f'"outer";r={outer}']

@@ -7,6 +7,7 @@ from fastapi import FastAPI, Request
 from flask import Flask
 
 from millrace_client import (
+    EXEMPT,
     ASGIMiddleware,
     AsyncClient,
     Client,
@@ -38,7 +39,9 @@ def blocking(limiter: Client, app: Flask) -> None:
     limiter.acquire("api", "ann", cost="2")  # type: ignore[arg-type]
     limiter.set_key("api", "ann", start_day="17")  # type: ignore[arg-type]
     WSGIMiddleware(app.wsgi_app, limiter, rule="api", proxies=1, count_if=lambda status: status < 500)
-    WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: environ.get("USER") or address_key(environ))
+    WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: EXEMPT if "STAFF" in environ else None)
+    WSGIMiddleware(app.wsgi_app, limiter, permits=lambda environ: [Permit("api", address_key(environ, proxies=1))])
+    WSGIMiddleware(app.wsgi_app, limiter, rule="api", key=lambda environ: 42)  # type: ignore[arg-type, return-value]
 
 
 async def concurrent(limiter: AsyncClient, app: FastAPI) -> None:

@@ -4,40 +4,43 @@ import { checkCount, checkNoOthers, checkOptions } from "./encoding.js";
 import { InvalidCall } from "./errors.js";
 
 export const PROXIES_ADVICE =
-  "behind a proxy, as on a Unix socket, let the proxy set X-Forwarded-For, and set the option 'proxies' to the " +
-  "number of proxies in front of the application, such as { proxies: 1 }";
+  "write { proxies: 0 } if visitors connect to this server directly, or { proxies: 1 } behind one proxy that adds to " +
+  "X-Forwarded-For (in nginx: proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;)";
 
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
-/** The keys of loopback and of private networks. */
-const PRIVATE = /^(?:127\.|10\.|192\.168\.|172\.(?:1[6-9]|2\d|3[01])\.|0:0:0:0:|f[cd]..:|fe80:)/;
+
+/** @type {(fault: string) => InvalidCall} */
+export const noAddress = (fault) => new InvalidCall(`${fault}: ${PROXIES_ADVICE}`, "no-address");
 
 /** @type {typeof API.addressKey} */
-export function addressKey(request, options = {}) {
-  const { proxies = 0, ...others } = checkOptions(options);
+export const addressKey = (/** @type {any} */ request, /** @type {Partial<API.AddressOptions>} */ options = {}) => {
+  const { proxies, ...others } = checkOptions(options);
   checkNoOthers(others);
-  const key = typeof request === "string" ? keyOf(request) : visitorOf(request, checkCount("proxies", proxies));
-  if (key === undefined) throw new InvalidCall(`the visitor's address is unknown: ${PROXIES_ADVICE}`, "no-address");
+  if (typeof request === "string") return keyOrError(request, "the text is not an IP address");
+  if (proxies === undefined) throw noAddress("addressKey needs 'proxies'");
+  return visitorOf(request, checkCount("proxies", proxies), request?.socket?.remoteAddress);
+};
+
+/** @type {(request: API.AddressedRequest, proxies: number, peer: string | undefined) => string} */
+export function visitorOf(request, proxies, peer) {
+  if (proxies === 0) {
+    const fault = "the connection has no IP address, as on a Unix socket, or in a Request without the option 'address'";
+    return keyOrError(peer, `${fault}, so 'proxies' must be 1 or more`);
+  }
+  // Each proxy appends the address of its caller. The visitor may have written the entries before those.
+  const fault = `'proxies' is ${proxies}, but X-Forwarded-For does not end with that many addresses`;
+  return keyOrError(forwardedFor(request).at(-proxies), fault);
+}
+
+/** @type {(address: string | undefined, fault: string) => string} */
+function keyOrError(address, fault) {
+  const key = keyOf(address);
+  if (key === undefined) throw noAddress(fault);
   return key;
 }
 
-/**
- * Whether the request seems to have passed a proxy whose own address has become the key.
- * @type {(request: API.AddressedRequest, key: string) => boolean}
- */
-export function isKeyOfProxy(request, key) {
-  const forwarded = forwardedFor(request);
-  return forwarded.length > 0 && PRIVATE.test(key) && forwarded.every((entry) => keyOf(entry) !== key);
-}
-
-/** @type {(request: API.AddressedRequest, proxies: number) => string | undefined} */
-function visitorOf(request, proxies) {
-  // Each proxy appends the address of its caller. The visitor may have written the entries before those.
-  const named = proxies > 0 ? forwardedFor(request).at(-proxies) : request?.ip;
-  return keyOf(named) ?? keyOf(request?.socket?.remoteAddress);
-}
-
 /** @type {(request: any) => string[]} */
-function forwardedFor(request) {
+export function forwardedFor(request) {
   const headers = request?.headers;
   const field = typeof headers?.get === "function" ? headers.get("x-forwarded-for") : headers?.["x-forwarded-for"];
   return field ? String(field).split(",") : [];

@@ -1,29 +1,21 @@
 // What all middleware has in common: it decides what happens to a request, and knows no kind of response.
 /** @import * as API from "millrace-client" */
-import { addressKey, isKeyOfProxy, PROXIES_ADVICE } from "./address.js";
-import { checkCount, checkNoOthers, checkOptions } from "./encoding.js";
+import { Admission, admissionsOf } from "./admission.js";
+import { checkNoOthers, checkOptions } from "./encoding.js";
 import { InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
-import { receipts } from "./receipt.js";
-
-const REGISTERED = "https://iana.org/assignments/http-problem-types#";
-
-/** What visitors are told (RFC 9457). It says nothing about the cluster. */
-const PROBLEMS = {
-  400: { type: "about:blank", title: "Bad Request", detail: "the key is empty, too long or not valid text" },
-  429: { type: `${REGISTERED}quota-exceeded`, title: "Too many requests" },
-  503: { type: `${REGISTERED}temporary-reduced-capacity`, title: "The limit cannot be checked now" },
-};
+import { fitted } from "./labels.js";
+import { permitFinder, resolve } from "./permits.js";
+import { problem, refusal } from "./responses.js";
 
 /**
  * @typedef {object} Visit
  * @property {[request: any, context?: any]} given What the application's functions get.
- * @property {string} method
- * @property {(name: string) => unknown} field The value of a header field, by its name in lower case.
+ * @property {() => string | undefined} peer The address of the connection.
  * @property {() => AbortSignal} whenGone Aborts when the visitor has hung up.
  *
  * @typedef {object} Outcome
- * @property {API.Decision} [decision]
- * @property {(status: number) => void} [judge] Must be told the status of the response, if the request counts by that.
+ * @property {API.Decision | undefined} [decision]
+ * @property {Admission} [admission] Must be told the status of the response.
  * @property {Record<string, string>} fields For the response.
  * @property {{ status: number, body: string }} [rejection] Without it, the request passes.
  */
@@ -31,147 +23,126 @@ const PROBLEMS = {
 /**
  * Returns a function that takes a request's tokens. It throws the reason of `whenGone` if nobody awaits a response.
  *
- * Only the key, the cost, the plan and the labels reach the cluster. With a visitor's `Idempotency-Key`, one id would
- * buy endless requests.
+ * Only the permits and the labels reach the cluster. With a visitor's `Idempotency-Key`, one id would buy endless
+ * requests.
  * @param {API.Acquirer} client
- * @param {API.FetchLimitOptions<any, any>} options
+ * @param {Omit<API.FetchLimitOptions<any, any>, "address">} options
  * @returns {(visit: Visit) => Promise<Outcome>}
  */
 export function gate(client, options) {
-  const { rule, key, proxies, cost, plan, labels, countIf, ...sending } = checkOptions(options);
+  const { rule, key, permits, proxies, cost, plan, labels, countIf, ...sending } = checkOptions(options);
   const { priority, waitMs, timeoutMs, failOpen, onUnavailable, ...others } = sending;
   checkNoOthers(others);
-  if (typeof rule !== "string" || ("key" in options && typeof key !== "function")) {
-    throw new InvalidCall(`the middleware needs a rule, such as { rule: "api" }, and its 'key' must be a function`);
+  for (const [name, option] of Object.entries({ key, permits, countIf })) {
+    if (option !== undefined && typeof option !== "function") throw new InvalidCall(`'${name}' must be a function`);
   }
-  if (checkCount("proxies", proxies ?? 0) > 0 && key) {
-    throw new InvalidCall(
-      "'proxies' has no effect beside 'key'; in that function, use addressKey(request, { proxies })",
-    );
-  }
-  if (countIf !== undefined && typeof countIf !== "function") {
-    throw new InvalidCall("'countIf' must be a function, such as (status) => status < 500");
-  }
-  const [warn, warnOfOutage, warnOfCount, warnOfVerdict] = [warnOnce(), warnOnce(), warnOnce(), warnOnce()];
+  const permitsOf = permitFinder(options);
+  const counts = countIf && forgiving(countIf);
+  const warnOfOutage = warnOnce();
 
-  /** @type {(decision: API.Decision, status: number) => Promise<void>} */
-  async function undoUnlessCounted(decision, status) {
+  /** @type {(visit: Visit) => Promise<Outcome>} */
+  async function decide(visit) {
+    const [request] = visit.given;
+    const wanted = await permitsOf(visit);
+    const earlier = admissionsOf(request);
+    const [first, ...more] = wanted.filter((permit) => !earlier.some((admission) => admission.covers(permit)));
+    if (!first) return { decision: wanted.length > 0 ? earlier.at(-1)?.decision : undefined, fields: {} };
+    const noted = fitted(await resolve(labels, visit));
+    // A visitor who leaves the queue gives the turn back. Other calls finish, so that what is counted is also served.
+    const signal = waitMs ? visit.whenGone() : undefined;
+    let decision;
     try {
-      const verdict = countIf?.(status);
-      // Without a promise, the undo is queued before the response leaves, so that a following `close` waits for it.
-      const counts = typeof verdict === "boolean" ? verdict : await verdict;
-      if (typeof counts !== "boolean") {
-        const type = counts === null ? "null" : typeof counts;
-        warnOfVerdict(
-          `a request stays counted under '${rule}', since 'countIf' has returned ${type}: return a boolean`,
-        );
-      }
-      if (counts !== false) return;
-      const receipt = receipts.get(decision);
-      if (receipt) receipt.undoLater();
-      else await /** @type {API.UndoableDecision} */ (decision).undo();
+      decision = await acquire(first, more, noted, signal);
     } catch (error) {
-      warnOfCount(`a request stays counted under '${rule}', since 'countIf' or its undo has failed: ${error}`);
+      signal?.throwIfAborted();
+      return withoutVerdict(error, first.rule, request);
     }
-  }
-
-  /** @type {(visit: Visit) => Promise<string | null>} */
-  async function keyOf({ given: [request, context], whenGone }) {
-    if (key) {
-      const found = await key(request, context);
-      if (found !== undefined) return found;
-      warn(
-        `a request is not limited by '${rule}', since 'key' has returned undefined. Return null to exempt a ` +
-          `request. To count by address, omit 'key'; ${PROXIES_ADVICE}`,
+    const fields = decision.headers;
+    const outcome = decision.allowed
+      ? { decision, fields, admission: new Admission(request, [first, ...more], decision, counts) }
+      : { decision, fields, rejection: refusal(decision, first.rule) };
+    if (counts && hasOnlyRates(decision) && !(await counts(200))) {
+      throw new InvalidCall(
+        `'countIf' leaves successes uncounted, but '${first.rule}' has only a rate, which gets no tokens back: give ` +
+          "the rule a quota in its place, such as 'quota: 5/15m'",
       );
-      return null;
     }
-    try {
-      const found = addressKey(request, { proxies });
-      if (proxies === undefined && isKeyOfProxy(request, found)) {
-        warn(`all visitors seem to count as ${found} under '${rule}': ${PROXIES_ADVICE}`);
-      }
-      return found;
-    } catch (error) {
-      // A closed connection has no address.
-      whenGone().throwIfAborted();
-      throw error;
-    }
+    return outcome;
+  }
+
+  /**
+   * @param {API.Permit} first
+   * @param {API.Permit[]} more
+   * @param {API.Labels | undefined} labels
+   * @param {AbortSignal | undefined} signal
+   */
+  function acquire(first, more, labels, signal) {
+    const settings = {
+      priority,
+      timeoutMs,
+      labels,
+      failFast: true,
+      ...(counts && { exactlyOnce: true, details: true }),
+    };
+    const { rule, key, ...terms } = first;
+    if (more.length === 0) return client.acquire(rule, key, { ...terms, ...settings, waitMs, signal });
+    return /** @type {Required<API.Acquirer>} */ (client).acquireAll([first, ...more], settings);
+  }
+
+  /** @type {(error: unknown, rule: string, request: unknown) => Promise<Outcome>} */
+  async function withoutVerdict(error, rule, request) {
+    // A visitor can cause this, so it must not open the limit.
+    if (error instanceof InvalidCall && error.code === "invalid-key") return { fields: {}, rejection: problem(400) };
+    if (!(error instanceof Unavailable)) throw error;
+    if (onUnavailable) await onUnavailable(error, request);
+    else
+      warnOfOutage(`'${rule}' could not be asked: ${error.message}. To hear of each such call, pass 'onUnavailable'`);
+    // Nor must a flood.
+    if (failOpen && !(error instanceof Overloaded)) return { fields: {} };
+    return { fields: { "Retry-After": "1" }, rejection: problem(503) };
   }
 
   return async (visit) => {
-    const found = isPreflight(visit) ? null : await keyOf(visit);
-    if (found === null) return { fields: {} };
-    const [request, context] = visit.given;
-    const asked = {
-      cost: typeof cost === "function" ? await cost(request, context) : cost,
-      plan: (typeof plan === "function" ? await plan(request, context) : plan) || undefined,
-      ...(labels && { labels: (typeof labels === "function" ? await labels(request, context) : labels) ?? undefined }),
-      ...(countIf && { exactlyOnce: true }),
-    };
-    // A visitor who leaves the queue gives the turn back. Other calls finish, so that what is counted is also served.
-    const signal = waitMs ? visit.whenGone() : undefined;
+    let passes = false;
     try {
-      const settings = { priority, waitMs, timeoutMs, signal, failFast: true };
-      const decision = await client.acquire(rule, found, { ...asked, ...settings });
-      const outcome = outcomeOf(decision, rule);
-      if (countIf && decision.allowed) outcome.judge = (status) => undoUnlessCounted(decision, status);
+      const outcome = await decide(visit);
+      passes = !outcome.rejection;
       return outcome;
-    } catch (error) {
-      signal?.throwIfAborted();
-      // A visitor can cause a wrong text. A key of another type is the application's mistake.
-      const isWrongKey = error instanceof InvalidCall && error.code === "invalid-key";
-      if (isWrongKey && typeof found === "string") return { fields: {}, rejection: problem(400) };
-      if (!(error instanceof Unavailable)) throw error;
-      if (onUnavailable) await onUnavailable(error, request);
-      else
-        warnOfOutage(`'${rule}' could not be asked: ${error.message}. To hear of each such call, pass 'onUnavailable'`);
-      // A flood must not open the limit.
-      if (failOpen && !(error instanceof Overloaded)) return { fields: {} };
-      return { fields: { "Retry-After": "1" }, rejection: problem(503) };
+    } finally {
+      // A request that one limiter stops is billed by none.
+      if (!passes) for (const admission of admissionsOf(visit.given[0])) admission.undo();
     }
   };
 }
 
 /**
- * A browser asks with such a request whether a script of another origin may call. It never has a body.
- * @type {(visit: Visit) => boolean}
+ * A mistake in `countIf`, such as a forgotten `return`, must not take every call off the bill.
+ * @type {(countIf: (status: number) => unknown) => (status: number) => boolean | Promise<boolean>}
  */
-function isPreflight({ method, field }) {
-  if (method !== "OPTIONS" || !field("origin") || !field("access-control-request-method")) return false;
-  return Number(field("content-length") ?? 0) === 0 && !field("transfer-encoding");
-}
-
-/** @type {(decision: API.Decision, rule: string) => Outcome} */
-function outcomeOf(decision, rule) {
-  if (decision.allowed) return { decision, fields: decision.headers };
-  const { refusedBy, per, needsCredits, violatedPolicies = [rule] } = decision;
-  const whyNever = needsCredits ? "the request needs more credits" : "the request costs more than the limit";
-  const detail = decision.retryAfterMs === null ? whyNever : "try again later";
-  const rejection = problem(429, { detail, "violated-policies": violatedPolicies, refusedBy, per, needsCredits });
-  return { decision, fields: decision.headers, rejection };
-}
-
-/** @type {(status: keyof typeof PROBLEMS, members?: object) => { status: number, body: string }} */
-const problem = (status, members) => ({ status, body: JSON.stringify({ ...PROBLEMS[status], status, ...members }) });
-
-/**
- * Adds an outcome's fields to a response, which may have those of another limit. A second call changes nothing.
- * @param {{ get(name: string): unknown, set(name: string, value: string): unknown,
- *   append(name: string, value: string): unknown }} target
- * @param {number} status The response's.
- * @param {Outcome} outcome
- */
-export function addFields(target, status, { fields, rejection }) {
-  const theirs = Number.parseFloat(String(target.get("X-RateLimit-Remaining")));
-  const isNearer = status !== 429 && Number(fields["X-RateLimit-Remaining"]) < theirs;
-  for (const [name, value] of Object.entries(fields)) {
-    if (name.startsWith("RateLimit")) {
-      // These two are lists, with an item for each limit that the request has met.
-      if (!String(target.get(name)).includes(value)) target.append(name, value);
-    } else if (rejection || isNearer || Number.isNaN(theirs)) {
-      target.set(name, value);
+function forgiving(countIf) {
+  const warn = warnOnce();
+  /** @type {(mistake: string) => true} */
+  const stays = (mistake) => {
+    warn(`a request stays counted, since 'countIf' has ${mistake}`);
+    return true;
+  };
+  const failed = (/** @type {unknown} */ error) => stays(`failed: ${error}`);
+  const checked = (/** @type {unknown} */ verdict) =>
+    typeof verdict === "boolean"
+      ? verdict
+      : stays(`returned ${verdict === null ? null : typeof verdict}, and no boolean`);
+  return (status) => {
+    try {
+      const verdict = countIf(status);
+      return typeof verdict === "boolean" ? verdict : Promise.resolve(verdict).then(checked, failed);
+    } catch (error) {
+      return failed(error);
     }
-  }
-  if (rejection) target.set("Content-Type", "application/problem+json");
+  };
+}
+
+/** @type {(decision: API.Decision) => boolean} */
+function hasOnlyRates(decision) {
+  const limits = [decision, ...(decision.permits ?? [])].flatMap((each) => each.limits ?? []);
+  return limits.length > 0 && limits.every((limit) => limit.kind === "rate");
 }

@@ -10,4 +10,6 @@ export {
   Unavailable,
   UsageMissing,
 } from "./errors.js";
-export { rateLimit, rateLimitFetch } from "./middleware.js";
+export { rateLimitFetch } from "./fetch-middleware.js";
+export { rateLimit } from "./middleware.js";
+export { EXEMPT } from "./permits.js";

@@ -1,8 +1,8 @@
-// Middleware for Node's requests and responses, and for those of `fetch`.
+// Middleware for Node's requests and responses.
 /** @import * as API from "millrace-client" */
 /** @import { Outcome } from "./gate.js" */
-import { InvalidCall } from "./errors.js";
-import { addFields, gate } from "./gate.js";
+import { gate } from "./gate.js";
+import { addFields } from "./responses.js";
 
 /** The reason of the abort when a visitor of Node's server hangs up. */
 const GONE = new Error("the visitor has hung up");
@@ -18,20 +18,19 @@ export function rateLimit(client, options) {
   async function admit(request, response) {
     const outcome = await decide({
       given: [request],
-      method: request?.method,
-      field: (name) => request.headers?.[name],
+      peer: () => request.socket?.remoteAddress,
       whenGone: () => whenClosed(request, response),
     });
-    const { decision, rejection } = outcome;
+    const { decision, rejection, admission } = outcome;
     if (decision && response.locals) Object.assign(response.locals, { rateLimit: decision });
-    if (outcome.judge) watchStatus(response, outcome.judge);
+    if (admission && options.countIf) watchStatus(request, response, (status) => admission.judge(status));
     // Other middleware, such as a timeout, may have answered meanwhile.
     if (response.headersSent) return !rejection;
     setFields(response, response.statusCode, outcome);
     if (rejection) {
       response.statusCode = rejection.status;
       response.end(rejection.body);
-    } else if (decision) {
+    } else if (admission) {
       keepFields(response, outcome);
     }
     return !rejection;
@@ -86,22 +85,31 @@ function keepFields(response, outcome) {
 }
 
 /**
- * Tells the response's status once. Its events would not do: after a hang-up, "close" comes before the handler has
- * chosen a status, "finish" never comes, and `end` writes no head.
- * @type {(response: any, listener: (status: number) => void) => void}
+ * Tells the status that the visitor gets, once. Node sends the head with the first chunk, so a response that the server
+ * gives up before that is a 500. Events would not do: after a hang-up, "close" comes before the handler has chosen a
+ * status, and "finish" never comes.
+ * @type {(request: any, response: any, listener: (status: number) => void) => void}
  */
-function watchStatus(response, listener) {
+function watchStatus({ socket }, response, listener) {
   if (response.headersSent) return listener(response.statusCode);
   let isTold = false;
-  for (const name of ["writeHead", "end"]) {
+  const tell = (/** @type {number} */ status) => {
+    if (!isTold) listener(status);
+    isTold = true;
+  };
+  for (const name of ["write", "end"]) {
     const original = response[name];
     response[name] = (/** @type {unknown[]} */ ...parameters) => {
       const result = original.apply(response, parameters);
-      if (!isTold) listener(response.statusCode);
-      isTold = true;
+      tell(response.statusCode);
       return result;
     };
   }
+  response.once("close", () => {
+    const hasVisitorLeft = socket?.readableEnded || socket?.errored;
+    if (response.errored) tell(500);
+    else if (response.headersSent) tell(hasVisitorLeft ? response.statusCode : 500);
+  });
 }
 
 /**
@@ -111,59 +119,4 @@ function watchStatus(response, listener) {
 function pairsOf(fields) {
   if (!Array.isArray(fields)) return Object.entries(fields);
   return Array.isArray(fields[0]) ? fields : fields.flatMap((name, i) => (i % 2 ? [] : [[name, fields[i + 1]]]));
-}
-
-/** @type {typeof API.rateLimitFetch} */
-export function rateLimitFetch(client, options) {
-  const decide = gate(client, options);
-  if (!options.key && !options.proxies) {
-    throw new InvalidCall(
-      "a Request has no address: behind a proxy that sets X-Forwarded-For, set 'proxies' to the number of proxies, " +
-        "such as { proxies: 1 }; otherwise give a function 'key', in which addressKey can take the server's address " +
-        "of the visitor",
-      "no-address",
-    );
-  }
-  return async (request, next, context) => {
-    /** @type {Outcome} */
-    let outcome;
-    try {
-      outcome = await decide({
-        given: [request, context],
-        method: request.method,
-        field: (name) => request.headers.get(name),
-        whenGone: () => request.signal,
-      });
-    } catch (error) {
-      // Nobody reads this response, but a server would log an error. nginx's logs use this status too.
-      if (request.signal.aborted && error === request.signal.reason) return new Response(null, { status: 499 });
-      throw error;
-    }
-    const { decision, rejection, judge } = outcome;
-    // That is what a server answers if the handler throws.
-    let status = 500;
-    try {
-      const response = rejection
-        ? new Response(rejection.body, { status: rejection.status })
-        : await next(/** @type {any} */ (decision));
-      status = response.status;
-      return withFields(response, outcome);
-    } finally {
-      judge?.(status);
-    }
-  };
-}
-
-/** @type {(response: Response, outcome: Outcome) => Response} */
-function withFields(response, outcome) {
-  try {
-    addFields(response.headers, response.status, outcome);
-    return response;
-  } catch {
-    // The fields of a redirect and of a result of `fetch` cannot be changed. A WebSocket's 101 cannot even be copied.
-    if (response.status < 200) return response;
-    const copy = new Response(response.body, response);
-    addFields(copy.headers, copy.status, outcome);
-    return copy;
-  }
 }

@@ -1,23 +1,27 @@
 """A client of Millrace, the distributed rate limiter. Begin with `Client` or `AsyncClient`."""
 
-from ._answers import Decision, KeyState, Limit, Notice, Refund, Settlement, Usage
+from ._answers import Decision, KeyState, Limit, Notice, Refund, Refused, Settlement, Usage
+from ._asgi import ASGIMiddleware
 from ._asyncio import AsyncClient, AsyncReservation, AsyncSlot
 from ._blocking import Client, Reservation, Slot
 from ._calls import Permit
 from ._changes import KeyChange
-from ._errors import InvalidCall, MillraceError, NoticesMissed, Overloaded, Refused, SlotLost, Unavailable, UsageMissing
+from ._errors import InvalidCall, MillraceError, NoticesMissed, Overloaded, SlotLost, Unavailable, UsageMissing
+from ._gate import EXEMPT, Exempt
 from ._journal import JournalLine, JournalPage
-from ._middleware import ASGIMiddleware, WSGIMiddleware
 from ._undo import Undo
 from ._visitors import address_key
+from ._wsgi import WSGIMiddleware
 
 __all__ = [
+    "EXEMPT",
     "ASGIMiddleware",
     "AsyncClient",
     "AsyncReservation",
     "AsyncSlot",
     "Client",
     "Decision",
+    "Exempt",
     "InvalidCall",
     "JournalLine",
     "JournalPage",

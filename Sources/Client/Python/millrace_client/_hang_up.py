@@ -22,17 +22,15 @@ class Listener:
         self._messages: deque[Message] = deque()
         self._listening: asyncio.Task[None] | None = None
 
-    async def unless_gone(self, work: Coroutine[Any, Any, T], lost: Callable[[T], None]) -> T | None:
-        """Cancels the work and returns None if the visitor hangs up first. `lost` gets a result that nobody takes."""
+    async def unless_gone(self, work: Coroutine[Any, Any, T], otherwise: T) -> T:
+        """Cancels the work and returns `otherwise` if the visitor hangs up first."""
         task = asyncio.create_task(work)
         self._listening = asyncio.create_task(self._listen(task))
         try:
             await asyncio.wait([task])
-        except asyncio.CancelledError:
-            if not task.cancel() and not task.cancelled() and task.exception() is None:
-                lost(task.result())
-            raise
-        return None if task.cancelled() else task.result()
+        finally:
+            task.cancel()
+        return otherwise if task.cancelled() else task.result()
 
     async def receive(self) -> Message:
         # A read that is under way is not cancelled, which could lose its message.
@@ -49,6 +47,6 @@ class Listener:
         while not task.done() and size <= MAXIMUM_BODY_BYTES and len(self._messages) < MAXIMUM_MESSAGES:
             self._messages.append(message := await self._receive())
             size += len(message.get("body", b""))
-            if message["type"] == "http.disconnect":
+            if message["type"] in ("http.disconnect", "websocket.disconnect"):
                 task.cancel()
                 return

@@ -37,8 +37,8 @@ def problem(status: HTTPStatus, detail: str, headers: dict[str, str], **members:
 
 
 def refusal(decision: Decision, rule: str) -> Rejection:
-    members = present(refusedBy=decision.refused_by, per=decision.per)
-    members["violated-policies"] = decision.violated_policies or [rule]
+    members = present(refusedBy=decision.refused_by, per=decision.per, needsCredits=decision.needs_credits or None)
+    members["violated-policies"] = decision.violated_policies or [decision.rule or rule]
     return problem(HTTPStatus.TOO_MANY_REQUESTS, "the request is over the limit", decision.headers, **members)
 
 

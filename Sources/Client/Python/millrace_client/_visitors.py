@@ -9,9 +9,9 @@ from typing import Any
 from ._encoding import checked_count
 from ._errors import InvalidCall, warn_once
 
-NO_ADDRESS = (
-    "the request has no IP address, as on a Unix socket: let your proxy add the visitor's address to X-Forwarded-For, "
-    "and set 'proxies' to the number of proxies in front of the application. A 'key' of your own can call address_key"
+PROXIES_ADVICE = (
+    "write proxies=0 if visitors connect to this server directly, or proxies=1 behind one proxy that adds to "
+    "X-Forwarded-For (in nginx: proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;)"
 )
 
 _NAT64 = ipaddress.IPv6Network("64:ff9b::/96")
@@ -20,58 +20,55 @@ _LOCAL_NAT64 = ipaddress.IPv6Network("64:ff9b:1::/48")
 _WITH_PORT = re.compile(r"\[(.*)\](?::\d+)?|([\d.]+):\d+")
 
 
-def address_key(request: Mapping[str, Any], proxies: int = 0) -> str:
+def address_key(request: Mapping[str, Any], proxies: int) -> str:
     """The key of a visitor's address, as /v1/check spells it: "192.0.2.7", or "2001:db8:0:1::/64" for IPv6.
 
     `request` is an ASGI scope or a WSGI environ. `proxies` is the number of proxies in front of the application that
     each add to X-Forwarded-For. With 2, the visitor is the second entry from the right: a visitor may have invented the
-    entries before that. Raises `InvalidCall` with the code "no-address" if the request has no address.
+    entries before that. Raises `InvalidCall` with the code "no-address" if the request has no address in that place.
     """
-    forwarded = field_of(request, "x-forwarded-for")
-    entries = [entry.strip() for entry in forwarded.split(",")] if forwarded else []
-    proxies = checked_count("proxies", proxies)
-    is_forwarded = 0 < proxies <= len(entries)
-    address = entries[-proxies] if is_forwarded else peer_of(request)
-    if address == "testclient" and not is_forwarded:  # Starlette's TestClient has this in place of an address.
-        return address
-    if (key := _key_of(address[:100])) is None:
-        raise InvalidCall(NO_ADDRESS, "no-address")
-    if proxies == 0 and entries and address not in entries and _parsed(address).is_private:
-        warn_once(
-            "requests come from a private address and have X-Forwarded-For, so all visitors of a proxy may share one "
-            "limit: set 'proxies' to the number of proxies in front of the application"
-        )
-    # uvicorn names the port 0 if it has taken the address from that field.
-    if proxies == 0 and address in entries and _is_scope(request) and request["client"][1] == 0:
-        warn_once(
-            "your server takes addresses from X-Forwarded-For, so visitors can invent theirs unless your proxy adds to "
-            "that field: make sure that it does, and set 'proxies' to the number of proxies in front of the application"
-        )
+    forwarded = _forwarded_for(request)
+    if checked_count("proxies", proxies) == 0:
+        return _key_of_connection(request, forwarded)
+    entries = forwarded.split(",")
+    if len(entries) < proxies or (key := _key_of(entries[-proxies].strip()[:100])) is None:
+        raise _no_address(f"'proxies' is {proxies}, but X-Forwarded-For does not end with that many addresses")
     return key
 
 
-def peer_of(request: Mapping[str, Any]) -> str:
-    """The address that the server names. It is empty on a Unix socket."""
-    return str((request.get("client") or [""])[0] if _is_scope(request) else request.get("REMOTE_ADDR") or "")
+def address_without_key(request: Mapping[str, Any], proxies: int | None) -> str:
+    """An application whose requests all have a key need not set `proxies`."""
+    if proxies is None and _forwarded_for(request):
+        raise _no_address("a request without a key counts by its address, but 'proxies' is not set")
+    return address_key(request, proxies or 0)
 
 
-def is_preflight(request: Mapping[str, Any]) -> bool:
-    """Whether a browser asks if a script of another origin may send a request. Such a question has no body."""
-    return (
-        request.get("method" if _is_scope(request) else "REQUEST_METHOD") == "OPTIONS"
-        and all(field_of(request, name) for name in ("origin", "access-control-request-method"))
-        and field_of(request, "content-length") in ("", "0")
-        and not field_of(request, "transfer-encoding")
-    )
-
-
-def field_of(request: Mapping[str, Any], name: str) -> str:
-    """The values of a header field, with commas between them. The name is in lower case."""
+def _key_of_connection(request: Mapping[str, Any], forwarded: str) -> str:
+    if forwarded:
+        warn_once("'proxies' is 0, so X-Forwarded-For is ignored. If a proxy has sent it, its visitors share one limit")
     if _is_scope(request):
-        wanted = name.encode()
-        return b",".join(value for found, value in request.get("headers", ()) if found == wanted).decode("latin-1")
-    variable = name.upper().replace("-", "_")
-    return str(request.get(variable if variable == "CONTENT_LENGTH" else "HTTP_" + variable, ""))
+        host, port = request.get("client") or ("", 0)
+        if host and host in forwarded and (port == 0 or f"{host}:" in forwarded or f"{host}]:" in forwarded):
+            # uvicorn has replaced the connection's address with an entry of that field. It does so for loopback.
+            host = "127.0.0.1"
+        elif host == "testclient":  # Starlette's TestClient has this in place of an address.
+            return "testclient"
+    else:
+        host = request.get("REMOTE_ADDR") or ""
+    if (key := _key_of(host[:100])) is None:
+        raise _no_address("the connection has no IP address, as on a Unix socket, so 'proxies' must be 1 or more")
+    return key
+
+
+def _no_address(fault: str) -> InvalidCall:
+    return InvalidCall(f"{fault}: {PROXIES_ADVICE}", "no-address")
+
+
+def _forwarded_for(request: Mapping[str, Any]) -> str:
+    if not _is_scope(request):
+        return str(request.get("HTTP_X_FORWARDED_FOR", ""))
+    values = (value for name, value in request.get("headers", ()) if name == b"x-forwarded-for")
+    return b",".join(values).decode("latin-1")
 
 
 def _is_scope(request: Mapping[str, Any]) -> bool:

@@ -1,5 +1,14 @@
 // What a user of the package may write, and what the types must refuse.
-import { addressKey, Client, type Decision, Refused, rateLimit, rateLimitFetch, Unavailable } from "millrace-client";
+import {
+  addressKey,
+  Client,
+  type Decision,
+  EXEMPT,
+  Refused,
+  rateLimit,
+  rateLimitFetch,
+  Unavailable,
+} from "millrace-client";
 import { cluster } from "millrace-client/testing";
 
 const limiter = new Client(["a:8081"], { token: undefined, exactlyOnce: true });
@@ -7,7 +16,12 @@ const limiter = new Client(["a:8081"], { token: undefined, exactlyOnce: true });
 export const middleware = [
   rateLimit(limiter, { rule: "api", key: (request) => request.ip }),
   rateLimit(limiter, { rule: "api", proxies: 1 }),
-  rateLimit(limiter, { rule: "api", key: (request) => request.user ?? addressKey(request) }),
+  rateLimit(limiter, { rule: "api", key: (request) => (request.isStaff ? EXEMPT : request.user) }),
+  rateLimit(limiter, { rule: "api", key: async () => EXEMPT, labels: () => ({ agent: undefined }) }),
+  rateLimit(limiter, { permits: (request) => [{ rule: "api", key: addressKey(request, { proxies: 1 }), cost: 2 }] }),
+  rateLimitFetch(limiter, { rule: "api", proxies: 0, address: (_, info: { address: string }) => info.address }),
+  // @ts-expect-error: there is no default for the proxies
+  rateLimit(limiter, { rule: "api", key: (request: Request) => addressKey(request) }),
   rateLimit(limiter, { rule: "api", key: (request: { user: string }) => request.user, cost: (r) => r.user.length }),
 ];
 
@@ -20,9 +34,10 @@ const refusal = {
   replayed: false,
   headers: {},
 };
-export const withAStandIn = rateLimit({ acquire: async (): Promise<Decision> => refusal }, { rule: "api" });
+export const withAStandIn = rateLimit({ acquire: async (): Promise<Decision> => refusal }, { rule: "api", proxies: 0 });
 export const byStatus = rateLimit(limiter, {
   rule: "api",
+  proxies: 0,
   countIf: (status) => status < 500,
   labels: (r) => ({ path: r.path }),
 });

@@ -14,6 +14,7 @@ rules:
   - {name: spelt, quota: 100/1000d}
   - {name: proxied, quota: 2/1000d}
   - {name: browsed, quota: 4/1000d}
+  - {name: delayed, rate: 1/4s, burst: 1, onLimit: {delay: 60s}}
   - {name: both, rate: 100/s, quota: 1/day}`;
 let cluster;
 let client;
@@ -56,11 +57,21 @@ test("a refusal names the policy that the node names", async (t) => {
   assert.deepEqual((await (await fetch(`http://${address}`)).json())["violated-policies"], ["both/day"]);
 });
 
-test("behind nginx on a Unix socket, each visitor has a limit, and an error names the missing setting", async (t) => {
+test("a request waits for the turn that its rule gives it", async (t) => {
+  const limit = rateLimit(client, { rule: "delayed", key: (request) => request.path, timeoutMs: 3_000 });
+  const address = await serve(
+    t,
+    express().use(limit, (_, response) => response.end()),
+  );
+  for (const path of ["ann", "ann", "bob"]) assert.equal((await fetch(`http://${address}/${path}`)).status, 200);
+});
+
+test("behind nginx on a Unix socket, each visitor has a limit, and an error names a wrong setting", async (t) => {
   const [folder, port] = [temporaryFolder(), await freePort()];
   const app = express();
   app.get("/right", rateLimit(client, { rule: "proxied", proxies: 1 }), (_, response) => response.send("served"));
-  app.get("/wrong", rateLimit(client, { rule: "proxied", failOpen: true }), (_, response) => response.send("served"));
+  app.get("/plain", rateLimit(client, { rule: "proxied", proxies: 1, failOpen: true }));
+  app.get("/wrong", rateLimit(client, { rule: "proxied", proxies: 2, failOpen: true }));
   app.use((error, _request, response, _next) => response.status(500).send(error.message));
   const server = app.listen(join(folder, "socket"));
   t.after(() => server.close().closeAllConnections());
@@ -72,6 +83,7 @@ test("behind nginx on a Unix socket, each visitor has a limit, and an error name
       access_log off; ${paths.join(" ")}
       server {
         listen 127.0.0.1:${port};
+        location /plain { proxy_pass http://unix:${folder}/socket; }
         location / {
           proxy_pass http://unix:${folder}/socket;
           proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
@@ -87,7 +99,7 @@ test("behind nginx on a Unix socket, each visitor has a limit, and an error name
     const words = ["-s", "--noproxy", "*", "--interface", from, "-H", `X-Forwarded-For: ${claimed}`];
     return (await run("curl", [...words, "-w", " %{http_code}", `127.0.0.1:${port}${path}`])).stdout;
   }
-  assert.match(await visit("/wrong", "127.0.0.2"), /X-Forwarded-For.*'proxies'.* 500$/);
+  for (const path of ["/wrong", "/plain"]) assert.match(await visit(path, "127.0.0.2"), /^'proxies' is .* 500$/);
   for (const claimed of ["", "192.0.2.1"]) assert.equal(await visit("/right", "127.0.0.2", claimed), "served 200");
   assert.match(await visit("/right", "127.0.0.2", "192.0.2.2"), / 429$/);
   assert.equal(await visit("/right", "127.0.0.3"), "served 200");
@@ -100,8 +112,8 @@ test("in Chromium, a script of another origin gets its whole quota, and can read
     response.set({ "Access-Control-Allow-Origin": "*", "Access-Control-Allow-Headers": "X-Api-Key" });
     next();
   });
-  app.use(rateLimit(client, { rule: "browsed" }));
   app.options("/:n", (_, response) => response.json(++preflights));
+  app.use(rateLimit(client, { rule: "browsed", proxies: 0 }));
   const api = await serve(
     t,
     app.get("/:n", (_, response) => response.end()),

@@ -342,13 +342,13 @@ export interface FetchLimitOptions<Request, Context>
   labels?: Labels | FromFetch<Request, Context, Labels | undefined> | undefined;
 }
 export type FromFetch<Request, Context, Value> = (request: Request, context: Context) => Value | Promise<Value>;
-export function addressKey(request: AddressedRequest | string, options?: AddressOptions): string;
+export function addressKey(request: AddressedRequest, options: { proxies: number }): string;
+export function addressKey(address: string): string;
 export interface AddressOptions {
   proxies?: number | undefined;
 }
 export interface AddressedRequest {
   readonly headers: object;
-  readonly ip?: string | undefined;
   readonly socket?: { readonly remoteAddress?: string | undefined };
 }
 export interface ServerResponse {

@@ -1,5 +1,5 @@
 // A program for the client of release 0.5.0.
-import { Client, InvalidCall, Refused, rateLimit, type ServerResponse, Unavailable } from "millrace-client";
+import { Client, EXEMPT, InvalidCall, Refused, rateLimit, type ServerResponse, Unavailable } from "millrace-client";
 import { cluster } from "millrace-client/testing";
 
 const rules = [
@@ -106,7 +106,10 @@ async function limit(limiter: Client, deadNode: string): Promise<string[]> {
 
   // An application's own stand-ins have only what the release declared.
   const acquirer: Pick<Client, "acquire"> = { acquire: (...call) => limiter.acquire(...call) };
-  const middleware = rateLimit(acquirer, { rule: "quotes", key: (request: { user?: string }) => request.user });
+  const middleware = rateLimit(acquirer, {
+    rule: "quotes",
+    key: (request: { user?: string }) => request.user ?? EXEMPT,
+  });
   const outcomes: string[] = [];
   for (const request of [{}, { user: "eve" }, { user: "eve" }, { user: "eve" }]) {
     const response: ServerResponse = {

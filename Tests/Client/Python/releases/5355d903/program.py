@@ -8,6 +8,7 @@ from typing import Any
 from flask import Flask, request
 
 from millrace_client import (
+    EXEMPT,
     ASGIMiddleware,
     AsyncClient,
     Client,
@@ -100,7 +101,7 @@ def fail(limiter: Client) -> None:
 def serve_wsgi(limiter: Client) -> None:
     app = Flask(__name__)
     app.get("/")(lambda: str("millrace.decision" in request.environ))
-    limited = WSGIMiddleware(app.wsgi_app, limiter, rule="three", key=lambda environ: environ.get("HTTP_X_USER"))
+    limited = WSGIMiddleware(app.wsgi_app, limiter, rule="three", key=lambda env: env.get("HTTP_X_USER") or EXEMPT)
     app.wsgi_app = limited  # type: ignore[method-assign]
     answers = [app.test_client().get("/", headers={"X-User": KEY + "-wsgi"}) for _ in range(4)]
     assert [answer.status_code for answer in answers] == [200, 200, 200, 429]

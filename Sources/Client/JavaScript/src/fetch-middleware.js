@@ -1,0 +1,95 @@
+// Middleware for the `Request` and `Response` of `fetch`.
+/** @import * as API from "millrace-client" */
+/** @import { Admission } from "./admission.js" */
+/** @import { Outcome } from "./gate.js" */
+import { checkOptions } from "./encoding.js";
+import { InvalidCall } from "./errors.js";
+import { gate } from "./gate.js";
+import { addFields } from "./responses.js";
+
+/** @type {typeof API.rateLimitFetch} */
+export function rateLimitFetch(client, options) {
+  const { address, ...others } = checkOptions(options);
+  const decide = gate(client, others);
+  if (address === undefined ? options.proxies === 0 : typeof address !== "function") {
+    throw new InvalidCall(
+      "a Request has no address, so { proxies: 0 } needs a function 'address' that finds that of the connection, " +
+        "such as (request, info) => info.remoteAddr.hostname in Deno",
+      "no-address",
+    );
+  }
+  return async (request, next, context) => {
+    /** @type {Outcome} */
+    let outcome;
+    try {
+      const peer = () => address?.(request, /** @type {any} */ (context));
+      outcome = await decide({ given: [request, context], peer, whenGone: () => request.signal });
+    } catch (error) {
+      // Nobody reads this response, but a server would log an error. nginx's logs use this status too.
+      if (request.signal.aborted && error === request.signal.reason) return new Response(null, { status: 499 });
+      throw error;
+    }
+    const { decision, rejection, admission } = outcome;
+    if (rejection) return withFields(new Response(rejection.body, { status: rejection.status }), outcome);
+    let status = 500;
+    try {
+      const response = withFields(await next(/** @type {any} */ (decision)), outcome);
+      status = response.status;
+      return admission && options.countIf && response.body ? watched(response, admission, request.signal) : response;
+    } catch (thrown) {
+      status = statusOf(thrown);
+      throw thrown instanceof Response ? withFields(thrown, outcome) : thrown;
+    } finally {
+      admission?.close();
+      if (options.countIf) admission?.judge(request.signal.reason?.name === "TimeoutError" ? 504 : status);
+    }
+  };
+}
+
+/**
+ * The status that a framework sends if a handler throws. An error's own `status` may be that of some other service.
+ * @type {(thrown: any) => number}
+ */
+function statusOf(thrown) {
+  // Remix throws a `Response`, SvelteKit a plain object, and Hono an error that has `getResponse`.
+  if (Number.isInteger(thrown?.status) && (!(thrown instanceof Error) || "getResponse" in thrown)) return thrown.status;
+  // Next.js ends the digests of `redirect()` and `notFound()` with the status.
+  return Number(/^NEXT_.*;(\d{3});?$/s.exec(thrown?.digest)?.[1] ?? 500);
+}
+
+/**
+ * A body that fails before its first chunk is a 500, unless it fails because the visitor has left.
+ * @type {(response: Response, admission: Admission, signal: AbortSignal) => Response}
+ */
+function watched(response, admission, signal) {
+  const reader = /** @type {ReadableStream} */ (response.body).getReader();
+  let hasBegun = false;
+  /** @type {UnderlyingDefaultSource} */
+  const source = {
+    async pull(controller) {
+      const { done, value } = await reader.read().catch((error) => {
+        if (!hasBegun && !signal.aborted) admission.judge(500);
+        throw error;
+      });
+      hasBegun = true;
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: (reason) => reader.cancel(reason),
+  };
+  return new Response(new ReadableStream(source, { highWaterMark: 0 }), response);
+}
+
+/** @type {(response: Response, outcome: Outcome) => Response} */
+function withFields(response, outcome) {
+  try {
+    addFields(response.headers, response.status, outcome);
+    return response;
+  } catch {
+    // The fields of a redirect and of a result of `fetch` cannot be changed. A WebSocket's 101 cannot even be copied.
+    if (response.status < 200) return response;
+    const copy = new Response(response.body, response);
+    addFields(copy.headers, copy.status, outcome);
+    return copy;
+  }
+}
