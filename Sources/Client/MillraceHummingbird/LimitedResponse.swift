@@ -9,11 +9,27 @@ import MillraceClient
 enum LimitedResponse {
     static let policy = HTTPField.Name("RateLimit-Policy")!
     static let limit = HTTPField.Name("RateLimit")!
+    private static let singleLimit = HTTPField.Name("X-RateLimit-Limit")!
+    private static let singleRemaining = HTTPField.Name("X-RateLimit-Remaining")!
+    private static let singleReset = HTTPField.Name("X-RateLimit-Reset")!
     private static let types = "https://iana.org/assignments/http-problem-types#"
     /// The largest integer of RFC 9651.
     private static let largestNumber: Int = 999_999_999_999_999
 
-    static func addFields(of decision: MillraceClient.Decision, to headers: inout HTTPFields) {
+    static func addFields(
+        of decision: MillraceClient.Decision, to headers: inout HTTPFields, status: HTTPResponse.Status
+    ) {
+        addLists(of: decision, to: &headers)
+        // The other fields can describe only one limit: the one that has refused, or else the one with fewer tokens.
+        let theirs: Int? = headers[singleRemaining].flatMap { Int($0) }
+        if let theirs, status == .tooManyRequests || theirs <= decision.remaining { return }
+        guard decision.limits != [] else { return }
+        headers[singleLimit] = "\(decision.limit)"
+        headers[singleRemaining] = "\(decision.remaining)"
+        headers[singleReset] = "\(seconds(decision.resetAfter))"
+    }
+
+    private static func addLists(of decision: MillraceClient.Decision, to headers: inout HTTPFields) {
         // Both fields are lists. Another middleware, nearer to the route, may have put its own rule into them.
         func add(_ item: String, to name: HTTPField.Name) {
             headers[name] = headers[name].map { "\($0), \(item)" } ?? item
@@ -43,7 +59,11 @@ enum LimitedResponse {
         of state: MillraceClient.LimitState, among limits: [MillraceClient.LimitState], rule: String
     ) -> String {
         guard limits.count > 1, state.kind == .quota else { return rule }
-        return "\(rule)/\(state.calendarUnit ?? "\(max(1, seconds(state.window)))s")"
+        return "\(rule)/\(period(of: state))"
+    }
+
+    private static func period(of quota: MillraceClient.LimitState) -> String {
+        quota.calendarUnit ?? "\(max(1, seconds(quota.window)))s"
     }
 
     /// The limit that a refusal describes; nil if no limit has refused the request.
@@ -76,18 +96,42 @@ enum LimitedResponse {
             ?? (decision.needsCredits ? "more credits are needed" : "the request costs more than the whole limit")
         let members: String =
             (decision.hasNoRoom ? ",\"noRoom\":true" : "") + (decision.isBlocked ? ",\"blocked\":true" : "")
-            + (decision.needsCredits ? ",\"needsCredits\":true" : "")
+            + (decision.needsCredits ? ",\"needsCredits\":true" : "") + refusedBy(of: decision)
         var response = problem(
-            .tooManyRequests, type: "quota-exceeded", title: "Too many requests", detail: "\(reason): \(remedy)",
+            .tooManyRequests, type: types + "quota-exceeded", title: "Too many requests",
+            detail: "\(reason): \(remedy)",
             members: ",\"violated-policies\":[\"\(violated ?? decision.rule)\"]" + members)
-        addFields(of: decision, to: &response.headers)
+        addFields(of: decision, to: &response.headers, status: .tooManyRequests)
         response.headers[.retryAfter] = after.map { "\($0)" }
         return response
     }
 
+    private static func refusedBy(of decision: MillraceClient.Decision) -> String {
+        switch decision.refusedBy {
+        case .rate: return #","refusedBy":"rate""#
+        case .block: return #","refusedBy":"block""#
+        case .quota(let quota): return #","refusedBy":"quota","per":"\#(period(of: quota))""#
+        case nil: return ""
+        }
+    }
+
+    /// The rule is nil if it is one of several.
+    static func tooCostly(_ rule: String?) -> Response {
+        problem(
+            .tooManyRequests, type: types + "quota-exceeded", title: "Too many requests",
+            detail: "the request costs more than the whole limit",
+            members: rule.map { ",\"violated-policies\":[\"\($0)\"]" } ?? "")
+    }
+
+    static func invalidKey() -> Response {
+        problem(
+            .badRequest, type: "about:blank", title: "Bad Request", detail: "the request's key is too long", members: ""
+        )
+    }
+
     static func tooManyInProgress(_ rule: String) -> Response {
         var response = problem(
-            .tooManyRequests, type: "quota-exceeded", title: "Too many requests are in progress",
+            .tooManyRequests, type: types + "quota-exceeded", title: "Too many requests are in progress",
             detail: "all slots of '\(rule)' are taken: try again when others have finished",
             members: ",\"violated-policies\":[\"\(rule)\"]")
         response.headers[.retryAfter] = "1"
@@ -96,7 +140,7 @@ enum LimitedResponse {
 
     static func unavailable(_ rule: String) -> Response {
         var response = problem(
-            .serviceUnavailable, type: "temporary-reduced-capacity", title: "The limiter cannot be reached",
+            .serviceUnavailable, type: types + "temporary-reduced-capacity", title: "The limiter cannot be reached",
             detail: "the limit of '\(rule)' cannot be checked now: try again", members: "")
         response.headers[.retryAfter] = "1"
         return response
@@ -107,7 +151,7 @@ enum LimitedResponse {
         _ status: HTTPResponse.Status, type: String, title: String, detail: String, members: String
     ) -> Response {
         let json =
-            "{\"type\":\"\(types)\(type)\",\"title\":\"\(title)\",\"status\":\(status.code),\"detail\":\"\(detail)\"\(members)}"
+            "{\"type\":\"\(type)\",\"title\":\"\(title)\",\"status\":\(status.code),\"detail\":\"\(detail)\"\(members)}"
         return Response(
             status: status, headers: [.contentType: "application/problem+json"],
             body: ResponseBody(byteBuffer: ByteBuffer(string: json)))

@@ -1,74 +1,47 @@
 public import HTTPTypes
 public import Hummingbird
+import Logging
 public import MillraceClient
 
 /// A Hummingbird middleware that limits requests by a Millrace rule: per user, per tenant, or per anything else in the
 /// request.
 ///
 /// The response to a refused request is 429 with `Retry-After`, the `RateLimit` fields and a problem document. The
-/// response to an admitted one has the `RateLimit` fields, too. Requests without a key are not limited.
+/// response to an admitted one has the `RateLimit` fields, too. A request without a key counts by its address.
 ///
 /// ```swift
 /// let router = Router()
 /// router.group("api")
-///     .add(middleware: RateLimitMiddleware(client, rule: "api", key: .header(.init("x-user")!)))
+///     .add(middleware: RateLimitMiddleware(client, rule: "api", key: .address(proxies: 1)))
 ///     .get("quotes") { _, _ in "…" }
 /// ```
 public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
-    /// How to derive a request's key.
-    public struct Key: Sendable {
-        let extract: @Sendable (Request, Context) -> String?
-        var client: @Sendable (Request, Context) -> String? = { _, _ in nil }
-        var plan: @Sendable (Request, Context) -> String? = { _, _ in nil }
-
-        /// Counts by whatever `extract` returns. If it returns nil, the request is not limited. An empty key gets 400.
-        public init(_ extract: @escaping @Sendable (Request, Context) -> String?) { self.extract = extract }
-
-        /// Counts by the value of a header field, such as the user's name that a gateway has checked.
-        ///
-        /// Never count by a value that callers can choose freely.
-        public static func header(_ name: HTTPField.Name) -> Key { Key { request, _ in request.headers[name] } }
-
-        /// Uses one bucket for all requests.
-        public static func shared(_ key: String) -> Key { Key { _, _ in key } }
-
-        /// Also names the client that asks. The clients of a key share its slots by the rule's `weights`.
-        ///
-        /// All requests for which `name` returns nil count as one client.
-        public func withClient(_ name: @escaping @Sendable (Request, Context) -> String?) -> Key {
-            var key = self
-            key.client = name
-            return key
-        }
-
-        /// Also names the plan of each request; nil or an empty name names none.
-        ///
-        /// Take it from the login, or from a header field that your gateway sets. Never let callers choose it. A plan
-        /// that is stored for the key wins.
-        public func withPlan(_ name: @escaping @Sendable (Request, Context) -> String?) -> Key {
-            var key: Key = self
-            key.plan = name
-            return key
-        }
-    }
-
     /// What happens while the cluster cannot decide.
     public enum WhenUnavailable: Sendable, Hashable {
         /// Answer 503. The limit is kept.
         case refuse
-        /// Let the request pass. The service stays available, and the limit may be exceeded.
+        /// Let the request pass, unless the cause is a flood. The service stays available, and the limit may be
+        /// exceeded.
         case pass
     }
 
-    private let limiter: any RateLimiting
-    private let rule: String
-    private let key: Key
-    private let cost: @Sendable (Request, Context) -> Int
+    private enum Verdict {
+        case admitted(Admission)
+        case passesUncounted
+        case rejected(Response)
+    }
+
+    private let permits: @Sendable (Request, Context) async throws -> [MillraceClient.Permit]
+    private let take: @Sendable (PermitCall) async throws -> MillraceClient.Decision
     private let whenUnavailable: WhenUnavailable
-    /// Takes a slot for each request; nil if only the rate is limited.
-    private var slots: (any SlotTaking)?
-    /// How long a request waits for a free slot.
-    private var maximumWait = Duration.zero
+    /// Nil if only tokens are limited.
+    private var slots: SlotLimit?
+    private var slotClient: @Sendable (Request, Context) -> String? = { _, _ in nil }
+    private var isExempt: @Sendable (Request, Context) -> Bool = { _, _ in false }
+    private var labels: @Sendable (Request, Context) -> [String: String?] = { _, _ in [:] }
+    private var priority: MillraceClient.Priority = .normal
+    /// How long a request waits for its turn; nil if the rule decides that.
+    private var maximumWait: Duration?
     /// Which responses stay counted; nil if all do.
     private var counts: (@Sendable (HTTPResponse.Status) -> Bool)?
 
@@ -78,10 +51,17 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         cost: @escaping @Sendable (Request, Context) -> Int = { _, _ in 1 },
         whenUnavailable: WhenUnavailable = .refuse
     ) {
-        self.limiter = limiter
-        self.rule = rule
-        self.key = key
-        self.cost = cost
+        permits = { request, context in
+            let (text, plan): (String, String?) = (
+                try key.text(for: request, context: context), key.plan(request, context)
+            )
+            return [.init(rule, key: text, plan: plan == "" ? nil : plan, cost: cost(request, context))]
+        }
+        if let limiter = limiter as? any PermitTaking {
+            take = { try await limiter.take($0) }
+        } else {
+            take = { try await limiter.take($0.permits[0], of: $0) }
+        }
         self.whenUnavailable = whenUnavailable
     }
 
@@ -94,8 +74,34 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         whenUnavailable: WhenUnavailable = .refuse
     ) {
         self.init(limiter, rule: rule, key: key, cost: cost, whenUnavailable: whenUnavailable)
-        slots = limiter
-        self.maximumWait = maximumWait
+        slots = SlotLimit(slots: limiter, maximumWait: maximumWait, failsOpen: whenUnavailable == .pass)
+        slotClient = key.client
+    }
+
+    /// Takes up to 16 permits for each request, all or none.
+    ///
+    /// A permit with an empty key counts by the visitor's address. `proxies` is that of ``Key/orAddress(proxies:)``.
+    public init(
+        _ limiter: some PermitTaking, proxies: Int? = nil, whenUnavailable: WhenUnavailable = .refuse,
+        permits: @escaping @Sendable (Request, Context) async throws -> [MillraceClient.Permit]
+    ) {
+        self.permits = { request, context in
+            let found: [MillraceClient.Permit] = try await permits(request, context)
+            guard !found.isEmpty else {
+                throw MillraceClientError(.tooManyPermits, "a request needs at least one permit: see exempting(if:)")
+            }
+            return try found.map { permit in
+                let key: String = try Visitors(proxies: proxies).key(for: permit.key, of: request, context: context)
+                return .init(permit.rule, key: key, plan: permit.plan == "" ? nil : permit.plan, cost: permit.cost)
+            }
+        }
+        take = { try await limiter.take($0) }
+        self.whenUnavailable = whenUnavailable
+    }
+
+    /// Lets the requests for which `isExempt` is true pass without a limit.
+    public func exempting(if isExempt: @escaping @Sendable (Request, Context) -> Bool) -> RateLimitMiddleware {
+        with { $0.isExempt = isExempt }
     }
 
     /// Bills a request only if `counts` accepts the status of its response. Others are undone in the background.
@@ -104,88 +110,107 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
     /// router.add(middleware: RateLimitMiddleware(client, rule: "api", key: key).counting { $0.code < 500 })
     /// ```
     ///
-    /// An error that a handler throws has its own status, or 500. A request that is cancelled while its handler runs
-    /// stays counted, and one that gets no slot does not. Each request has an idempotency key, so it takes a round trip
-    /// to the cluster.
+    /// An error that a handler throws has its own status, or 500. So has a stream that fails before its first chunk. A
+    /// request that is cancelled, as by a timeout, has 504. One that a later middleware refuses, or that gets no slot,
+    /// is never billed. Each request has an idempotency key, so it takes a round trip to the cluster.
     public func counting(if counts: @escaping @Sendable (HTTPResponse.Status) -> Bool) -> RateLimitMiddleware {
-        var middleware: RateLimitMiddleware = self
-        middleware.counts = counts
-        return middleware
+        with { $0.counts = counts }
+    }
+
+    /// Gives each call labels for the journal. Values that are nil are omitted, and the longest ones are cut to fit.
+    public func labelling(with labels: @escaping @Sendable (Request, Context) -> [String: String?])
+        -> RateLimitMiddleware
+    {
+        with { $0.labels = labels }
+    }
+
+    /// Lets a request that is over its rate wait for its turn. A request with several permits never waits.
+    public func waiting(upTo time: Duration) -> RateLimitMiddleware { with { $0.maximumWait = time } }
+
+    /// Gives the requests a priority, for a rule with `reserveForCritical`.
+    public func withPriority(_ priority: MillraceClient.Priority) -> RateLimitMiddleware {
+        with { $0.priority = priority }
     }
 
     /// Passes the request on if there are enough tokens, and otherwise answers with a problem document (RFC 9457).
     ///
-    /// - Throws: `MillraceClientError` for a mistake such as an unknown rule or plan.
+    /// - Throws: `MillraceClientError` for a mistake such as an unknown rule or a missing address. It is logged, too.
     @concurrent
     public func handle(
         _ request: Request, context: Context, next: @concurrent (Request, Context) async throws -> Response
     ) async throws -> Response {
-        guard let key = key.extract(request, context) else { return try await next(request, context) }
-        guard !key.isEmpty else { throw HTTPError(.badRequest, message: "the key for the limit '\(rule)' is empty") }
-        let plan: String? = self.key.plan(request, context).flatMap { $0.isEmpty ? nil : $0 }
-        let decision: MillraceClient.Decision = try await acquire(key, plan: plan, cost: cost(request, context))
-        switch decision.outcome {
-        case .limited: return LimitedResponse.tooManyRequests(decision)
-        case .unavailable:
-            guard whenUnavailable == .pass else { return LimitedResponse.unavailable(decision.rule) }
-            return try await next(request, context)
-        case .allowed:
-            var isCounted: Bool = false
-            defer { if counts != nil, !isCounted { decision.undoInBackground() } }
-            var response = try await work(key, for: self.key.client(request, context) ?? "") {
-                do {
-                    let response: Response = try await next(request, context)
-                    isCounted = counts?(response.status) ?? true
-                    return response
-                } catch {
-                    let status: HTTPResponse.Status = (error as? any HTTPResponseError)?.status ?? .internalServerError
-                    isCounted = Task.isCancelled || counts?(status) ?? true
-                    throw error
-                }
+        if isExempt(request, context) { return try await next(request, context) }
+        let wanted: [MillraceClient.Permit]
+        let verdict: Verdict
+        do {
+            wanted = try await permits(request, context)
+            verdict = try await decide(on: wanted, for: request, context: context)
+        } catch {
+            Admission.undoAll(of: request)
+            // Hummingbird logs such an error only at the level "debug".
+            if error is MillraceClientError { context.logger.error("a request cannot be limited: \(error)") }
+            throw error
+        }
+        func work() async throws -> Response {
+            guard let slots else { return try await next(request, context) }
+            return try await slots.work(on: request, under: wanted[0], for: slotClient(request, context) ?? "") {
+                try await next(request, context)
             }
-            LimitedResponse.addFields(of: decision, to: &response.headers)
+        }
+        switch verdict {
+        case .admitted(let admission): return try await admission.serve { try await work() }
+        case .passesUncounted: return try await work()
+        case .rejected(let response):
+            Admission.undoAll(of: request)
             return response
         }
     }
 
-    private func acquire(_ key: String, plan: String?, cost: Int) async throws -> MillraceClient.Decision {
-        guard counts != nil else {
-            return try await limiter.tryAcquire(rule, key: key, plan: plan, cost: cost, priority: .normal)
-        }
-        let id = String(UInt128.random(in: 0 ... .max), radix: 32)
-        return try await limiter.tryAcquire(
-            rule, key: key, plan: plan, cost: cost, priority: .normal, idempotencyKey: id)
-    }
-
-    /// Handles the request while holding a slot, if concurrency is limited.
-    private func work(_ key: String, for client: String, _ body: () async throws -> Response) async throws -> Response {
-        guard let slots else { return try await body() }
-        let held: MillraceClient.HeldSlot
+    private func decide(on wanted: [MillraceClient.Permit], for request: Request, context: Context) async throws
+        -> Verdict
+    {
+        let taken: [MillraceClient.Permit] = Admission.all(of: request).flatMap(\.permits)
+        let permits: [MillraceClient.Permit] = wanted.filter { !taken.contains($0) }
+        guard let rule: String = permits.first?.rule else { return .passesUncounted }
+        let call = PermitCall(
+            permits: permits, priority: priority, maximumWait: maximumWait,
+            idempotencyKey: counts == nil ? nil : String(UInt128.random(in: 0 ... .max), radix: 32),
+            labels: PermitCall.fitted(labels(request, context)))
+        let decision: MillraceClient.Decision
         do {
-            held = try await slots.takeSlot(rule, key: key, client: client, within: maximumWait)
-        } catch let error as MillraceClientError where error.code == .noFreeSlot {
-            return LimitedResponse.tooManyInProgress(rule)
+            decision = try await take(call)
         } catch let error as MillraceClientError where error.code == .invalidKey {
-            throw HTTPError(.badRequest, message: error.description)
-        } catch let error as MillraceClientError where error.code == .notAvailable {
-            guard whenUnavailable == .pass else { return LimitedResponse.unavailable(rule) }
-            return try await body()
+            return .rejected(LimitedResponse.invalidKey())
+        } catch let error as MillraceClientError where error.code == .costAboveBurst {
+            return .rejected(LimitedResponse.tooCostly(permits.count == 1 ? rule : nil))
+        } catch let error as MillraceClientError where error.code == .notConnected {
+            return whenUnavailable == .pass ? .passesUncounted : .rejected(LimitedResponse.unavailable(rule))
         }
-        var isStreamed = false
-        defer { if !isStreamed { held.end() } }
-        do {
-            var response = try await held.watch(body)
-            isStreamed = response.body.contentLength == nil
-            if isStreamed {
-                // If this body is never written, the slot is released with its last reference.
-                let stream = response.body
-                response.body = ResponseBody { writer in
-                    try await held.work { [writer] in try await stream.write(writer) }
-                }
-            }
-            return response
-        } catch let error as MillraceClientError where error.code == .slotLost {
-            return LimitedResponse.unavailable(rule)
+        if case .unavailable(let reason) = decision.outcome {
+            let passes: Bool = whenUnavailable == .pass && reason != .overloaded
+            return passes ? .passesUncounted : .rejected(LimitedResponse.unavailable(decision.rule))
         }
+        if let counts, decision.hasOnlyRates, !counts(.ok) {
+            decision.undoInBackground()
+            throw MillraceClientError(
+                .invalidConfiguration,
+                "counting(if:) leaves successes uncounted, but '\(rule)' has only a rate, which gets no tokens back: "
+                    + "give the rule a quota in its place, such as 'quota: 5/15m'")
+        }
+        guard decision.isAllowed else { return .rejected(LimitedResponse.tooManyRequests(decision)) }
+        return .admitted(Admission(permits, for: request, decision: decision, counts: counts))
+    }
+
+    private func with(_ change: (inout RateLimitMiddleware) -> Void) -> RateLimitMiddleware {
+        var middleware: RateLimitMiddleware = self
+        change(&middleware)
+        return middleware
+    }
+}
+
+extension MillraceClient.Decision {
+    /// A rule that has only a rate lists no limits, and nor does a decision without the cluster.
+    fileprivate var hasOnlyRates: Bool {
+        !isIsolated && Set((permits ?? [self]).flatMap { $0.limits?.map(\.kind) ?? [.rate] }) == [.rate]
     }
 }

@@ -39,8 +39,6 @@ struct CountingTests {
         }
     }
 
-    private struct Failure: Error {}
-
     /// How many of two requests are billed.
     private func billed(needsSlot: Bool = false, _ handler: @escaping @Sendable () throws -> Response) async -> Int {
         let bill = Bill()
@@ -62,18 +60,26 @@ struct CountingTests {
         return bill.ids.withLock { $0.count }
     }
 
-    @Test(arguments: [(200, 2), (404, 2), (502, 0)]) func aStatusDecides(code: Int, count: Int) async {
-        #expect(await billed { Response(status: .init(code: code)) } == count)
-        #expect(await billed { throw HTTPError(.init(code: code)) } == count)
+    private struct Gone: HTTPResponseError {
+        let status: HTTPResponse.Status
+
+        func response(from request: Request, context: some RequestContext) -> Response { Response(status: status) }
     }
 
-    @Test func aFailureIsNotBilledUnlessTheVisitorHasLeft() async {
-        #expect(await billed { throw Failure() } == 0)
-        let left: Int = await billed {
-            withUnsafeCurrentTask { $0?.cancel() }
-            throw CancellationError()
-        }
-        #expect(left == 2)
+    @Test(arguments: [(404, 2), (502, 0)]) func anErrorsOwnStatusDecides(code: Int, count: Int) async {
+        #expect(await billed { throw HTTPError(.init(code: code)) } == count)
+        #expect(await billed { throw Gone(status: .init(code: code)) } == count)
+    }
+
+    @Test func anErrorOfTheApplicationsOwnTypeGetsTheFields() async throws {
+        let router = Router()
+        router.add(middleware: RateLimitMiddleware(Bill(), rule: "api", key: .shared("k")).counting { _ in true })
+        router.get { _, context -> String in throw Gone(status: context.rateLimit?.remaining == 1 ? .gone : .conflict) }
+        let context = BasicRequestContext(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
+        let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/")
+        let response: Response = try await router.buildResponder()
+            .respond(to: Request(head: head, body: .init(buffer: ByteBuffer())), context: context)
+        #expect(response.status == .gone && response.headers[.init("RateLimit-Policy")!] == #""api";q=9"#)
     }
 
     @Test func aRequestWithoutASlotIsNotBilled() async {

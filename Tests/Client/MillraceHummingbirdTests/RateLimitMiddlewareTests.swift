@@ -30,14 +30,15 @@ struct RateLimitMiddlewareTests {
             switch key {
             case "rich": .allowed(by: rule, limit: 10, remaining: 10 - cost, resetAfter: .milliseconds(1_500 * cost))
             case "poor": .limited(by: rule, limit: 10, retryAfter: .milliseconds(2_100))
-            default: .unavailable(rule, limit: 10)
+            case "flood": MillraceClient.Decision(rule: rule, core: .unavailable(.overloaded, limit: 10))
+            default: throw MillraceClientError(.notConnected, "no node has been reached yet")
             }
         }
 
         func acquire(
             _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority, within time: Duration
         ) async throws -> MillraceClient.Decision {
-            try await tryAcquire(rule, key: key, cost: cost, priority: priority)
+            try await tryAcquire(rule, key: time == .seconds(3) && priority == .critical ? "rich" : key, cost: cost)
         }
     }
 
@@ -74,8 +75,14 @@ struct RateLimitMiddlewareTests {
     @Test(
         arguments: [
             ("", #""api";r=8;t=2;a=8;w=2, "api/86400s";r=70;t=500;a=70;w=500"#, nil), ("staff", nil, nil),
-            ("used-up", #""api";r=8;t=2;a=8;w=2, "api/86400s";r=0;t=500;a=0;w=500"#, #"["api/86400s"]}"#),
-            ("blocked", #""api";r=0;t=500;a=0;w=500, "api/86400s";r=0;t=500;a=0;w=500"#, #"["api"],"blocked":true}"#),
+            (
+                "used-up", #""api";r=8;t=2;a=8;w=2, "api/86400s";r=0;t=500;a=0;w=500"#,
+                #"["api/86400s"],"refusedBy":"quota","per":"86400s"}"#
+            ),
+            (
+                "blocked", #""api";r=0;t=500;a=0;w=500, "api/86400s";r=0;t=500;a=0;w=500"#,
+                #"["api"],"blocked":true,"refusedBy":"block"}"#
+            ),
         ] as [(String, String?, String?)])
     func theFieldsListAllLimitsOfThePlan(plan: String, field: String?, problem: String?) async throws {
         let middleware = RateLimitMiddleware<BasicRequestContext>(
@@ -99,7 +106,7 @@ struct RateLimitMiddlewareTests {
         let rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 400 * second, window: 500 * second)
         if listsLimits { core.account = AccountDetails(limits: [rate]) }
         var headers = HTTPFields()
-        LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers)
+        LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers, status: .ok)
         #expect(headers[.init("RateLimit")!] == #""api";r=1;t=100;a=1;w=100"#)
     }
 
@@ -107,12 +114,12 @@ struct RateLimitMiddlewareTests {
 
     /// The middleware's response, and whether the request reached the route.
     private func get(
-        _ user: String?, whenUnavailable: RateLimitMiddleware<BasicRequestContext>.WhenUnavailable = .refuse
+        _ user: String, whenUnavailable: RateLimitMiddleware<BasicRequestContext>.WhenUnavailable = .refuse
     ) async throws -> (Response, isThrough: Bool) {
         let middleware = RateLimitMiddleware<BasicRequestContext>(
             StandIn(), rule: "api", key: .header(Self.user), cost: { _, _ in 4 }, whenUnavailable: whenUnavailable)
         var head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")
-        if let user { head.headerFields[Self.user] = user }
+        head.headerFields[Self.user] = user
         let context = BasicRequestContext(
             source: ApplicationRequestContextSource(channel: EmbeddedChannel(), logger: Logger(label: "test")))
         var isThrough = false
@@ -152,7 +159,8 @@ struct RateLimitMiddlewareTests {
         #expect(
             try await text(of: answer)
                 == #"{"type":"https://iana.org/assignments/http-problem-types#quota-exceeded","title":"Too many requests","#
-                + #""status":429,"detail":"the limit of 'api' is reached: try again in 3 s","violated-policies":["api"]}"#
+                + #""status":429,"detail":"the limit of 'api' is reached: try again in 3 s","violated-policies":["api"],"#
+                + #""refusedBy":"rate"}"#
         )
     }
 
@@ -160,6 +168,10 @@ struct RateLimitMiddlewareTests {
         let (refused, _) = try await get("lost")
         #expect(refused.status == .serviceUnavailable && refused.headers[.retryAfter] == "1")
         #expect(try await get("lost", whenUnavailable: .pass).isThrough)
+    }
+
+    @Test func aFloodDoesNotOpenTheLimit() async throws {
+        #expect(try await get("flood", whenUnavailable: .pass).0.status == .serviceUnavailable)
     }
 
     @Test func eachOfTwoMiddlewaresNamesItsRule() async throws {
@@ -173,23 +185,29 @@ struct RateLimitMiddlewareTests {
         #expect(answer.headers[.init("RateLimit")!] == #""api";r=0;t=3;a=0;w=3, "address";r=9;t=2;a=9;w=2"#)
     }
 
-    private struct Caller: RemoteAddressRequestContext {
-        var coreContext: CoreRequestContextStorage
-        var remoteAddress: SocketAddress?
-
-        init(source: ApplicationRequestContextSource) { coreContext = .init(source: source) }
+    private func status(
+        through outer: RateLimitMiddleware<BasicRequestContext>, _ inner: RateLimitMiddleware<BasicRequestContext>
+    ) async throws -> HTTPResponse.Status {
+        let context = BasicRequestContext(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
+        let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")
+        return try await outer.handle(Request(head: head, body: .init(buffer: ByteBuffer())), context: context) {
+            try await inner.handle($0, context: $1) { _, _ in Response(status: .ok) }
+        }.status
     }
 
-    @Test(arguments: [
-        ("203.0.113.7", "203.0.113.7"), ("::ffff:203.0.113.7", "203.0.113.7"),
-        ("2001:db8:0:1::1", "2001:db8:0:1::/64"), ("2001:db8:0:1:ffff::2", "2001:db8:0:1::/64"),
-    ])
-    func callersAreCountedByAddress(address: String, key: String) throws {
-        var context = Caller(source: .init(channel: EmbeddedChannel(), logger: Logger(label: "test")))
-        context.remoteAddress = try SocketAddress(ipAddress: address, port: 4711)
-        let head = HTTPRequest(method: .get, scheme: "http", authority: "test", path: "/quotes")
-        let request = Request(head: head, body: .init(buffer: ByteBuffer()))
-        #expect(RateLimitMiddleware<Caller>.Key.address.extract(request, context) == key)
+    @Test func theWaitAndThePriorityReachTheLimiter() async throws {
+        let patient = RateLimitMiddleware<BasicRequestContext>(StandIn(), rule: "api", key: .shared("poor"))
+            .waiting(upTo: .seconds(3)).withPriority(.critical)
+        #expect(try await status(through: patient, patient) == .ok)
+    }
+
+    @Test func aMiddlewareThatIsMountedTwiceTakesOneSlot() async throws {
+        let story = Collector()
+        let middleware = RateLimitMiddleware<BasicRequestContext>(
+            StandIn(onEnd: { story.text.withLock { $0 += "ended" } }), rule: "api", key: .shared("rich"),
+            waitingForSlot: .seconds(1))
+        #expect(try await status(through: middleware, middleware) == .ok)
+        #expect(story.text.withLock { $0 } == "ended")
     }
 
     @Test func aRequestWaitsForASlot() async throws {
@@ -205,16 +223,6 @@ struct RateLimitMiddlewareTests {
             ) { _, _ in Response(status: .ok) }
             #expect(response.status == status)
         }
-    }
-
-    @Test func aRequestWithoutAKeyIsNotLimited() async throws {
-        let (answer, isThrough) = try await get(nil)
-        #expect(isThrough && answer.headers[.init("RateLimit")!] == nil)
-    }
-
-    @Test func anEmptyKeyIsABadRequest() async throws {
-        let error: HTTPError? = await #expect(throws: HTTPError.self) { try await get("") }
-        #expect(error?.status == .badRequest)
     }
 
     @Test(arguments: [true, false]) func aStreamedResponseKeepsItsSlot(isWritten: Bool) async throws {

@@ -9,14 +9,14 @@ import MillraceHummingbird
 private func theMiddleware(_ client: MillraceClient) {
     let router = Router()
     router.group("api")
-        .add(middleware: RateLimitMiddleware(client, rule: "api", key: .header(.init("x-user")!)))
+        .add(middleware: RateLimitMiddleware(client, rule: "api", key: .address(proxies: 1)))
         .get("quotes") { _, _ in "…" }
 }
 
 private func theService(logger: Logger, router: Router<BasicRequestContext>) async throws {
     let client = try MillraceClient(
         .init(nodes: .list([.hostname("10.0.0.1", port: 7201), .hostname("10.0.0.2", port: 7201)])), logger: logger)
-    router.add(middleware: RateLimitMiddleware(client, rule: "api", key: .header(.init("x-user")!)))
+    router.add(middleware: RateLimitMiddleware(client, rule: "api", key: .address(proxies: 1)))
     let app = Application(router: router, services: [client], logger: logger)
     try await app.runService()
 }
