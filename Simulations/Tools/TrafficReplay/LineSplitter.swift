@@ -48,7 +48,9 @@ struct LineSplitter {
         guard let text = String(validating: rest, as: UTF8.self) else {
             throw .malformed(file, start, "the line is not valid UTF-8")
         }
-        do throws(DocumentError) { return try JSONDocument.read(text, at: start) } catch {
+        do throws(DocumentError) {
+            return try JSONDocument.read(TextFile(name: file, text: text).text, at: start)
+        } catch {
             throw .malformed(file, error.position, error.message)
         }
     }

@@ -2,6 +2,7 @@ import Foundation
 import FrontendTestSupport
 import MillraceGubernator
 import MillraceLimiterCore
+import MillraceRuleFiles
 import Synchronization
 import TestSupport
 import Testing

@@ -54,24 +54,17 @@ import Testing
         }
     }
 
-    @Test func theParametersOfAQuotedIDDoNotCount() async throws {
-        let same: [String] = [
-            #""abc""#, #""abc";x=1"#, #""abc";x=2;y"#, #""abc"; x="a;\"b";*z-1=?0;t=:YQ==:"#, #""abc";x=%"%c3%a9""#,
-        ]
-        // These are not strings with parameters, so all their bytes count.
-        let others: [String] = [
-            "abc;x=1", "abc;x=2", #""abc";1"#, #""abc";x="#, #""abc";"#, #""abc\";x=1"#, #""abc;x=1;y""#,
+    @Test func eachTextIsAKeyOfItsOwn() async throws {
+        let ids: [String] = [
+            "Dune", #""Dune";page=1"#, #""Dune";page=2"#, "Dune;page=1", #""";x"#, "a\u{FFFD}", "b\u{FFFD}",
         ]
         try await run { (bench) async throws in
-            for id in ["abc"] + same + others {
+            for (i, id) in (ids + ids + [#""Dune""#]).enumerated() {
                 let answer: Answer = try await bench.call(
                     "POST", "/v1/acquire", call(1), headers: ["Idempotency-Key: " + id])
                 #expect(answer.status == 200, "\(id): \(answer)")
-                #expect((answer.headers["idempotent-replayed"] != nil) == same.contains(id), "\(id)")
+                #expect((answer.headers["idempotent-replayed"] != nil) == (i >= ids.count), "\(id)")
             }
-            let empty: Answer = try await bench.call(
-                "POST", "/v1/acquire", call(1), headers: [#"Idempotency-Key: "";x"#])
-            #expect(empty.status == 400)
         }
     }
 
@@ -119,7 +112,7 @@ import Testing
 
     @Test func badCallsTakeNothing() async throws {
         try await run { (bench) async throws in
-            for ids in [[""], [String(repeating: "a", count: 256)], ["a", "b"], ["\u{FFFD}"]] {
+            for ids in [[""], [String(repeating: "a", count: 256)], ["a", "b"]] {
                 let answer: Answer = try await bench.call(
                     "POST", "/v1/acquire", call(1), headers: ids.map { "Idempotency-Key: " + $0 })
                 #expect(answer.status == 400, "\(answer)")

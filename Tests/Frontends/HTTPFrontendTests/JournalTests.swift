@@ -15,7 +15,7 @@ import Testing
 
     @Test func eachRouteGivesItsIDAndLabels() async throws {
         try await Till.run { (till) async throws in
-            try await till.post("acquire", Till.call(5, Self.large), id: #""a";x=1"#, attempt: "1")
+            try await till.post("acquire", Till.call(5, Self.large), id: #""a""#, attempt: "1")
             try await till.post("undo", Till.call(5, #","labels":{"why":"502"}"#), id: "a", attempt: "1")
             try await till.post("acquire", #"{"permits":[\#(Till.call(1))]\#(Self.large)}"#, id: "b")
             try await till.post("charge", Till.call(2, Self.large), id: "c")

@@ -3,6 +3,7 @@ import MillraceAccessTokens
 import MillraceAdminAPI
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceRuleFiles
 import Synchronization
 import TestSupport
 import Testing

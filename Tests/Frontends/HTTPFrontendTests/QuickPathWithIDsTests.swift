@@ -1,5 +1,6 @@
 import FrontendTestSupport
 import MillraceLimiterCore
+import NIOHTTP1
 import TestSupport
 import Testing
 
@@ -92,8 +93,7 @@ import Testing
             let labels: String = #","labels":{"model":"large"}"#
             let first: String = try await servers.call(id: "a\r\nMillrace-Attempt: 5f4f".utf8, labels)
             let second: String = try await servers.call(id: "a\r\nmillrace-attempt: 5f4f".utf8, labels)
-            let invalid: String = try await servers.call(id: Array("b\r\nMillrace-Attempt: ".utf8) + [0xFF])
-            #expect([first, second, invalid] == ["200 quick", "200 replayed quick", "400"])
+            #expect([first, second] == ["200 quick", "200 replayed quick"])
             let request: PendingRequest = try #require(servers.quick.handler.submitted.first)
             #expect(request.attempt == Attempt("5f4f") && request.note?.contents.id == [0x61])
         }
@@ -102,7 +102,7 @@ import Testing
     /// A call that may wait for its turn needs a task, so Hummingbird takes it.
     @Test func anIDIsTheSameInBothWays() async throws {
         try await Servers.run(for: .python) { (servers) async throws in
-            for id in ["plain", "order 7", "a\tb", "commande-é-😀", #""a b";x=1"#] {
+            for id in ["plain", "order 7", "a\tb", "commande-é-😀", "a\u{FFFD}", #""a b";x=1"#] {
                 let first: String = try await servers.call(id: id.utf8)
                 let second: String = try await servers.call(id: id.utf8, #","waitMs":1000"#)
                 #expect([first, second] == ["200 quick", "200 replayed slow"], "\(id)")
@@ -110,10 +110,40 @@ import Testing
         }
     }
 
+    /// The decoder would make one id of `café` and `cafè` in Latin-1.
+    @Test(arguments: ["caf", "a\r\nMillrace-Attempt: caf"], ["", #","waitMs":1000"#])
+    func anIDThatIsNotUTF8IsRefused(start: String, fields: String) async throws {
+        try await Servers.run(for: .python) { (servers) async throws in
+            let request: [UInt8] = servers.sender.request(
+                id: Array(start.utf8) + [0xE9], body: #"{"rule":"sold","key":"k"\#(fields)}"#)
+            let answer: String = try await Client.exchange([request], port: servers.quick.port)
+            #expect(answer.hasPrefix("HTTP/1.1 400") && answer.contains("not valid UTF-8"), "\(answer)")
+            #expect(servers.quick.handler.sinks.isEmpty)
+        }
+    }
+
+    @Test(arguments: 1...5)
+    func aCharacterMayArriveInPieces(length: Int) {
+        func id(after bytes: [UInt8]) -> String? {
+            var check = EncodingCheck()
+            for start in stride(from: 0, to: bytes.count, by: length) {
+                bytes[start...].prefix(length).withUnsafeBytes { check.read($0) }
+            }
+            var part: HTTPServerRequestPart = .head(
+                .init(version: .http1_1, method: .POST, uri: "/", headers: ["idempotency-key": "\u{FFFD}"]))
+            check.clearDamagedIDs(of: &part)
+            return if case .head(let head) = part { head.headers.first(name: "idempotency-key") } else { nil }
+        }
+        #expect(id(after: Array("aé😀\u{FFFD}😀é\r\n".utf8)) == "\u{FFFD}")
+        for wrong: [UInt8] in [[0xE9], [0x80], [0xF0, 0x9F, 0x98], [0xC3, 0xC3, 0xA9], [0xC3, 0x41, 0xA9]] {
+            #expect(id(after: Array("aé".utf8) + wrong + [0x0D, 0x0A]) == "", "\(wrong)")
+        }
+    }
+
     @Test(arguments: Sender.allCases)
     func badIDsNeverReachTheRuntime(sender: Sender) async throws {
         let tooLong: [UInt8] = Array(repeating: UInt8(ascii: "a"), count: IdempotencyKey.maximumBytes + 1)
-        let ids: [[UInt8]] = [[], Array(#""""#.utf8), tooLong, [0x61, 0xFF], Array("a\r\nIdempotency-Key: b".utf8)]
+        let ids: [[UInt8]] = [[], Array(#""""#.utf8), tooLong, Array("a\r\nIdempotency-Key: b".utf8)]
         try await Servers.run(for: sender) { (servers) async throws in
             for id in ids {
                 let answer: String = try await servers.call(id: id)

@@ -1,5 +1,6 @@
 import Foundation
 import MillraceBasics
+import MillraceRuleFiles
 import TestSupport
 import Testing
 
@@ -44,8 +45,8 @@ import Testing
     ]) func validBodies(text: String, expected: String) { #expect(scan(text) == expected) }
 
     @Test(arguments: [
-        ("", "0: expected a JSON object, but the body ends"), ("[]", "0: expected a JSON object"),
-        ("{", "1: expected a field's name in double quotes, but the body ends"),
+        ("", "0: expected a JSON object, but the text ends"), ("[]", "0: expected a JSON object"),
+        ("{", "1: expected a field's name in double quotes, but the text ends"),
         ("{}", "2: the field 'rule' is missing"),
         (#"{"rule":"a"}"#, "12: the field 'key' is missing"), (#"{"key":"a"}"#, "11: the field 'rule' is missing"),
         (#"{"rule":"a","key":"k",}"#, "22: expected a field's name in double quotes"),
@@ -82,7 +83,7 @@ import Testing
         ("{\"rule\":\"a\nb\"}", "10: an unescaped control character in a string"),
         (#"{"permits":[]}"#, "12: expected a JSON object"),
         (#"{"permits":{}}"#, "11: field 'permits': expected a list"),
-        (#"{"permits":[{"rule":"a","key":"k"}"#, "34: expected ',' or ']', but the body ends"),
+        (#"{"permits":[{"rule":"a","key":"k"}"#, "34: expected ',' or ']', but the text ends"),
         (
             #"{"permits":[{"rule":"a","key":"k","waitMs":1}]}"#,
             "34: field 'waitMs': a permit takes only 'rule', 'key', 'cost' and 'plan'"

@@ -44,7 +44,9 @@ import Testing
         ])
         #expect(try RuleFile.parse(text, file: "a.json") == [expected])
         #expect(try RuleFile.parse(text, file: "stdin", format: .json) == [expected])
-        #expect(try RuleFile.parse(text, file: "stdin") == [expected], "YAML has no surrogate pairs")
+        #expect(try RuleFile.parse(text.replacing(#"\ud83d\ude00"#, with: "😀"), file: "stdin") == [expected])
+        let pair = #expect(throws: RuleFileError.self) { try RuleFile.parse(text, file: "stdin") }
+        #expect(pair?.description.contains("only a file named *.json") == true)
     }
 
     @Test func yamlNamesMayLookLikeNumbers() throws {

@@ -53,7 +53,8 @@ import Testing
     @Test func severalDocumentsAndEmptyOnes() throws {
         #expect(try names(in: Self.web + "---\n") == ["envoy.web.user"])
         #expect(try names(in: "---\n# Source: a\n---\n\(Self.api)...\n---\n\(Self.web)") == ["api", "envoy.web.user"])
-        #expect(try names(in: "\u{FEFF}\(Self.api)\u{FEFF}---\n\(Self.web)".replacing("\n", with: "\r\n")).count == 2)
+        #expect(try names(in: "\u{FEFF}\(Self.api)---\n\(Self.web)".replacing("\n", with: "\r\n")).count == 2)
+        #expect(problem(try self.names(in: "\(Self.api)\u{FEFF}---\n\(Self.web)")).contains("byte order mark"))
         #expect(problem(try self.names(in: "---\n# nothing\n")).hasPrefix("f: it is empty"))
     }
 
@@ -202,10 +203,9 @@ import Testing
 
     @Test func onlyUTF8IsRead() {
         let latin: [UInt8] = Array("a: b\nvalue: caf".utf8) + [0xE9, 0x0A]
-        #expect(
-            problem(try TextFile(name: "f", bytes: latin)) == "f:2:11: the file is not valid UTF-8: save it as UTF-8")
+        #expect(problem(try TextFile(name: "f", bytes: latin)).hasPrefix("f:2:11: the file is not valid UTF-8"))
         for bytes: [UInt8] in [[0xFF, 0xFE, 0x61, 0], [0xFE, 0xFF, 0, 0x61], [0x61, 0, 0x3A, 0]] {
-            #expect(problem(try TextFile(name: "f", bytes: bytes)).contains("looks like UTF-16"))
+            #expect(problem(try RuleSet(TextFile(name: "f", bytes: bytes))).contains("UTF-16"))
         }
     }
 

@@ -19,17 +19,22 @@ import Testing
     }
 
     @Test(arguments: [
-        "", "2027", "2027-01", "2027-1-1", "2027-02-29", "2027-04-31", "2027-13-01", "2027-00-10", "0000-01-01",
+        "", "2027", "2027-01", "2027-1-1", "2027-02-29", "2027-04-31", "2027-13-01", "2027-00-10", "0000-00-00",
         "2027-01-01T", "2027-01-01T09:00:00", "2027-01-01T24:00:00Z", "2027-01-01T09:00:00.Z", "2027-01-01T09:00Z",
         "2027-01-01T09:00:00+9", "2027-01-01T09:00:00Z ", "２０２７-01-01", "1798761600",
+        "2027-01-01T09:61:00Z", "2027-01-01T09:00:00+09:61", "2027-01-01T09:00:00+09:0x", "2027-01-01T09:00:00.1.2Z",
+        "2027-01-01T09:00:00+09:0９", "27-01-01T09:00:00Z",
     ])
     func mistakes(text: String) { #expect(TimeText.parse(text) == nil) }
 
     @Test func farTimesDoNotOverflow() {
-        #expect(TimeText.parse("0001-01-01") == .min && TimeText.parse("9999-12-31T23:59:60-23:59") == .max)
+        #expect(TimeText.parse("0001-01-01") == .min && TimeText.parse("9999-12-31T23:59:59-12:00") == .max)
     }
 
-    /// Foundation writes the texts, and our own calendar reads them.
+    @Test func aFractionKeepsEachNanosecond() {
+        #expect(TimeText.parse("2027-01-01T00:00:00.123456789Z") == Self.newYear + 123_456_789)
+    }
+
     @Test func whatIsWrittenIsReadAgain() {
         var random = SplitMix64(seed: 1)
         for _ in 0..<1_000 {

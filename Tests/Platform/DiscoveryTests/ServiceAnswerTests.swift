@@ -58,8 +58,8 @@ struct ServiceAnswerTests {
     @Test("A name has at most 255 bytes, and one that leads back to itself is refused")
     func names() throws {
         let label = String(repeating: "x", count: 50)
-        let longest = [label, label, label, label, String(repeating: "y", count: 50)].joined(separator: ".")
-        #expect(Self.labels(longest).count == 255)
+        let longest = [label, label, label, label, String(repeating: "y", count: 49)].joined(separator: ".")
+        #expect((Self.labels(longest) + [0]).count == 255)
         #expect(
             try ServiceAnswer.addresses(in: Self.answer([Self.service(port: 1, Self.labels(longest) + [0])])).count == 1
         )

@@ -1,4 +1,5 @@
 import MillraceGubernator
+import MillraceRuleFiles
 
 /// Parses the body of `POST /v1/GetRateLimits`: protobuf's JSON, in which whole numbers may have quotes. Unknown fields
 /// are ignored, as gubernator does.

@@ -63,6 +63,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The number of bytes that the decoder has got since it last found a part of a request.
     private var undecodedBytes = 0
     private var longestHead = 0
+    private var encoding: EncodingCheck = EncodingCheck()
     /// Whether the decoder may ignore all further input. Then it never frees its buffer.
     private var mayHaveStopped = false
     /// Whether an answer has announced the end of the connection. Further requests would count without an answer.
@@ -140,6 +141,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         // The decoder frees its buffer only when it is empty. So a long head must end together with a portion.
         if undecodedBytes >= Self.portionBytes { length = input.endOfLastEmptyLine(within: length) ?? length }
         undecodedBytes += length
+        input.withUnsafeReadableBytes { encoding.read(UnsafeRawBufferPointer(rebasing: $0[..<length])) }
         return length
     }
 
@@ -169,6 +171,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         hasHeard = true
         var part = unwrapInboundIn(data)
+        encoding.clearDamagedIDs(of: &part)
         if case .head(var head) = part, head.headers.contains(where: { $0.value.hasTooManyMarks }) {
             // The rest of the value stays: a proxy may have appended its visitor's address to the visitor's own text.
             head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.withoutTooManyMarks) })

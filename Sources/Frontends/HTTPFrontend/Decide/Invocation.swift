@@ -24,11 +24,11 @@ struct Invocation {
         attempt = try Self.value(of: .attempt, in: head, remedy: remedy) { Attempt($0) }
     }
 
-    /// The key in a field's value. The parameters of a quoted id do not count, so `"abc";x=1` is `"abc"`.
+    /// The key in a field's value. Parameters are part of it, or `"Dune";page=1` and `"Dune";page=2` would be billed
+    /// as one call.
     init?(field: String) {
-        text = StructuredString.withoutParameters(field) ?? field
-        guard let key = IdempotencyKey(text) else { return nil }
-        self.key = key
+        guard let text = IdempotencyField.text(of: field), let key = IdempotencyKey(text) else { return nil }
+        (self.key, self.text) = (key, text)
     }
 
     /// What its lines in the journal say. The labels must have been checked.
@@ -36,17 +36,15 @@ struct Invocation {
         try! CallNote(id: Array(text.utf8), labels: labels ?? [])
     }
 
-    /// Whether a field's bytes were valid UTF-8. The decoder replaces others, so different ids would look the same.
-    static func wasValidUTF8(_ text: String) -> Bool { !text.unicodeScalars.contains("\u{FFFD}") }
-
     private static func value<Value>(
         of name: HTTPField.Name, in head: HTTPRequest, remedy: String, _ parse: (String) -> Value?
     ) throws(Problem) -> Value? {
         let values: [String] = head.headerFields[values: name]
         guard let text = values.first else { return nil }
         guard values.count == 1 else { throw .malformed("'\(name)' is given twice", remedy: remedy) }
-        guard wasValidUTF8(text) else { throw .malformed("'\(name)' is not valid UTF-8", remedy: remedy) }
-        guard let value = parse(text) else { throw .malformed("'\(name)' is empty or too long", remedy: remedy) }
+        guard let value = parse(text) else {
+            throw .malformed("'\(name)' is empty, too long, or not valid UTF-8", remedy: remedy)
+        }
         return value
     }
 }

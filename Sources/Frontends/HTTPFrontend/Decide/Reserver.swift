@@ -1,6 +1,7 @@
 import HTTPTypes
 import HummingbirdCore
 import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
 
 /// Answers the calls about reservations. The cluster holds the tokens until it learns how many were used.

@@ -1,3 +1,5 @@
+import MillraceRuleFiles
+
 /// The body of `POST /v1/slots`, such as `{"rule":"render","key":"gpu","client":"team-a","waitMs":5000}`.
 struct SlotBody: Equatable {
     var rule: String

@@ -1,6 +1,7 @@
 import HTTPTypes
 import HummingbirdCore
 import MillraceLimiterCore
+import MillraceRuleFiles
 import MillraceSlots
 import NIOCore
 

@@ -33,28 +33,14 @@ final class HTTPDate: Sendable {
         }
     }
 
-    private static let days = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"]
-    private static let months = [
-        "Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec",
-    ]
-
-    /// Formats a time in seconds since 1970, such as `Sun, 06 Nov 1994 08:49:37 GMT`. It must not be negative.
+    /// Formats a time in seconds since 1970, such as `Sun, 06 Nov 1994 08:49:37 GMT`.
+    ///
+    /// The names are English, since a node never sets a locale. Foundation would need ICU for them.
     static func text(_ second: Int64) -> String {
-        let day = second / 86_400
-        let time = second % 86_400
-        // If years begin in March, the leap day is the last day, and every five months have 153 days.
-        let sinceMarch = day + 719_468
-        let era = sinceMarch / 146_097
-        let dayOfEra = sinceMarch % 146_097
-        let yearOfEra = (dayOfEra - dayOfEra / 1_460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
-        let dayOfYear = dayOfEra - (365 * yearOfEra + yearOfEra / 4 - yearOfEra / 100)
-        let marchMonth = (5 * dayOfYear + 2) / 153
-        let dayOfMonth = dayOfYear - (153 * marchMonth + 2) / 5 + 1
-        let month = marchMonth < 10 ? marchMonth + 3 : marchMonth - 9
-        let year = yearOfEra + era * 400 + (month <= 2 ? 1 : 0)
-        let clock = "\(two(time / 3_600)):\(two(time / 60 % 60)):\(two(time % 60))"
-        return "\(days[Int(day % 7)]), \(two(dayOfMonth)) \(months[Int(month) - 1]) \(year) \(clock) GMT"
+        var (time, parts): (time_t, tm) = (time_t(second), tm())
+        gmtime_r(&time, &parts)
+        var text = [CChar](repeating: 0, count: 40)
+        let length: Int = strftime(&text, text.count, "%a, %d %b %Y %H:%M:%S GMT", &parts)
+        return String(decoding: text[..<length].map(UInt8.init(bitPattern:)), as: UTF8.self)
     }
-
-    private static func two(_ number: Int64) -> String { number < 10 ? "0\(number)" : "\(number)" }
 }

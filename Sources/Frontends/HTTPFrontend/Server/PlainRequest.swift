@@ -83,7 +83,7 @@ struct PlainRequest {
 
 extension String {
     /// Whether this is a valid value of a field. Hummingbird gets a repaired copy of any other, which is another id.
-    fileprivate var isIntact: Bool { HTTPField.isValidValue(self) && Invocation.wasValidUTF8(self) }
+    fileprivate var isIntact: Bool { HTTPField.isValidValue(self) }
 
     /// Whether this is `name`, in upper or lower case. `name` has only lower-case letters and hyphens.
     fileprivate func isField(_ name: StaticString) -> Bool {

@@ -1,20 +1,9 @@
-/// Parses the escape sequences of JSON strings (RFC 8259, section 7). All JSON parsers of Millrace use it.
-package enum JSONEscape {
-    /// Why an escape sequence is invalid.
-    package enum Failure: Error, Equatable {
-        /// The character after the backslash has no meaning.
-        case unknown
-        /// `\u` is not followed by four hexadecimal digits.
-        case notHexadecimal
-        /// One half of a surrogate pair is missing.
-        case halfAPair
-    }
-
-    /// Parses the sequence whose backslash is at `offset`. Moves `offset` to the end of the sequence, or to the first
-    /// wrong byte.
-    package static func read(_ bytes: Span<UInt8>, at offset: inout Int) throws(Failure) -> Unicode.Scalar {
+/// Parses the escape sequences of JSON strings (RFC 8259, section 7).
+enum JSONEscape {
+    /// Parses the sequence whose backslash is at `offset`, and moves `offset` to its end.
+    static func read(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> Unicode.Scalar {
         offset += 1
-        guard offset < bytes.count else { throw .unknown }
+        guard offset < bytes.count else { throw ScanError(offset: offset, message: "an unterminated string") }
         let simple: Unicode.Scalar
         switch bytes[offset] {
         case UInt8(ascii: "\""): simple = "\""
@@ -28,31 +17,34 @@ package enum JSONEscape {
         case UInt8(ascii: "u"):
             offset += 1
             return try scalar(bytes, at: &offset)
-        default: throw .unknown
+        default: throw ScanError(offset: offset - 1, message: "an unknown escape")
         }
         offset += 1
         return simple
     }
 
     /// Parses what follows `\u`. Scalars above U+FFFF need a second sequence: they are surrogate pairs.
-    private static func scalar(_ bytes: Span<UInt8>, at offset: inout Int) throws(Failure) -> Unicode.Scalar {
+    private static func scalar(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> Unicode.Scalar {
+        let start: Int = offset - 2
         let first = try fourDigits(bytes, at: &offset)
         if let scalar = Unicode.Scalar(first) { return scalar }
         guard first < 0xDC00, offset + 1 < bytes.count, bytes[offset] == UInt8(ascii: "\\"),
             bytes[offset + 1] == UInt8(ascii: "u")
-        else { throw .halfAPair }
+        else { throw ScanError(offset: start, message: "half a surrogate pair") }
         offset += 2
         let second = try fourDigits(bytes, at: &offset)
         guard (0xDC00...0xDFFF).contains(second),
             let scalar = Unicode.Scalar(0x10000 + (first - 0xD800) << 10 + (second - 0xDC00))
-        else { throw .halfAPair }
+        else { throw ScanError(offset: start, message: "half a surrogate pair") }
         return scalar
     }
 
-    private static func fourDigits(_ bytes: Span<UInt8>, at offset: inout Int) throws(Failure) -> UInt32 {
+    private static func fourDigits(_ bytes: Span<UInt8>, at offset: inout Int) throws(ScanError) -> UInt32 {
         var value: UInt32 = 0
         for _ in 0..<4 {
-            guard offset < bytes.count, let digit = bytes[offset].hexDigit else { throw .notHexadecimal }
+            guard offset < bytes.count, let digit = bytes[offset].hexDigit else {
+                throw ScanError(offset: offset, message: "expected four hexadecimal digits after '\\u'")
+            }
             value = value << 4 | UInt32(digit)
             offset += 1
         }

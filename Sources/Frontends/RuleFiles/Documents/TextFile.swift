@@ -8,41 +8,20 @@ public struct TextFile: Equatable, Sendable {
     /// The path that stands for the standard input.
     public static let standardInput: String = "-"
 
-    /// Drops byte order marks. Files that were joined have one at the start of each part.
+    /// Drops a byte order mark at the start.
     public init(name: String, text: String) {
         self.name = name
-        let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
-        guard !text.utf8Span.isKnownASCII, text.utf8.contains(mark[0]) else {
-            self.text = text
-            return
-        }
-        var bytes: [UInt8] = []
-        var lineStart: Int = 0
-        for byte in text.utf8 {
-            bytes.append(byte)
-            if byte == UInt8(ascii: "\n") { lineStart = bytes.count }
-            if bytes.count == lineStart + mark.count, bytes[lineStart...].elementsEqual(mark) {
-                bytes.removeLast(mark.count)
-            }
-        }
-        self.text = String(decoding: bytes, as: UTF8.self)
+        self.text = text.unicodeScalars.first == "\u{FEFF}" ? String(text.unicodeScalars.dropFirst()) : text
     }
 
     /// Decodes UTF-8. Any other encoding is refused, because a wrong guess would change keys without notice.
     public init(name: String, bytes: [UInt8]) throws(RuleFileError) {
-        if bytes.starts(with: [0xFF, 0xFE]) || bytes.starts(with: [0xFE, 0xFF]) || bytes.prefix(2).contains(0) {
-            throw RuleFileError(
-                file: name,
-                "the file is not valid UTF-8, and looks like UTF-16: save it as UTF-8 (in PowerShell, write "
-                    + "'| Out-File -Encoding utf8 FILE' instead of '> FILE')")
-        }
-        guard let text = String(validating: bytes, as: UTF8.self) else {
+        do { self.init(name: name, text: String(copying: try UTF8Span(validating: bytes.span))) } catch {
             var position: Position = .start
-            let repaired = String(decoding: bytes, as: UTF8.self).utf8
-            for (byte, _) in zip(bytes, repaired).prefix(while: { $0 == $1 }) { position.advance(over: byte) }
-            throw RuleFileError(file: name, at: position, "the file is not valid UTF-8: save it as UTF-8")
+            for byte in bytes[..<error.byteOffsets.lowerBound] { position.advance(over: byte) }
+            throw RuleFileError(
+                file: name, at: position, "the file is not valid UTF-8: save it as UTF-8, not as UTF-16 or ANSI")
         }
-        self.init(name: name, text: text)
     }
 
     /// Reads a file, a pipe, or the standard input for `-`. It waits until the writer of a pipe has finished.
@@ -97,11 +76,7 @@ public struct TextFile: Equatable, Sendable {
                 message: "the text has \(text.utf8.count) bytes, and the maximum is \(RuleFile.maximumBytes): split it")
         }
         if format ?? RuleFile.format(ofFile: name) == .json { return ([try JSONDocument.read(text, at: origin)], true) }
-        do { return (try YAMLDocument.readAll(text, origin: origin, aliasBytes: &aliasBytes), false) } catch {
-            // A pipe has no name that says JSON, and YAML lacks JSON's escapes for emoji.
-            guard let root = try? JSONDocument.read(text, at: origin) else { throw error }
-            return ([root], true)
-        }
+        return (try YAMLDocument.readAll(text, origin: origin, aliasBytes: &aliasBytes), false)
     }
 }
 

@@ -104,6 +104,13 @@ struct YAMLEvents: ~Copyable {
             if line.first(where: { $0 != UInt8(ascii: " ") }) == UInt8(ascii: "\t") {
                 return " (indent with spaces, not with tabs)"
             }
+            if line.contains(0) { return " (if the file is in UTF-16, save it as UTF-8)" }
+            if line.starts(with: "\u{FEFF}".utf8) {
+                return " (line \(number + origin.line - 1) begins with a byte order mark: remove it)"
+            }
+            if line.firstRange(of: #"\ud8"#.utf8) != nil || line.firstRange(of: #"\uD8"#.utf8) != nil {
+                return " (only a file named *.json may escape a character as a pair: write the character itself)"
+            }
             let pairs = zip(line, line.dropFirst())
             if pairs.contains(where: { $0 == (0xC2, 0xA0) }) {
                 return " (line \(number + origin.line - 1) has a no-break space: replace it with a space)"

@@ -1,6 +1,8 @@
 import MillraceLimiterCore
 
-/// One time zone in the format TZif, version 2 or later (RFC 8536). Foundation reads only its own table.
+/// One time zone in the format TZif, version 2 or later (RFC 8536).
+///
+/// No package reads it, and Foundation knows only its own table. A stale zone would move the boundary of a bill.
 struct ZoneFile {
     private var changes: [TimeZoneRules.Change] = []
 

@@ -1,6 +1,8 @@
 import Foundation
 
 /// Reads a time in the forms in which spreadsheets and databases save it. A time without a zone is in UTC.
+///
+/// Foundation reads one format at a time, and would not say that `2/1/2027` has two meanings.
 enum SheetTime {
     /// One way to read a text.
     struct Reading: Equatable {
