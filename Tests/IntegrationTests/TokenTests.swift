@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension SystemTests {
@@ -55,6 +56,46 @@ extension SystemTests {
                 #expect(try node.get("/v1/rules").status == 200)
                 #expect(cluster.fallen.isEmpty)
             }
+        }
+
+        @Test("One password closes every port", arguments: ["token", "resp-password"])
+        func onePassword(setting: String) throws {
+            let folder = try TemporaryFolder()
+            let ports: [Int] = try FreePorts.take(4)
+            let (http, resp, grpc) = (ports[0], ports[1], ports[2])
+            let file = try folder.write(
+                "node.yaml",
+                """
+                {node: 1, cluster: "1=127.0.0.1:\(ports[3])", data: \(folder.file("data")), \(setting): hunter2,
+                 http: "127.0.0.1:\(http)", resp: "127.0.0.1:\(resp)", grpc: "127.0.0.1:\(grpc)"}
+                """)
+            let log: String = folder.file("log")
+            let node = try ChildProcess(Binary.path(), ["serve", "--config", file], output: log, errors: log)
+            defer { node.destroy() }
+            func status(_ request: String, _ headers: [String: String] = [:]) throws -> Int {
+                try HTTPCall.send(request, port: http, headers: headers).status
+            }
+            func redis(_ options: String...) throws -> String {
+                try Binary.run(
+                    program: Tool.path("redis-cli"), ["-p", "\(resp)"] + options + ["MR.ACQUIRE", "api", "k"]
+                )
+                .output
+            }
+            try #require(
+                eventually(within: 60) { (try? status("GET /readyz")) == 200 && (try? redis())?.isEmpty == false },
+                "\(Binary.text(of: log))")
+            #expect(try status("GET /v1/backup") == 401 && status("GET /v1/rules/api/keys/k") == 401)
+            #expect(try status("GET /v1/rules/api/keys/k", ["Authorization": "Bearer hunter2"]) == 404)
+            #expect(try redis().hasPrefix("NOAUTH"))
+            #expect(try redis("-a", "hunter2").contains("'api'"))
+            let call = try Binary.run(
+                program: Tool.path("curl"),
+                [
+                    "-si", "--noproxy", "*", "--http2-prior-knowledge", "-H", "content-type: application/grpc", "-d",
+                    "",
+                    "127.0.0.1:\(grpc)/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
+                ])
+            #expect(call.output.contains("grpc-status: 16"), "\(call)")
         }
 
         @Test("A node does not start with a broken token file, and names the line")

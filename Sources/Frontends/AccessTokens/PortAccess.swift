@@ -21,6 +21,12 @@ public struct PortAccess: Sendable {
         shared = password.map { AccessToken(name: setting, secret: $0, scopes: [.decide]) }
     }
 
+    /// The same access, unless it lets everybody in. Then it asks for another port's password, if there is one: an
+    /// operator who has set a password does not expect a way around it.
+    public func ifOpen(password: String?, setting: String) -> PortAccess {
+        isOpen ? PortAccess(password: password, setting: setting) : self
+    }
+
     /// Whether callers need no token.
     public var isOpen: Bool { tokens == nil && shared == nil }
 

@@ -31,7 +31,7 @@ final class FrontEnds: Service {
         http = addresses[.http].map { address in
             var configuration = HTTPServer.Configuration(
                 host: address.host, port: address.port,
-                access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
+                access: node.clientAccess, budget: node.budget,
                 shutdownSeconds: FrontEnds.closingSeconds)
             configuration.prepareConnection = node.files.tls?.prepare
             configuration.isReady = { node.notReadyReason == nil }
@@ -43,7 +43,7 @@ final class FrontEnds: Service {
         resp = addresses[.resp].map { address in
             var options = RESPServer.Options(
                 host: address.host, port: address.port,
-                access: node.access(password: node.options.respPassword, setting: "--resp-password"),
+                access: node.respAccess,
                 budget: node.budget, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepare
             options.scripts = node.options.redisScripts
@@ -63,7 +63,7 @@ final class FrontEnds: Service {
         grpc = addresses[.grpc].map { address in
             var options = GRPCServer.Options(
                 host: address.host, port: address.port,
-                access: node.access(password: node.options.token, setting: "--token"), budget: node.budget,
+                access: node.clientAccess, budget: node.budget,
                 isReady: { node.isReady == .ready }, shutdownTime: .seconds(Int64(FrontEnds.closingSeconds)))
             options.prepareConnection = node.files.tls?.prepareHTTP2
             options.memberCount = { await node.members().members.count }

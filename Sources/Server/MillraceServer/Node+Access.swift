@@ -2,13 +2,17 @@ import MillraceAccessTokens
 
 /// Who may use the node's ports.
 extension Node {
-    /// The access to a port that also accepts `password`, from the setting with this name.
-    func access(password: String?, setting: String) -> PortAccess {
-        PortAccess(tokens: files.tokens?.tokens, password: password, setting: setting)
+    /// Who may use the ports for HTTP and gRPC, and connect as an embedded client.
+    var clientAccess: PortAccess {
+        PortAccess(tokens: files.tokens?.tokens, password: options.token, setting: "--token").ifOpen(
+            password: options.respPassword, setting: "--resp-password")
     }
 
-    /// Who may connect as an embedded client.
-    var clientAccess: PortAccess { access(password: options.token, setting: "--token") }
+    /// Who may use the port for Redis clients.
+    var respAccess: PortAccess {
+        PortAccess(tokens: files.tokens?.tokens, password: options.respPassword, setting: "--resp-password").ifOpen(
+            password: options.token, setting: "--token")
+    }
 
     /// Says why an embedded client with a token is refused. Nil if clients need none.
     var clientRefusal: (@Sendable (String) -> String?)? {

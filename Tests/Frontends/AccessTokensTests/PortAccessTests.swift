@@ -17,6 +17,15 @@ import Testing
     func open() {
         #expect(PortAccess.open.isOpen)
         #expect(PortAccess(password: nil, setting: "--token").isOpen)
+    }
+
+    @Test func anotherPortsPasswordCountsOnlyWhereNothingElseDoes() throws {
+        func accepts(_ access: PortAccess) -> Bool {
+            access.ifOpen(password: "other", setting: "--resp-password").token("other".utf8) != nil
+        }
+        #expect(accepts(.open) && PortAccess.open.ifOpen(password: nil, setting: "--resp-password").isOpen)
+        #expect(!accepts(PortAccess(password: "own", setting: "--token")))
+        #expect(!accepts(PortAccess(tokens: ValidTokens(try TokenList("")))))
         #expect(PortAccess.open.token("x".utf8) == nil)
     }
 
