@@ -45,8 +45,6 @@ public struct RuleSet: Equatable, Sendable {
     // MARK: On the way to a node
 
     /// The body of `PUT /v1/rules` that applies the set: a single file as it is, and several as `{"files":[…]}`.
-    ///
-    /// The node gets the texts and not the parts, so a node of an earlier release can read a single file.
     public var body: (text: String, format: RuleFile.Format) {
         if sources.count == 1 { return (sources[0].text, RuleFile.format(ofFile: sources[0].name)) }
         let files = sources.map { "{\"name\":\(RuleFile.quoted($0.name)),\"text\":\(RuleFile.quoted($0.text))}" }

@@ -78,6 +78,30 @@ import Testing
         #expect(try names(in: Self.configMap(["a": Self.web]) + "---\n" + Self.api) == ["envoy.web.user", "api"])
     }
 
+    @Test func onlyRulesAreSentFromAFileWithManifests() throws {
+        let secret: String = "apiVersion: v1\nkind: Secret\nstringData: {password: hunter2}\n"
+        let rules: String = """
+            rules:
+              - &first
+                name: 404
+                rate: {tokens: 1_000, per: 1s}
+                exact: yes
+                burst:
+                overrides:
+                  a, b#c: {rate: 5/s}
+                  "\(String(repeating: "é", count: 200))😀\\n": {rate: 6/s}
+              - {<<: *first, name: "007"}
+
+            """
+        let map: String = Self.configMap(["own": Self.api])
+        for documents in [[secret, rules], [rules, secret], [Self.web, secret, map, rules]] {
+            let set = try RuleSet(TextFile(name: "f.yaml", text: documents.joined(separator: "---\n")))
+            let (text, format) = set.body
+            #expect(!text.contains("hunter2") && !text.contains("Secret"))
+            #expect(try RuleSet(body: text, format: format).parts == set.parts)
+        }
+    }
+
     @Test func aListFromKubectl() throws {
         let item: String = #"{"kind":"ConfigMap","data":{"c.yaml":\#(RuleFile.quoted(Self.web))}}"#
         #expect(try names(in: #"{"apiVersion":"v1","kind":"List","items":[\#(item)]}"#) == ["envoy.web.user"])

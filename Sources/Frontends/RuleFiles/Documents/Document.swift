@@ -79,6 +79,20 @@ package struct Document: Sendable {
     /// Whether this stands for "no value".
     package var isNull: Bool { if case .bare(let text) = content { Document.isNull(text) } else { false } }
 
+    /// The value as YAML on one line. Only numbers, flags and nulls mean something else in quotes.
+    var flowYAML: String {
+        switch content {
+        case .bare(let word) where Document.isNull(word): "null"
+        case .bare(let word) where Document.isPlain(word):
+            word
+        case .bare(let text), .text(let text): RuleFile.quoted(text)
+        case .list(let items): "[\(items.map(\.flowYAML).joined(separator: ", "))]"
+        // Without the question mark, a key can have only 1,024 characters.
+        case .map(let entries):
+            "{\(entries.map { "? \(RuleFile.quoted($0.key)): \($0.value.flowYAML)" }.joined(separator: ", "))}"
+        }
+    }
+
     /// A short description for messages.
     package var summary: String {
         switch content {
@@ -109,6 +123,10 @@ package struct Document: Sendable {
     static func checked(_ text: String, at position: Position) throws(DocumentError) -> String {
         guard text.hasTooManyMarks else { return text }
         throw DocumentError(position: position, message: "more than \(String.maximumMarks) combining marks in a row")
+    }
+
+    private static func isPlain(_ word: String) -> Bool {
+        word.last != "-" && word.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_+-.".contains($0)) }
     }
 
     /// Whether an unquoted word means "no value" in YAML or JSON.

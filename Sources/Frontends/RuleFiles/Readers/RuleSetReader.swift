@@ -103,11 +103,14 @@ struct RuleSetReader {
     }
 
     private mutating func add(_ roots: [Document], of file: TextFile, isJSON: Bool) {
-        let before: Int = set.sources.count
+        let hasManifests: Bool = roots.contains(where: \.isManifest)
+        if !hasManifests, !roots.isEmpty { set.sources.append(file) }
         var lines: [ArraySlice<UInt8>]?
         for root in roots {
             guard root.isManifest else {
                 add(root, file: file.name, isJSON: isJSON)
+                // The file's text must not reach a node, since the manifests in it may have secrets.
+                if hasManifests { set.sources.append(TextFile(name: file.name, text: root.flowYAML)) }
                 continue
             }
             manifests += 1
@@ -116,7 +119,6 @@ struct RuleSetReader {
                 add(entry, of: file.name, origin: entry.value.blockOrigin(in: lines ?? []))
             }
         }
-        if roots.contains(where: { !$0.isManifest }) { set.sources[before...] = [file] }
     }
 
     /// Adds an entry of a ConfigMap. If its lines are lines of the file, messages have their place in the file.
