@@ -103,6 +103,9 @@ extension SystemTests {
             if proxy.kind != .traefik {
                 #expect(answers[0].headers["ratelimit"]?.hasPrefix(#""web";r=2;"#) == true, "\(proxy)")
             }
+            if proxy.kind == .nginx {
+                #expect(answers.allSatisfy { $0.headers["strict-transport-security"] == "max-age=60" })
+            }
             // A token comes back every eight hours.
             #expect((28_000...28_800).contains(Int(answers[3].headers["retry-after"] ?? "") ?? 0), "\(proxy)")
             #expect(answers[3].headers["ratelimit"]?.hasPrefix(#""web";r=0;"#) == true, "\(proxy)")

@@ -77,7 +77,8 @@ final class ReverseProxy: CustomStringConvertible {
         switch kind {
         case .nginx:
             add(1, 2, after: "listen 8000;")
-            text.replace("proxy_pass http://millrace/v1/auth-request/;", with: blocks[3] + blocks[4])
+            text.replace("proxy_pass http://millrace/v1/auth-request/;", with: blocks[4] + blocks[5])
+            text += blocks[3]
         case .caddy, .debianCaddy:
             add(1, 2, after: "vars rule web")
             add(3, after: "transport http {")
@@ -106,7 +107,8 @@ final class ReverseProxy: CustomStringConvertible {
         case .nginx:
             let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map { "\($0)_temp_path \($0);" }.joined()
             let main = "daemon off; master_process off; pid pid; error_log stderr; events {}"
-            let file = try folder.write("nginx.conf", "\(main) http { access_log off; \(paths) \(blocks[0]) }")
+            let own = "access_log off; add_header Strict-Transport-Security max-age=60 always;"
+            let file = try folder.write("nginx.conf", "\(main) http { \(own) \(paths) \(blocks[0]) }")
             return ["nginx", "-p", folder.path, "-c", file]
         case .caddy, .debianCaddy:
             let file = try folder.write("Caddyfile", "{\n\tadmin off\n\tdefault_bind 127.0.0.1\n}\n" + blocks[0])
