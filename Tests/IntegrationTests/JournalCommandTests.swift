@@ -58,6 +58,30 @@ extension SystemTests {
             }
         }
 
+        /// At any time, the date of 13.5 hours ahead has begun in the first zone, and not in the second.
+        @Test func aDateThatHasBegunOnlyInSomeZonesEndsOnlyThosePlans() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                try cluster.apply(#"{"rules":[{"name":"api","quota":"9/month","plans":{"free":{},"trial":{}}}]}"#)
+                let shop = CommandDesk(cluster: cluster)
+                let date = Date(timeIntervalSinceNow: 13.5 * 3_600).ISO8601Format().prefix(10)
+                let file: String = try cluster.folder.write(
+                    "ends.csv",
+                    """
+                    key,plan,timeZone,ends_at,then
+                    007,trial,Pacific/Kiritimati,\(date),free
+                    west,trial,Etc/GMT+12,\(date),free
+                    later,trial,,2035-01-01,free
+                    """)
+                let output: String = try shop.run("key load api \(file) --until-column ends_at --new-window")
+                #expect(output.contains("ends.csv:2: this plan has ended"), "\(output)")
+                #expect(try ["007", "west", "later"].map { try shop.status($0).plan } == ["free", "trial", "trial"])
+
+                try shop.spend(1, of: "007")
+                #expect(try shop.run("usage api --key 007").contains("\n007,free,"))
+                #expect(try shop.run("usage api --key 007 --bom").contains("\n'007,free,"))
+            }
+        }
+
         @Test func aTableAndAnOptionPlanEndsIntoNewWindows() throws {
             try withShop { shop in
                 func load(_ rows: String, code: Int32 = 0) throws -> String {
@@ -66,10 +90,8 @@ extension SystemTests {
                     return try shop.run("key load api " + file, code: code)
                 }
                 let ann = "ann,trial,2035-02-01 09:30:00+01,free,t\n"
-                #expect(
-                    try load(ann + "bob,trial,2020-01-01,free,f", code: 1).contains(
-                        "ends.csv:3: 'until' is in the past"))
-                #expect(try shop.status("ann").isBlank)
+                #expect(try load(ann + "bob,trial,2020-01-01,free,f").contains("ends.csv:3: this plan has ended"))
+                #expect(try shop.status("ann").plan == "trial" && shop.status("bob").plan == "free")
                 for _ in 0..<2 { #expect(try load(ann + "bob,free,,,") == "api: stored plan, until for 2 keys\n") }
                 let status: KeyStatus = try shop.status("ann")
                 #expect(status.until == "2035-02-01T08:30:00Z" && status.then == "free" && status.thenNewWindow == true)

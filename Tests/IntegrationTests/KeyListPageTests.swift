@@ -44,7 +44,9 @@ extension SystemTests {
                     try browser.click("#export-details summary")
                     try browser.click("#download")
                     let table: String = browser.download("usage-api-current.csv")
-                    #expect(table == "\u{FEFF}" + (try desk.node.get("/v1/rules/api/usage?format=csv&top=5000").body))
+                    #expect(
+                        table == "\u{FEFF}"
+                            + (try desk.node.get("/v1/rules/api/usage?format=spreadsheet&top=5000").body))
                     #expect(table.contains("\n'=eve,,month,"))
                     try browser.type("Since", into: "#export-window")
                     _ = try browser.run("$('export-since').value = '2026-01-01'")

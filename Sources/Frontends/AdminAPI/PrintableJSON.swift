@@ -12,6 +12,11 @@ package enum PrintableJSON {
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         // Only a number that is not finite can fail, and no answer has one.
         guard let data = try? encoder.encode(value) else { return Data("null".utf8) }
+        return printable(data)
+    }
+
+    /// The same JSON, with escapes for the characters that a terminal would act on.
+    package static func printable(_ data: Data) -> Data {
         guard data.contains(where: { $0 >= 0x7F }) else { return data }
         // JSON allows these characters in strings, and the encoder leaves them as they are.
         var text: String = ""

@@ -14,6 +14,14 @@ package struct UsageRow: Codable, Equatable, Sendable {
     /// Whether no call can change the figures any more.
     package var final: Bool = false
 
+    /// Who reads a table. It decides which texts get an apostrophe before them.
+    package enum Form: String, Sendable {
+        /// A database or a script. Only formulas get one, in case somebody opens the file in a spreadsheet.
+        case csv
+        /// A spreadsheet, which would also change `007` or `3-4`.
+        case spreadsheet
+    }
+
     package static let heading: String = "key,plan,per,start,end,used,fromCredits,limit,final"
 
     package init(key: String, per: String, start: String, end: String, used: Int64) {
@@ -22,9 +30,9 @@ package struct UsageRow: Codable, Equatable, Sendable {
     }
 
     /// One line of CSV, with its line break.
-    package var line: String {
-        "\(UsageRow.cell(key)),\(UsageRow.cell(plan ?? "")),\(per),\(start),\(end),\(used),\(fromCredits),"
-            + "\(limit.map { String($0) } ?? ""),\(final)\n"
+    package func line(_ form: Form) -> String {
+        "\(UsageRow.cell(key, form)),\(UsageRow.cell(plan ?? "", form)),\(per),\(start),\(end),\(used),"
+            + "\(fromCredits),\(limit.map { String($0) } ?? ""),\(final)\n"
     }
 
     /// A cell without the apostrophe that an export puts before such a text. Any other apostrophe is part of the text.
@@ -35,9 +43,9 @@ package struct UsageRow: Codable, Equatable, Sendable {
         return needsApostrophe(text) || text.hasPrefix("\\x") ? Array(cell.dropFirst()) : cell
     }
 
-    /// Text that neither a spreadsheet nor a terminal acts on. Different keys keep different cells.
-    package static func cell(_ text: String) -> String {
-        var cell: String = needsApostrophe(text) ? "'" : ""
+    /// Text that neither a spreadsheet nor a terminal runs. Different keys keep different cells.
+    package static func cell(_ text: String, _ form: Form) -> String {
+        var cell: String = (form == .csv ? mayBeFormula(text) : needsApostrophe(text)) ? "'" : ""
         for scalar in text.unicodeScalars {
             switch scalar.value {
             case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069, 0xFEFF:
@@ -56,10 +64,18 @@ package struct UsageRow: Codable, Equatable, Sendable {
             separator: " "
         ).flatMap { [String($0), String($0.prefix(3))] })
 
+    /// Whether a spreadsheet could run it. A sign before digits only makes a number, such as a telephone's. A text's
+    /// own apostrophe counts too, so that it is not taken for ours.
+    private static func mayBeFormula(_ text: String) -> Bool {
+        guard let first = text.unicodeScalars.first else { return false }
+        if first == "+" || first == "-" { return !text.utf8.dropFirst().allSatisfy { $0 >= 0x30 && $0 <= 0x39 } }
+        return "=@'＝＋－＠".unicodeScalars.contains(first) || first.properties.isWhitespace
+    }
+
     /// Whether a spreadsheet would take it for a formula, or change it as a number or a date: `007`, `$5`, `3-4`.
     private static func needsApostrophe(_ text: String) -> Bool {
         guard let first = text.unicodeScalars.first else { return false }
-        if "=+-@'.(#$€£¥＝＋－＠".unicodeScalars.contains(first) || first.properties.isWhitespace { return true }
+        if mayBeFormula(text) || "+-.(#$€£¥".unicodeScalars.contains(first) { return true }
         let word: String = String(
             decoding: text.utf8.prefix(24).filter { !"0123456789 .,-/".utf8.contains($0) }, as: UTF8.self
         ).lowercased()

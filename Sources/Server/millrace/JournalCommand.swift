@@ -17,8 +17,8 @@ struct JournalCommand: AsyncParsableCommand {
             credits. One journal serves all rules. Its lines wait in the cluster until a reader acknowledges them, \
             and the command begins with the oldest one that waits.
 
-            The columns are \(JournalList.Line.heading.replacing(",", with: ", ")). 'tokens' and 'credits' are \
-            changes, and 'labels' is a JSON object. A text that a spreadsheet would evaluate or change gets an \
+            The columns are \(JournalOutput.heading.replacing(",", with: ", ")). 'tokens' and 'credits' are \
+            changes, and 'labels' is a JSON object. A text that a spreadsheet would run as a formula gets an \
             apostrophe before it; --json has none.
 
             If the cluster has dropped lines before they were read, the command warns, and without --follow it ends \
@@ -61,60 +61,43 @@ struct JournalCommand: AsyncParsableCommand {
     func run() async throws {
         try await withExitCodes {
             let client = try HTTPClient(target.http)
-            var (list, isFull): (JournalList, Bool) = try await read(after: after, waitMs: 0, with: client)
-            if !json { try writeOutput(Data((JournalList.Line.heading + "\n").utf8)) }
+            var page: JournalOutput = try await read(after: after, waitMs: 0, with: client)
+            if !json { try writeOutput(Data((JournalOutput.heading + "\n").utf8)) }
             var hasMissed: Bool = false
             while true {
-                if list.missed == true {
+                if page.list.missed == true {
                     hasMissed = true
                     warn("the cluster has dropped lines before they were read: 'millrace usage' still has their sums")
                 }
-                try await take(list.lines, with: client)
+                try await take(page, with: client)
                 // A busy cluster never gives an empty page.
-                guard follow || isFull else { break }
-                (list, isFull) = try await read(after: list.next, waitMs: follow ? Self.waitMs : 0, with: client)
+                guard follow || Self.isFull(page) else { break }
+                page = try await read(after: page.list.next, waitMs: follow ? Self.waitMs : 0, with: client)
             }
             if hasMissed { throw StartFailure(.failed, "the output has a gap") }
         }
     }
 
-    private func read(after cursor: String?, waitMs: Int, with client: HTTPClient) async throws -> (
-        list: JournalList, isFull: Bool
-    ) {
+    private func read(after cursor: String?, waitMs: Int, with client: HTTPClient) async throws -> JournalOutput {
         var path: String = "/v1/journal?top=\(Self.pageSize)&waitMs=\(waitMs)"
         if let cursor { path += "&after=" + KeyCommand.encoded(cursor.utf8) }
         let answer: HTTPClient.Answer = try await client.sendPatiently("GET", path, forEver: waitMs > 0)
-        if answer.says("unknown-path") {
-            throw StartFailure(.failed, "the node at \(answer.node) is too old for the journal: upgrade it")
-        }
         guard answer.status == 200 else { throw client.failure(answer) }
-        guard let list = try? JSONDecoder().decode(JournalList.self, from: answer.body) else {
-            throw KeyCommand.notANode(target)
-        }
-        return (list, list.lines.count == Self.pageSize || answer.body.count > Self.wholePageBytes)
+        guard let page = try? JournalOutput(answer.body) else { throw KeyCommand.notANode(target) }
+        return page
     }
 
-    private func take(_ lines: [JournalList.Line], with client: HTTPClient) async throws {
-        guard let last = lines.last else { return }
-        try writeOutput(Data(lines.flatMap { json ? PrintableJSON.data(of: $0) + [0x0A] : Data($0.csv.utf8) }))
+    private static func isFull(_ page: JournalOutput) -> Bool {
+        page.list.lines.count == pageSize || page.byteCount > wholePageBytes
+    }
+
+    private func take(_ page: JournalOutput, with client: HTTPClient) async throws {
+        guard let last = page.list.lines.last else { return }
+        try writeOutput(json ? page.json : page.csv)
         guard acknowledge else { return }
         try syncOutput()
         let answer: HTTPClient.Answer = try await client.sendPatiently(
             "POST", "/v1/journal/acknowledge", body: PrintableJSON.data(of: ["through": last.cursor]), forEver: follow)
         guard answer.status == 200 else { throw client.failure(answer) }
-    }
-}
-
-extension JournalList.Line {
-    static let heading: String =
-        "cursor,number,at,kind,rule,key,id,labels,by,window,tokens,usedAfter,credits,creditsAfter,reason,erased"
-
-    /// One line of CSV, with its line break.
-    var csv: String {
-        let labels: String? = labels.map { String(decoding: PrintableJSON.data(of: $0), as: UTF8.self) }
-        let texts: [String] = [at, kind, rule, key, id, labels, by, window].map { UsageRow.cell($0 ?? "") }
-        let figures: [String] = [tokens, usedAfter, credits, creditsAfter].map { $0?.description ?? "" }
-        let rest: [String] = [UsageRow.cell(reason ?? ""), erased == true ? "true" : ""]
-        return ([cursor.visible, String(number)] + texts + figures + rest).joined(separator: ",") + "\n"
     }
 }

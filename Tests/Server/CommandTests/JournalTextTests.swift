@@ -6,29 +6,37 @@ import Testing
 
 /// Lines of the journal, notices and reserved tokens, as the commands print them.
 struct JournalTextTests {
-    private func decode<Value: Decodable>(_ json: String) throws -> Value {
-        try JSONDecoder().decode(Value.self, from: Data(json.utf8))
+    private func page(_ line: String) throws -> JournalOutput {
+        try JournalOutput(Data(#"{"lines":[\#(line)],"next":"c1"}"#.utf8))
+    }
+
+    private func cells(_ page: JournalOutput) throws -> [String] {
+        var reader = CSVReader(String(decoding: page.csv, as: UTF8.self), headings: [])
+        return try (reader.next() ?? []).map { String(decoding: $0, as: UTF8.self) }
     }
 
     @Test func aCallersTextStaysText() throws {
-        let line: JournalList.Line = try decode(
+        let page: JournalOutput = try page(
             #"""
             {"cursor":"c1","number":7,"at":"2027-01-14T09:30:00.123456Z","kind":"undo","rule":"api","key":"=1+1",
-             "id":"a\u001b[2J\n,\\xff","labels":{"b":"\u202e\"","a":"\u0007"},"window":"2027-01-01T00:00:00Z",
+             "id":"a\u001b[2J\n,\\xff","labels":{"b":"\#u{202E}\"","a":"\u0007"},"window":"2027-01-01T00:00:00Z",
              "tokens":-30,"usedAfter":0,"credits":20,"creditsAfter":480}
             """#)
-        var reader = CSVReader(line.csv, headings: [])
-        let cells: [String] = try (reader.next() ?? []).map { String(decoding: $0, as: UTF8.self) }
         #expect(
-            cells == [
-                "c1", "7", line.at, "undo", "api", "'=1+1", #"a\x1b[2J\x0a,\xff"#, #"{"a":"\u0007","b":"\u202e\""}"#,
-                "",
-                "2027-01-01T00:00:00Z", "-30", "0", "20", "480", "", "",
+            try cells(page) == [
+                "c1", "7", "2027-01-14T09:30:00.123456Z", "undo", "api", "'=1+1", #"a\x1b[2J\x0a,\xff"#,
+                #"{"a":"\u0007","b":"\u202e\""}"#, "", "2027-01-01T00:00:00Z", "-30", "0", "20", "480", "", "",
             ])
-        #expect(cells.count == JournalList.Line.heading.split(separator: ",").count)
-        let labels: [String: String] = try decode(cells[7])
-        #expect(labels == line.labels)
-        #expect(PrintableJSON.data(of: line).allSatisfy { (0x20..<0x7F).contains($0) })
+        #expect(try cells(page).count == JournalOutput.heading.split(separator: ",").count)
+        #expect(try [JSONDecoder().decode(JournalList.Line.self, from: page.json)] == page.list.lines)
+        #expect(page.json.dropLast().allSatisfy { (0x20..<0x7F).contains($0) })
+    }
+
+    @Test func labelsThatOnlyLookAlikeAreBothPrinted() throws {
+        let labels: String = "{\"cafe\u{301}\":\"1\",\"caf\u{E9}\":\"2\"}"
+        let line: String = #"{"at":"","cursor":"c1","key":"007","kind":"call","labels":\#(labels),"number":7}"#
+        #expect(try page(line).json == Data((line + "\n").utf8))
+        #expect(try Array(cells(page(line))[7].utf8) == Array(labels.utf8) && cells(page(line))[5] == "007")
     }
 
     @Test(arguments: [(1_000, "at most 1,000 credits left"), (0, "out of credits")] as [(Int64, String)])

@@ -60,7 +60,7 @@ struct KeyTermTests {
         let rows: [UsageRow] = [("day", "02", 3), ("month", "31", 40)].map {
             UsageRow(key: "a", per: $0, start: "1970-01-01T00:00:00Z", end: "1970-01-\($1)T00:00:00Z", used: $2)
         }
-        let export: String = UsageRow.heading + "\n" + rows.map(\.line).joined()
+        let export: String = UsageRow.heading + "\n" + rows.map { $0.line(.csv) }.joined()
         let table = try KeyTable(export, now: Date(timeIntervalSince1970: 86_399))
         #expect(table.rows.map { KeyTerm.json($0.actions) } == [#"{"plan":null,"used":{"day":3,"month":40}}"#])
         let late = #expect(throws: CSVReader.Fault.self) {
@@ -148,7 +148,18 @@ struct KeyTermTests {
         ("a\r\n=1\u{1B}", #"a\x0d\x0a=1\x1b"#),
     ])
     func anExportedKeyIsTextAndComesBack(key: String, cell: String) throws {
-        let line: String = UsageRow(key: key, per: "day", start: "", end: "", used: 3).line
+        let line: String = UsageRow(key: key, per: "day", start: "", end: "", used: 3).line(.spreadsheet)
+        #expect(line == cell + ",,day,,,3,0,,false\n")
+        #expect(try KeyTable(UsageRow.heading + "\n" + line).rows.map(\.key) == [Array(key.utf8)])
+    }
+
+    @Test(arguments: [
+        ("007", "007"), ("123456789012", "123456789012"), ("192.168.100.200", "192.168.100.200"), ("TRUE", "TRUE"),
+        ("+4915112345", "+4915112345"), ("-100123", "-100123"), ("#a", "#a"), ("=1+1", "'=1+1"), ("-1+1", "'-1+1"),
+        ("+A1", "'+A1"), ("@a", "'@a"), ("＝1", #""'＝1""#), ("\t=1", #"'\x09=1"#), ("'007", "''007"),
+    ])
+    func aDatabaseGetsApostrophesOnlyBeforeFormulas(key: String, cell: String) throws {
+        let line: String = UsageRow(key: key, per: "day", start: "", end: "", used: 3).line(.csv)
         #expect(line == cell + ",,day,,,3,0,,false\n")
         #expect(try KeyTable(UsageRow.heading + "\n" + line).rows.map(\.key) == [Array(key.utf8)])
     }

@@ -61,12 +61,30 @@ struct PlanEndColumnTests {
         #expect(fault?.line == line)
     }
 
-    @Test func pastEndsAndUnknownPlansAreFoundBeforeAnythingIsStored() throws {
-        let table = try KeyTable("key,until,then\na,1970-01-02,free\nb,1970-01-02T06:00:00Z,gold")
-        func line(afterHours hours: Double) -> Int? {
-            table.firstRow(endingBy: Date(timeIntervalSince1970: 3_600 * hours))?.line
+    @Test func theColumnWithTheEndsMayHaveAnyName() throws {
+        let text = "until,key,plan,start,end,limit\nx,a,pro,,2027-02-01,"
+        let table = try KeyTable(text, untilColumn: "End")
+        #expect(table.rows.map { KeyTerm.json($0.actions) } == [#"{"plan":"pro","until":"2027-02-01"}"#])
+        #expect(table.columns.others == ["until", "start", "limit"])
+        let fault = #expect(throws: CSVReader.Fault.self) { try KeyTable(text, untilColumn: "expires") }
+        #expect(fault?.message.contains("no column 'expires'") == true)
+    }
+
+    @Test func aKeyWhosePlanHasEndedGetsTheNextOne() throws {
+        func rows(afterHours hours: Double) throws -> [String] {
+            var table = try KeyTable(
+                "key,plan,credits,until,then,thenNewWindow\na,pro,5,1970-01-02,free,t\nb,pro,,1970-01-02T06:00:00Z,,")
+            let count: Int = table.passEnds(by: Date(timeIntervalSince1970: 3_600 * hours)).count
+            let ended: [KeyTable.Row] = table.rows.filter { $0.end == nil }
+            #expect(count == ended.count)
+            return ended.map { KeyTerm.json($0.actions) }
         }
-        #expect(line(afterHours: 29) == nil && line(afterHours: 30) == 3 && line(afterHours: 36) == 2)
+        #expect(try rows(afterHours: 29).isEmpty && rows(afterHours: 30) == [#"{"plan":null}"#])
+        #expect(try rows(afterHours: 36) == [#"{"plan":"free","credits":5}"#, #"{"plan":null}"#])
+    }
+
+    @Test func unknownPlansAreFoundBeforeAnythingIsStored() throws {
+        let table = try KeyTable("key,until,then\na,1970-01-02,free\nb,1970-01-02T06:00:00Z,gold")
         let plans: [PlanList.Entry] = [.init(name: "free", periods: ["month"])]
         #expect(table.rows.map { KeyTerm.fault(of: $0.actions, under: plans)?.contains("'gold'") } == [nil, true])
     }

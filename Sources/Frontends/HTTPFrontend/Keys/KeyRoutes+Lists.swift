@@ -28,9 +28,9 @@ extension KeyRoutes {
             var list = KeyList(page, ofUsage: request.query.usage != nil)
             if let order = request.order { list.keys = order.first(request.query.top, of: list.keys ?? []) }
             var response: Response
-            if request.isTable {
+            if let form = request.table {
                 var table = ByteBuffer(string: request.query.after == nil ? UsageRow.heading + "\n" : "")
-                for row in list.usage ?? [] { table.writeString(row.line) }
+                for row in list.usage ?? [] { table.writeString(row.line(form)) }
                 response = AdminRoutes.ok(table, type: "text/csv; charset=utf-8")
             } else {
                 response = AdminRoutes.ok(encoding: list)

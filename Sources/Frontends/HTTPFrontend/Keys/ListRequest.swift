@@ -5,8 +5,8 @@ import MillraceRuleFiles
 /// What the parameters of a list of keys, or of an export of usage, ask for.
 struct ListRequest: Sendable {
     private(set) var query = KeyQuery()
-    /// Whether the answer is CSV.
-    private(set) var isTable: Bool = false
+    /// Nil if the answer is JSON.
+    private(set) var table: UsageRow.Form?
     /// Only the keys that have used at least so many percent of a quota.
     private(set) var above: Int64?
     private(set) var order: KeyOrder?
@@ -67,7 +67,9 @@ struct ListRequest: Sendable {
         case "per":
             query.per = QuotaText.parse(period: value[...])
             if query.per == nil { throw .malformed(found, remedy: "use a period of the rule, such as month or 15m") }
-        default: isTable = try choice(of: "csv", over: "json")
+        default:
+            table = UsageRow.Form(rawValue: value)
+            if table == nil, value != "json" { throw .malformed(found, remedy: "use csv, spreadsheet or json") }
         }
     }
 }

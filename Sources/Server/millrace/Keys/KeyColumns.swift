@@ -27,7 +27,10 @@ struct KeyColumns {
     init() {}
 
     /// The first row may name the columns. A column that the caller names must exist.
-    init(_ first: [[UInt8]], line: Int, key keyName: String?, plan planName: String?, dates: EndColumns.DateOrder?)
+    init(
+        _ first: [[UInt8]], line: Int, key keyName: String?, plan planName: String?, until untilName: String?,
+        dates: EndColumns.DateOrder?
+    )
         throws(CSVReader.Fault)
     {
         func fault(_ message: String) -> CSVReader.Fault { CSVReader.Fault(line: line, message: message) }
@@ -37,12 +40,14 @@ struct KeyColumns {
             if places.count > 1 { throw fault("two columns are called '\(name.visible)': rename one") }
             guard places.isEmpty, isRequired else { return places.first }
             throw fault(
-                "there is no column '\(name.visible)': --key-column and --plan-column can name "
+                "there is no column '\(name.visible)': --key-column, --plan-column and --until-column can name "
                     + names.prefix(20).map { "'\($0.visible)'" }.joined(separator: ", "))
         }
-        let keyAt: Int? = try place(of: keyName ?? "key", isRequired: keyName != nil, among: names)
+        let keyAt: Int? = try place(of: keyName ?? "key", isRequired: keyName != nil || untilName != nil, among: names)
+        var untilAt: Int?
+        if let untilName { untilAt = try place(of: untilName, isRequired: true, among: names) }
         let words: [String] = names.enumerated().map {
-            keyAt == nil || $0 == keyAt || $1 == planName?.lowercased() ? "" : KeyTerm.word($1)
+            keyAt == nil || $0 == keyAt || $0 == untilAt || $1 == planName?.lowercased() ? "" : KeyTerm.word($1)
         }
         for term in KeyTerm.allCases {
             if let place = try place(of: term.rawValue, among: words) { terms.append((term, place)) }
@@ -50,10 +55,13 @@ struct KeyColumns {
         let (then, window): (Int?, Int?) = try (
             place(of: "then", among: words), place(of: "thenNewWindow", among: words)
         )
-        if let until = try place(of: "until", among: words) {
+        if untilAt == nil { untilAt = try place(of: "until", among: words) }
+        if let until = untilAt {
             ends = EndColumns(until: until, then: then, thenNewWindow: window, order: dates)
         } else if then != nil || window != nil {
-            throw fault("the columns 'then' and 'thenNewWindow' need a column 'until', which says when the plan ends")
+            throw fault(
+                "the columns 'then' and 'thenNewWindow' need a column 'until', which says when the plan ends: "
+                    + "--until-column names another")
         }
         let planAt: Int? = try place(
             of: planName ?? "plan", isRequired: planName != nil || keyName != nil && hasOnlyPlans, among: names)
@@ -65,7 +73,8 @@ struct KeyColumns {
         }
         guard haveHeadings else { return }
         (key, plan) = (keyAt ?? (planAt == 0 ? 1 : 0), planAt)
-        export = ExportColumns(headings: names.indices.map { $0 == key || $0 == plan ? "" : names[$0] })
+        export = ExportColumns(
+            headings: names.indices.map { $0 == key || $0 == plan || $0 == untilAt ? "" : names[$0] })
         let known: [Int] = [key, plan ?? key] + terms.map(\.place) + (ends?.places ?? []) + (export?.places ?? [])
         others = names.indices.filter { !known.contains($0) }.map { names[$0] }.filter { !$0.isEmpty }
     }

@@ -32,8 +32,9 @@ extension KeyCommand {
 
                 'until' takes what --until takes, and times as databases and spreadsheets write them. A date begins \
                 in the key's time zone, and a time of day without a zone counts as UTC. A date such as 2/1/2027 needs \
-                --date-order. Storing a plan without 'until' cancels the key's planned end, which makes a free trial \
-                last for ever, so the command names each end that it cancels.
+                --date-order. If the end has passed, the key gets the plan in 'then', or none. Storing a plan \
+                without 'until' cancels the key's planned end, which makes a free trial last for ever, so the \
+                command names each end that it cancels.
 
                 The whole file is checked first, and a mistake is reported with its line. Repeated rows are not added \
                 up. Load 'used' and 'credits' before the keys' requests begin. An open window keeps its end despite \
@@ -65,6 +66,10 @@ extension KeyCommand {
             help: ArgumentHelp("The heading of the column with the plans; by default 'plan'.", valueName: "heading"))
         var planColumn: String?
 
+        @Option(
+            help: ArgumentHelp("The heading of the column with the ends; by default 'until'.", valueName: "heading"))
+        var untilColumn: String?
+
         @Option(help: ArgumentHelp("How to read a date such as 2/1/2027 in the column 'until'.", valueName: "order"))
         var dateOrder: EndColumns.DateOrder?
 
@@ -84,9 +89,16 @@ extension KeyCommand {
                 let client = try HTTPClient(target.http)
                 var (name, table): (String, KeyTable) = try read()
                 if newWindow { table.beginNewWindows() }
+                let now: Date = try await clusterTime(asking: client, about: table.rows[0].key)
                 try await check(table, of: name, with: client)
+                table.passEnds(by: now).print(file: name)
                 await warnOfEnds(in: table, of: name, with: client)
-                if !dryRun { try await store(table, with: client) }
+                if !dryRun {
+                    let whole: String? = id.value(isNeeded: newWindow || table.hasRelativeEnds)
+                    var upload = KeyUpload(client: client, rule: rule, id: whole, start: now)
+                    try await upload.store(table)
+                    upload.passedEnds.print(file: name)
+                }
                 await warnOfWindows(in: table, of: name, with: client)
                 let summary: String = table.columns.hasOnlyPlans ? summary(ofPlans: table) : summary(ofTerms: table)
                 print(summary + (newWindow ? ", with new windows" : ""))
@@ -116,8 +128,10 @@ extension KeyCommand {
                 throw StartFailure(.failed, "\(error)")
             }
             let table: KeyTable
-            do { table = try KeyTable(text.text, keyColumn: keyColumn, planColumn: planColumn, dates: dateOrder) } catch
-            {
+            do {
+                table = try KeyTable(
+                    text.text, keyColumn: keyColumn, planColumn: planColumn, untilColumn: untilColumn, dates: dateOrder)
+            } catch {
                 throw StartFailure(.failed, "\(text.name):\(error.line): \(error.message)")
             }
             // An export that has failed leaves an empty file.
@@ -152,14 +166,14 @@ extension KeyCommand {
             return (text.name, table)
         }
 
+        private func clusterTime(asking client: HTTPClient, about key: [UInt8]) async throws -> Date {
+            let status: Data = try await client.get("GET", KeyCommand.path(rule: rule, key: key, plan: nil))
+            return (try? JSONDecoder().decode(KeyStatus.self, from: status)).flatMap(KeyStatusText.clusterTime)
+                ?? Date()
+        }
+
         /// Looks at a key under each plan, since a token for keys may not be allowed to read the rule.
         private func check(_ table: KeyTable, of name: String, with client: HTTPClient) async throws {
-            let first: Data = try await client.get(
-                "GET", KeyCommand.path(rule: rule, key: table.rows[0].key, plan: nil))
-            let now: Date? = (try? JSONDecoder().decode(KeyStatus.self, from: first)).flatMap(KeyStatusText.clusterTime)
-            if let row = table.firstRow(endingBy: now ?? Date()) {
-                throw StartFailure(.failed, "\(name):\(row.line): \(KeyRequest.endInThePast)")
-            }
             for row in table.firstOfPlans {
                 do { _ = try await client.get("GET", KeyCommand.path(rule: rule, key: row.key, plan: row.plan)) } catch
                 {
@@ -210,25 +224,6 @@ extension KeyCommand {
                 warn("the ends of the keys' windows could not be checked: \(error)")
             }
             for warning in check.warnings { warning.print(file: name) }
-        }
-
-        private func store(_ table: KeyTable, with client: HTTPClient) async throws {
-            let progress = CommandProgress("key load", total: table.rows.count)
-            defer { progress.end() }
-            let whole: String? = id.value(isNeeded: newWindow || table.hasRelativeEnds)
-            for batch in table.batches {
-                // An idempotency key belongs to a request's first key, so all batches can have the same.
-                do {
-                    _ = try await client.change("PUT", "/v1/rules/\(rule)/keys", body: KeyTable.json(batch), id: whole)
-                } catch  where batch.startIndex > 0 {
-                    let line: Int = table.rows[batch.startIndex].line
-                    throw StartFailure(
-                        .failed,
-                        "\(error)\n  the rows before line \(line) are stored: load the file again"
-                            + (whole.map { " with --id '\($0.visible)'" } ?? ""))
-                }
-                progress.advance(by: batch.count)
-            }
         }
     }
 }

@@ -22,6 +22,30 @@ struct KeyTable {
             return nil
         }
 
+        /// When its plan ends, in seconds since 1970; nil unless that is a time or a date. A date begins in the key's
+        /// time zone, which only the nodes know.
+        var possibleEnds: ClosedRange<TimeInterval>? {
+            switch end {
+            case .at(let time): Double(time) / 1e9...Double(time) / 1e9
+            case .date(let time): Double(time) / 1e9 - 14 * 3_600...Double(time) / 1e9 + 12 * 3_600
+            default: nil
+            }
+        }
+
+        /// The row once its end has passed: it stores the plan that follows. The new window of that end is over or
+        /// open by now, so none begins.
+        var afterItsEnd: Row {
+            var (next, others): (String?, [KeyRequest.Action]) = (nil, [])
+            for action in actions {
+                switch action {
+                case .until(_, let then): next = then
+                case .plan, .thenNewWindow: continue
+                default: others.append(action)
+                }
+            }
+            return Row(key: key, actions: [.plan(next)] + others, line: line, windows: windows)
+        }
+
         /// Takes the usage of further periods, and credits, from another row of its key, as an export has one row for
         /// each period. Returns false if the rows disagree.
         fileprivate mutating func join(_ other: Row) -> Bool {
@@ -66,14 +90,16 @@ struct KeyTable {
     static let batchSize: Int = KeyRequest.maximumItems / 2
 
     init(
-        _ text: String, keyColumn: String? = nil, planColumn: String? = nil, dates: EndColumns.DateOrder? = nil,
+        _ text: String, keyColumn: String? = nil, planColumn: String? = nil, untilColumn: String? = nil,
+        dates: EndColumns.DateOrder? = nil,
         now: Date = Date()
     )
         throws(CSVReader.Fault)
     {
         var reader = CSVReader(text, headings: [planColumn ?? "plan", keyColumn ?? "key"])
         guard let first = try reader.next() else { return }
-        columns = try KeyColumns(first, line: reader.line, key: keyColumn, plan: planColumn, dates: dates)
+        columns = try KeyColumns(
+            first, line: reader.line, key: keyColumn, plan: planColumn, until: untilColumn, dates: dates)
         var places: [[UInt8]: Int] = [:]
         var next: [[UInt8]]? = columns.haveHeadings ? try reader.next() : first
         while let cells = next {
@@ -126,16 +152,17 @@ struct KeyTable {
     /// Whether loading it again later would plan other ends.
     var hasRelativeEnds: Bool { rows.contains { if case .after = $0.end { true } else { $0.end == .windowEnd } } }
 
-    /// The first row whose plan would certainly have ended by `now`. A date begins up to 12 hours later than in UTC.
-    func firstRow(endingBy now: Date) -> Row? {
-        rows.first { row in
-            switch row.end {
-            case .at(let time): Double(time) / 1e9 <= now.timeIntervalSince1970
-            case .date(let time): Double(time) / 1e9 + 12 * 3_600 <= now.timeIntervalSince1970
-            default: false
-            }
+    /// Gives the plan that follows to each key whose plan has certainly ended by `now`. Returns a warning about them.
+    mutating func passEnds(by now: Date) -> RowWarning {
+        var passed = RowWarning()
+        for i in rows.indices where rows[i].possibleEnds?.upperBound ?? .infinity <= now.timeIntervalSince1970 {
+            rows[i] = rows[i].afterItsEnd
+            passed.add(line: rows[i].line, KeyTable.passedEnd)
         }
+        return passed
     }
+
+    static let passedEnd: String = "this plan has ended, so the key gets the plan in 'then', or none"
 
     /// Quotes keep the blanks around a key, and many programs quote every cell.
     var rowsWithBlanks: [Row] {

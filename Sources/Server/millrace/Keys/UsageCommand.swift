@@ -15,7 +15,7 @@ struct UsageCommand: AsyncParsableCommand {
               millrace usage api --per month --since 2027-01-01
 
             The columns are \(UsageRow.heading). 'used' includes 'fromCredits', and 'final' is true once no call can \
-            change the row. A key that a spreadsheet would evaluate or change gets an apostrophe before it; --json \
+            change the row. A key that a spreadsheet would run as a formula gets an apostrophe before it; --json \
             has none. It needs a token with the scope read or keys:RULE.
             """)
 
@@ -35,7 +35,7 @@ struct UsageCommand: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Only the rows of this period, such as month or 15m.", valueName: "period"))
     var per: String?
 
-    @Flag(help: "Begin with a byte order mark, which tells Excel that the file is UTF-8.")
+    @Flag(help: "For Excel: begin with a byte order mark, and put an apostrophe before keys such as 007.")
     var bom: Bool = false
 
     func validate() throws {
@@ -53,7 +53,8 @@ struct UsageCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
-        var query: String = "&format=\(list.json ? "json" : "csv")" + (previous ? "&window=previous" : "")
+        var query: String =
+            "&format=\(list.json ? "json" : bom ? "spreadsheet" : "csv")" + (previous ? "&window=previous" : "")
         if let per { query += "&per=" + KeyCommand.encoded(per.utf8) }
         if let since { query += "&since=" + KeyCommand.encoded(since.utf8) }
         try await withExitCodes {

@@ -101,7 +101,8 @@ function showKeyList() {
 // Saves a file only if all pages have arrived.
 async function downloadUsage() {
   const {rule} = found, which = $('export-window').value, since = $('export-since').value;
-  const query = new URLSearchParams({format: 'csv', top: 5000, ...which === 'since' ? {since} : {window: which}});
+  const query = new URLSearchParams(
+    {format: 'spreadsheet', top: 5000, ...which === 'since' ? {since} : {window: which}});
   // Without this mark, Excel does not read UTF-8.
   const parts = ['\ufeff'];
   let next = '', isIncomplete, restored, missingUntil = '';
