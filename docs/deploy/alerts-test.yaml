@@ -37,6 +37,18 @@ tests:
               runbook: runbook.md#millracenoleader
   - interval: 15s
     input_series:
+      - {series: 'millrace_replica_differs{instance="a"}', values: '1x20'}
+      - {series: 'millrace_replica_differs{instance="b"}', values: '0x20'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: MillraceReplicasDiffer
+        exp_alerts:
+          - exp_labels: {instance: a, severity: critical}
+            exp_annotations:
+              summary: "a has another state than the other nodes"
+              runbook: runbook.md#millracereplicasdiffer
+  - interval: 15s
+    input_series:
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="allowed", by="node"}', values: '0+90x40'}
       - {series: 'millrace_decisions_total{instance="a", rule="api", outcome="unavailable", by="owner"}', values: '0+10x40'}
     alert_rule_test:

@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows no leader"
           runbook: runbook.md#millracenoleader
+      - alert: MillraceReplicasDiffer
+        expr: millrace_replica_differs == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has another state than the other nodes"
+          runbook: runbook.md#millracereplicasdiffer
       - alert: MillraceUndecided
         expr: >-
           sum by (instance) (rate(millrace_decisions_total{outcome="unavailable"}[5m]))
