@@ -1,14 +1,16 @@
 """Checks the Helm chart and kubernetes.yaml. `.ci/check-chart` starts it."""
 
+import base64
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-from kubernetes_stand_in import Kubernetes, Object, Pod, run, wait_for
+from kubernetes_stand_in import IPV6_NAMESPACE, Kubernetes, Object, Pod, run, wait_for
 
 CHART = "docs/deploy/helm/millrace"
 
@@ -58,6 +60,26 @@ def rules(name: str) -> Object:
     return {"rules": [{"name": name, "rate": {"tokens": 2, "per": "1h"}}]}
 
 
+def made_tokens(kubernetes: Kubernetes, namespace: str) -> dict[str, str]:
+    """The access tokens that the chart has made, by their scopes."""
+    data = kubernetes.get(namespace, "secret", "millrace-access")["data"]
+    return {scope: base64.b64decode(value).decode() for scope, value in data.items()}
+
+
+def bearer(token: str) -> list[str]:
+    return ["-H", f"Authorization: Bearer {token}"]
+
+
+def check_pod(pod: Pod) -> None:
+    """It refuses strangers, and requests the memory that it plans for."""
+    assert status(f"http://{pod.host}:8080/v1/backup") == acquire(f"http://{pod.host}", "api") == 401
+    with socket.create_connection((pod.address, 6380), timeout=30) as redis:
+        redis.sendall(b"MR.ACQUIRE api ann\r\n")
+        assert redis.recv(100).startswith(b"-NOAUTH")
+    resources = pod.container["resources"]
+    assert resources["requests"]["memory"] == resources["limits"]["memory"]
+
+
 def define_service_monitors() -> None:
     """Without the operator's own definition, the API server checks only a ServiceMonitor's name and labels."""
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
@@ -84,6 +106,7 @@ def wrong_values_are_refused(_: Kubernetes) -> None:
         "founders=5": "lower founders",
         "tls.betweenNodes=true": "set tls.existingSecret",
         "tokens.lines={millrace-token-1}": "tokens/lines",
+        "tokens.existingSecret=t,tokens.disabled=true": "would ignore your tokens",
         "tokens.existingSecret=t,serviceMonitor.enabled=true": "set serviceMonitor.tokenSecret",
     }.items():
         result = subprocess.run(["helm", "template", CHART, "--set", values], capture_output=True, check=False)
@@ -98,12 +121,23 @@ def the_defaults_form_a_cluster_that_can_grow(kubernetes: Kubernetes) -> None:
     template = kubernetes.get("plain", "statefulset", "millrace")["spec"]["template"]
     assert status(f"http://{pods[0].address}:8080/", "-H", "Host: millrace-api.plain.svc:8080") == 200
 
-    helm("plain", "millrace", {"replicas": 5})
+    check_pod(pods[0])
+    tokens = made_tokens(kubernetes, "plain")
+    url = f"http://{pods[0].host}"
+    assert status(f"{url}:8080/v1/rules", "-X", "PUT", "-d", json.dumps(rules("api")), *bearer(tokens["admin"])) == 200
+    assert [acquire(url, "api", *bearer(tokens[scope])) for scope in ["decide", "read"]] == [200, 403]
+    assert [status(f"{url}:8080/metrics", *bearer(tokens[scope])) for scope in ["decide", "read"]] == [403, 200]
+    assert tokens["admin"] not in (pods[0].root / "etc/millrace/tokens/tokens").read_text()
+
+    helm("plain", "millrace", {"replicas": 5, "serviceMonitor": {"enabled": True}})
+    assert made_tokens(kubernetes, "plain") == tokens
+    (endpoint,) = kubernetes.get("plain", "servicemonitor", "millrace")["spec"]["endpoints"]
+    assert endpoint["authorization"]["credentials"] == {"name": "millrace-access", "key": "read"}
     assert kubernetes.get("plain", "secret", "millrace-nodes")["data"] == secret
     assert kubernetes.get("plain", "statefulset", "millrace")["spec"]["template"] == template, "pods would restart"
     pods += [Pod(kubernetes, "plain", "millrace", number) for number in [3, 4]]
-    run("millrace", "member", "add", "4", f"{pods[3].host}:7100", "5", f"{pods[4].host}:7100",
-        "--http", f"{pods[0].host}:8080")  # fmt: skip
+    run("env", f"MILLRACE_TOKEN={tokens['admin']}", "millrace", "member", "add",
+        "4", f"{pods[3].host}:7100", "5", f"{pods[4].host}:7100", "--http", f"{pods[0].host}:8080")  # fmt: skip
     # Now a founder starts with the new size.
     pods[0].stop()
     pods[0] = Pod(kubernetes, "plain", "millrace", 0)
@@ -111,6 +145,29 @@ def the_defaults_form_a_cluster_that_can_grow(kubernetes: Kubernetes) -> None:
         pod.wait_until_ready()
     for pod in pods:
         pod.process.kill()
+
+
+def a_cluster_forms_on_ipv6(kubernetes: Kubernetes) -> None:
+    new_namespace(IPV6_NAMESPACE)
+    helm(IPV6_NAMESPACE, "millrace", {"rules": {"files": {"api.yaml": rules("api")}}})
+    pods = start(kubernetes, IPV6_NAMESPACE, "millrace", 3)
+    check_pod(pods[0])
+    tokens = made_tokens(kubernetes, IPV6_NAMESPACE)
+    assert tokens["admin"] != made_tokens(kubernetes, "plain")["admin"]
+    urls, caller = [f"http://{pod.host}" for pod in pods], bearer(tokens["admin"])
+    wait_for("the rules", lambda: all(status(f"{url}:8080/v1/rules/api", *caller) == 200 for url in urls))
+    assert [acquire(url, "api", *caller) for url in urls] == [200, 200, 429]
+    for pod in pods:
+        pod.process.kill()
+
+
+def tokens_can_be_disabled(kubernetes: Kubernetes) -> None:
+    new_namespace("open")
+    helm("open", "millrace", {"replicas": 1, "tokens": {"disabled": True}, "settings": {"http": "0.0.0.0:8080"}})
+    (pod,) = start(kubernetes, "open", "millrace", 1)
+    assert status(f"http://{pod.host}:8080/v1/rules") == 200
+    assert "--http" not in pod.container["command"][-1], "the chart's own address would win over the setting"
+    pod.process.kill()
 
 
 def all_options_work_together(kubernetes: Kubernetes) -> None:
@@ -144,7 +201,7 @@ def all_options_work_together(kubernetes: Kubernetes) -> None:
     pods = start(kubernetes, "safe", "a-millrace", 3)
     urls = [f"https://{pod.host}" for pod in pods]
     trusting = ["--cacert", str(folder / "ca.crt")]
-    caller = [*trusting, "-H", f"Authorization: Bearer {token}"]
+    caller = [*trusting, *bearer(token)]
     assert acquire(urls[0], "api", *trusting) == 401
     wait_for("the rules", lambda: all(status(f"{url}:8080/v1/rules/api", *caller) == 200 for url in urls))
     assert [acquire(url, "api", *caller) for url in urls] == [200, 200, 429]
@@ -187,7 +244,9 @@ def one_node_needs_no_options(kubernetes: Kubernetes) -> None:
 def the_plain_manifest_forms_a_cluster(kubernetes: Kubernetes) -> None:
     new_secret("default", "millrace", {"secret": run("millrace", "secret", "new"), "tokens": new_token()[1]})
     run("kubectl", "apply", "--validate=strict", "--warnings-as-errors", "-f", "docs/deploy/kubernetes.yaml")
-    for pod in start(kubernetes, "default", "millrace", 3):
+    pods = start(kubernetes, "default", "millrace", 3)
+    check_pod(pods[0])
+    for pod in pods:
         pod.process.kill()
 
 
@@ -202,6 +261,8 @@ def main() -> None:
             for check in [
                 wrong_values_are_refused,
                 the_defaults_form_a_cluster_that_can_grow,
+                a_cluster_forms_on_ipv6,
+                tokens_can_be_disabled,
                 all_options_work_together,
                 one_node_needs_no_options,
                 the_plain_manifest_forms_a_cluster,

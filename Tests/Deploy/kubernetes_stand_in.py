@@ -19,6 +19,9 @@ from typing import Any
 
 Object = dict[str, Any]
 
+# The pods of this namespace have only IPv6, and all others only IPv4.
+IPV6_NAMESPACE = "six"
+
 
 def run(*command: str | Path, text: str | None = None) -> str:
     """The output of a command that must succeed."""
@@ -58,6 +61,7 @@ class Kubernetes:
             "link set lo up",
             "link add pods type bridge",
             "addr add 10.9.0.1/24 dev pods",
+            "addr add fd09::1/64 dev pods nodad",
             "link set pods up",
         ]:
             run("ip", *words.split())
@@ -98,21 +102,21 @@ class Kubernetes:
     def get(self, namespace: str, kind: str, name: str) -> Object:
         return json.loads(run("kubectl", "get", "-n", namespace, kind, name, "-o", "json"))
 
-    def connect(self, network: str, names: list[str]) -> str:
-        """Makes a pod's network if it is new, and returns its address."""
+    def connect(self, network: str, names: list[str], ipv6: bool) -> str:
+        """Makes a pod's network if it is new, and returns its only address."""
         if network not in self.addresses:
             number = len(self.addresses) + 2
-            self.addresses[network] = f"10.9.0.{number}"
+            address = self.addresses[network] = f"fd09::{number}" if ipv6 else f"10.9.0.{number}"
             for words in [
                 f"netns add {network}",
                 f"link add pod{number} master pods up type veth peer name eth0 netns {network}",
-                f"-n {network} addr add 10.9.0.{number}/24 dev eth0",
+                f"-n {network} addr add {address}" + ("/64 dev eth0 nodad" if ipv6 else "/24 dev eth0"),
                 f"-n {network} link set eth0 up",
                 f"-n {network} link set lo up",
             ]:
                 run("ip", *words.split())
             with open(self.hosts, "a") as hosts:
-                hosts.writelines(f"10.9.0.{number} {name}\n" for name in names)
+                hosts.writelines(f"{address} {name}\n" for name in names)
         return self.addresses[network]
 
 
@@ -133,12 +137,12 @@ class Pod:
         self.host = f"{self.name}.{domain}"
         short = [described["serviceName"], f"{self.name}.{described['serviceName']}"] if namespace == "default" else []
         network = f"{namespace}-{self.name}"
-        self.address = kubernetes.connect(network, [self.host, domain, *short])
+        self.address = kubernetes.connect(network, [self.host, domain, *short], ipv6=namespace == IPV6_NAMESPACE)
         self.root = kubernetes.folder / network
         self.user = self.spec["securityContext"]["runAsUser"]
         self.write_volumes()
 
-        fields = {"metadata.name": self.name, "metadata.namespace": namespace}
+        fields = {"metadata.name": self.name, "metadata.namespace": namespace, "status.podIPs": self.address}
         variables = {"PATH": os.environ["PATH"], "HOSTNAME": self.name, "RESOLV_MULTI": "on"}
         for variable in self.container["env"]:
             value = variable.get("value") or fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
@@ -180,7 +184,8 @@ class Pod:
         (port,) = [port["containerPort"] for port in self.container["ports"] if port["name"] == call["port"]]
         context = ssl.create_default_context()
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        url = f"{call['scheme'].lower()}://{self.address}:{port}{call['path']}"
+        host = f"[{self.address}]" if ":" in self.address else self.address
+        url = f"{call['scheme'].lower()}://{host}:{port}{call['path']}"
         try:
             urllib.request.urlopen(url, timeout=5, context=context).close()
         except OSError:

@@ -10,6 +10,7 @@ echo "millrace.service"
 # The program may not be installed here.
 sed 's|^ExecStart=/usr/local/bin/millrace|ExecStart=/bin/true|' millrace.service > "$work/millrace.service"
 systemd-analyze verify "$work/millrace.service"
+grep -q '^After=.*time-sync.target' millrace.service || { echo "error: the node starts before the clock" >&2 && exit 1; }
 
 echo "kubernetes.yaml"
 kubernetes-validate --strict kubernetes.yaml
@@ -18,7 +19,7 @@ echo "envoy-gateway.yaml"
 python3 check-patch-policy.py < envoy-gateway.yaml
 
 echo "compose.yaml"
-touch "$work/secret"
+touch "$work/secret" "$work/tokens"
 cp compose.yaml "$work/"
 builds="$(cd "$work" && docker-compose -f compose.yaml config | grep -c '^ *build:')"
 [ "$builds" -eq 1 ] || { echo "error: $builds services build the one image" >&2 && exit 1; }

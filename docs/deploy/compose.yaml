@@ -1,21 +1,22 @@
-# Three nodes on one machine. The file 'secret' comes first: see README.md.
+# Three nodes on one machine. The files 'secret' and 'tokens' come first: see README.md.
 version: "3.8"
 
 x-node: &node
   image: millrace:0.5.0
   restart: unless-stopped
   stop_grace_period: 15s
-  secrets: [secret]
+  secrets: [secret, tokens]
 
 x-settings: &settings
   MILLRACE_CLUSTER: 1=node-1:7100,2=node-2:7100,3=node-3:7100
   MILLRACE_LISTEN: 0.0.0.0:7100
   MILLRACE_DATA: /data
   MILLRACE_SECRET_FILE: /run/secrets/secret
+  MILLRACE_TOKENS: /run/secrets/tokens
   MILLRACE_HTTP: 0.0.0.0:8080
   MILLRACE_RESP: 0.0.0.0:6380
   MILLRACE_CLIENTS: 0.0.0.0:7200
-  # The ports below are open on this machine only.
+  # Callers talk to the nodes in the clear. The ports below are published on this machine only.
   MILLRACE_INSECURE: "true"
 
 services:
@@ -50,3 +51,5 @@ volumes:
 secrets:
   secret:
     file: ./secret
+  tokens:
+    file: ./tokens

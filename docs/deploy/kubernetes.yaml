@@ -75,13 +75,15 @@ spec:
             - /bin/sh
             - -c
             - |
-              # Pod millrace-0 is node 1.
+              # [::] includes IPv4, but some machines have no IPv6.
+              case $POD_ADDRESSES in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
+              # Pod millrace-0 is node 1. Its own name may still be unknown, or lead to its predecessor.
               exec millrace serve --node $(( ${HOSTNAME##*-} + 1 )) --address "$HOSTNAME.millrace:7100" \
+                --listen "$any:7100" --http "$any:8080" --resp "$any:6380" --clients "$any:7200" --grpc "$any:9080" \
                 --resp-announce "$HOSTNAME.millrace.$NAMESPACE.svc:6380"
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
-            # The pod's own name may still be unknown, or lead to its predecessor.
-            - {name: MILLRACE_LISTEN, value: "0.0.0.0:7100"}
+            - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
             # After SIGTERM it goes on answering until the services and the gateways have noticed.
             - {name: MILLRACE_STOP_DELAY, value: 5s}
             # The first three nodes form the cluster, and the others join it. All are behind this name.
@@ -90,10 +92,6 @@ spec:
             - {name: MILLRACE_DATA, value: /data}
             - {name: MILLRACE_SECRET_FILE, value: /etc/millrace/secret}
             - {name: MILLRACE_TOKENS, value: /etc/millrace/tokens}
-            - {name: MILLRACE_HTTP, value: "0.0.0.0:8080"}
-            - {name: MILLRACE_RESP, value: "0.0.0.0:6380"}
-            - {name: MILLRACE_CLIENTS, value: "0.0.0.0:7200"}
-            - {name: MILLRACE_GRPC, value: "0.0.0.0:9080"}
             # Applications talk to the nodes in the clear. Add certificates if the cluster's network is not yours alone.
             - {name: MILLRACE_INSECURE, value: "true"}
           ports:
@@ -116,7 +114,8 @@ spec:
             periodSeconds: 5
             failureThreshold: 6
           resources:
-            requests: {cpu: 500m, memory: 256Mi}
+            # A node plans for its limit. If it requested less, it would be the first pod that a full machine evicts.
+            requests: {cpu: 500m, memory: 2Gi}
             # By default, half of this is for keys: room for seven million. MILLRACE_KEY_MEMORY changes that.
             limits: {memory: 2Gi}
           volumeMounts:

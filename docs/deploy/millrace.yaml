@@ -5,6 +5,8 @@ data: /var/lib/millrace
 # Prometheus reads the metrics here, from another machine.
 http: 0.0.0.0:8080
 resp: 127.0.0.1:6380
+# From 'millrace secret new', the same on all machines. The unit gives the node a copy.
+secret-file: /etc/millrace/secret
 # From 'millrace token new'. Every caller needs a token.
 tokens: /etc/millrace/tokens
 # Callers talk to the node in the clear. If the network is not yours alone, replace this with 'tls-cert' and 'tls-key'

@@ -17,12 +17,15 @@ secret:
   # across upgrades. Tools that only render the chart, such as Argo CD, would get a new one each time: name one there.
   existingSecret: ""
 
-# The callers' tokens. Without any, whoever reaches the nodes may do everything.
+# The callers' access tokens. If you give none, the chart makes three and keeps them across upgrades, like the secret.
+# They are in the Secret NAME-access, under their scopes: 'admin', 'decide' and 'read'. With Argo CD, give your own.
 tokens:
   # Lines from 'millrace token new'. They hold only hashes.
   lines: []
   # Or a Secret with these lines under the key 'tokens'.
   existingSecret: ""
+  # Lets whoever reaches the nodes do everything. Only for gateways that cannot send a token, behind a NetworkPolicy.
+  disabled: false
 
 tls:
   # A Secret with 'tls.crt' and 'tls.key', as cert-manager writes it. All ports for applications then speak TLS.
@@ -73,13 +76,14 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # If the nodes have tokens: a Secret with a token of the scope 'read' under the key 'token'.
+  # If you give your own tokens: a Secret with a token of the scope 'read' under the key 'token'.
   tokenSecret: ""
   # If they have a certificate: the key of its authority in their Secret, or "" if Prometheus knows the authority.
   authorityKey: ca.crt
 
 resources:
-  requests: {cpu: 500m, memory: 256Mi}
+  # A node plans for its limit. If it requested less, it would be the first pod that a full machine evicts.
+  requests: {cpu: 500m, memory: 2Gi}
   # By default, half of this is for keys: room for seven million.
   limits: {memory: 2Gi}
 

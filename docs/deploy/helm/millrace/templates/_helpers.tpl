@@ -26,26 +26,26 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end -}}
 
 {{- define "millrace.tokens" -}}
-{{- if .Values.tokens.lines }}{{ include "millrace.name" . }}-tokens{{ else }}{{ .Values.tokens.existingSecret }}{{ end -}}
+{{- if not .Values.tokens.disabled }}{{ .Values.tokens.existingSecret | default (printf "%s-tokens" (include "millrace.name" .)) }}{{ end -}}
 {{- end -}}
 
 {{- define "millrace.rules" -}}
 {{- if .Values.rules.files }}{{ include "millrace.name" . }}-rules{{ else }}{{ .Values.rules.existingConfigMap }}{{ end -}}
 {{- end -}}
 
-{{/* The settings that all nodes share. */}}
+{{/* The Secret with the access tokens that the chart makes; empty if it makes none. No pod mounts it. */}}
+{{- define "millrace.access" -}}
+{{- if not (or .Values.tokens.disabled .Values.tokens.lines .Values.tokens.existingSecret) }}{{ include "millrace.name" . }}-access{{ end -}}
+{{- end -}}
+
+{{/* The settings that all nodes share, except for the addresses at which they listen. */}}
 {{- define "millrace.settings" -}}
 {{- $api := printf "%s-api" (include "millrace.name" .) -}}
 {{- $local := printf "%s.%s" $api .Release.Namespace -}}
 {{- $settings := dict
   "cluster" (printf "%s:7100" (include "millrace.domain" .))
   "size" (.Values.founders | default .Values.replicas | default 1 | int)
-  "listen" "0.0.0.0:7100"
   "data" "/data"
-  "http" "0.0.0.0:8080"
-  "resp" "0.0.0.0:6380"
-  "clients" "0.0.0.0:7200"
-  "grpc" "0.0.0.0:9080"
   "http-names" (printf "%s,%s,%s.svc,%s.svc.%s" $api $local $local $local .Values.clusterDomain) -}}
 {{- if .Values.tls.betweenNodes -}}
   {{- $_ := set $settings "tls-ca" "/etc/millrace/tls/ca.crt" -}}
@@ -78,9 +78,11 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
   {{- fail "tls.betweenNodes replaces the secret: omit secret.existingSecret" -}}
 {{- else if and .Values.tokens.lines .Values.tokens.existingSecret -}}
   {{- fail "set either tokens.lines or tokens.existingSecret" -}}
+{{- else if and .Values.tokens.disabled (or .Values.tokens.lines .Values.tokens.existingSecret) -}}
+  {{- fail "tokens.disabled would ignore your tokens: omit it, or them" -}}
 {{- else if and .Values.rules.files .Values.rules.existingConfigMap -}}
   {{- fail "set either rules.files or rules.existingConfigMap" -}}
-{{- else if and .Values.serviceMonitor.enabled (include "millrace.tokens" .) (not .Values.serviceMonitor.tokenSecret) -}}
+{{- else if and .Values.serviceMonitor.enabled (or .Values.tokens.lines .Values.tokens.existingSecret) (not .Values.serviceMonitor.tokenSecret) -}}
   {{- fail "the metrics need a token with the scope 'read': set serviceMonitor.tokenSecret" -}}
 {{- else if and .Values.replicas (gt (int .Values.founders) (int .Values.replicas)) -}}
   {{- fail "a new cluster forms only when all its founders run: lower founders, or raise replicas" -}}

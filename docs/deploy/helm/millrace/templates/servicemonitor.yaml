@@ -23,9 +23,12 @@ spec:
       # A node keeps its series when its pod gets another address.
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
-      {{- with .Values.serviceMonitor.tokenSecret }}
+      {{- if .Values.serviceMonitor.tokenSecret }}
       authorization:
-        credentials: {name: {{ quote . }}, key: token}
+        credentials: {name: {{ quote .Values.serviceMonitor.tokenSecret }}, key: token}
+      {{- else if include "millrace.access" . }}
+      authorization:
+        credentials: {name: {{ include "millrace.access" . }}, key: read}
       {{- end }}
       {{- if .Values.tls.existingSecret }}
       scheme: https

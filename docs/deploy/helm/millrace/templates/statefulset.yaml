@@ -71,11 +71,19 @@ spec:
             - /bin/sh
             - -c
             - |
+              # [::] includes IPv4, but some machines have no IPv6.
+              case $POD_ADDRESSES in *:*) any='[::]' ;; *) any=0.0.0.0 ;; esac
               # Pod 0 is node 1.
               exec millrace serve --config /etc/millrace/settings/millrace.yaml --node $(( ${POD##*-} + 1 )) \
+                {{- range $name, $port := dict "listen" 7100 "http" 8080 "resp" 6380 "clients" 7200 "grpc" 9080 }}
+                {{- if not (hasKey ($.Values.settings | default dict) $name) }}
+                --{{ $name }} "$any:{{ $port }}" \
+                {{- end }}
+                {{- end }}
                 --address "$POD.{{ include "millrace.domain" . }}:7100"
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
           ports:
             - {name: nodes, containerPort: 7100}
             - {name: http, containerPort: 8080}
