@@ -1,7 +1,9 @@
-"""PostgreSQL servers, and processes of `millrace-archive`."""
+"""PostgreSQL servers, their standbys and poolers, and processes of `millrace-archive`."""
 
 import contextlib
+import csv
 import itertools
+import os
 import shutil
 import signal
 import subprocess
@@ -19,12 +21,12 @@ PROGRAMS = Path(__file__).resolve().parent / "bin"
 class Postgres:
     def __init__(self):
         # The server's user may not enter pytest's folders.
-        self._folder = Path(tempfile.mkdtemp(prefix="millrace-postgres-"))
+        self.folder = Path(tempfile.mkdtemp(prefix="millrace-postgres-"))
         self._names = (f"test{number}" for number in itertools.count())
         self._process = None
 
     def url(self, name):
-        return f"postgresql://postgres@{str(self._folder).replace('/', '%2F')}/{name}"
+        return f"postgresql://postgres@{str(self.folder).replace('/', '%2F')}/{name}"
 
     def new_database(self, options=""):
         name = next(self._names)
@@ -35,10 +37,32 @@ class Postgres:
         def is_up():
             # After a kill, a server refuses to start until the processes of the last one have ended.
             if self._process is None or self._process.poll() is not None:
-                self._process = subprocess.Popen([PROGRAMS / "run-postgres", self._folder])
+                self._process = subprocess.Popen([PROGRAMS / "run-postgres", self.folder])
             return psycopg.pq.PGconn.ping(self.url("postgres").encode()) == psycopg.pq.Ping.OK
 
         eventually(is_up, within=180)
+
+    def standby(self):
+        """A server that follows this one. It has yet to be started."""
+        standby = Postgres()
+        data = standby.folder / "data"
+        command = ["pg_basebackup", "-d", self.url("postgres"), "-D", data, "-R", "--no-sync", "--checkpoint=fast"]
+        subprocess.run(command, check=True, timeout=180)
+        subprocess.run(["chown", "-R", "--reference", self.folder, data], check=True, timeout=180)
+        return standby
+
+    def catch_up(self, primary):
+        ((end,),) = sql(primary.url("postgres"), "SELECT pg_current_wal_flush_lsn()")
+        eventually(lambda: sql(self.url("postgres"), "SELECT WHERE pg_last_wal_replay_lsn() >= %s", end))
+
+    def fall_behind(self):
+        """This standby gets no further change."""
+        sql(self.url("postgres"), "ALTER SYSTEM SET primary_conninfo = ''")
+        sql(self.url("postgres"), "SELECT pg_reload_conf()")
+        eventually(lambda: not sql(self.url("postgres"), "TABLE pg_stat_wal_receiver"))
+
+    def promote(self):
+        assert sql(self.url("postgres"), "SELECT pg_promote(true, 180)") == [(True,)]
 
     def crash(self):
         """All of its processes end at once, and write nothing."""
@@ -51,11 +75,47 @@ class Postgres:
 
     def __exit__(self, *_):
         self.crash()
+        shutil.rmtree(self.folder)
+
+
+class Pooler:
+    """PgBouncer in transaction mode. All its clients share one session for each database. It opens no port."""
+
+    def __init__(self, server, **settings):
+        self._folder = Path(tempfile.mkdtemp(prefix="millrace-pooler-"))
+        self._settings = {"pool_mode": "transaction", "default_pool_size": 1, "server_login_retry": 1, **settings}
+        self._settings |= {"auth_type": "any", "unix_socket_dir": self._folder, "listen_port": 5432}
+        self._write_settings(server)
+
+    def url(self, database):
+        """Takes the URL that the database has at its server."""
+        return f"postgresql://postgres@{str(self._folder).replace('/', '%2F')}/{database.rpartition('/')[2]}"
+
+    def switch_to(self, server):
+        self._write_settings(server)
+        self._process.send_signal(signal.SIGHUP)
+
+    def _write_settings(self, server):
+        lines = ["[databases]", f"* = host={server.folder} user=postgres", "[pgbouncer]"]
+        lines += [f"{name} = {value}" for name, value in self._settings.items()]
+        (self._folder / "pgbouncer.ini").write_text("\n".join(lines) + "\n")
+
+    def __enter__(self):
+        user = ["--user", "nobody"] if os.getuid() == 0 else []  # It refuses to run as root.
+        if user:
+            shutil.chown(self._folder, "nobody")
+        self._process = subprocess.Popen(["/usr/sbin/pgbouncer", *user, self._folder / "pgbouncer.ini"])
+        eventually((self._folder / ".s.PGSQL.5432").exists)
+        return self
+
+    def __exit__(self, *_):
+        self._process.kill()
+        self._process.wait()
         shutil.rmtree(self._folder)
 
 
 def sql(database, query, *values):
-    with psycopg.connect(database, autocommit=True) as connection:
+    with psycopg.connect(database, autocommit=True, prepare_threshold=None) as connection:
         cursor = connection.execute(query, values or None)
         return cursor.fetchall() if cursor.description else cursor.rowcount
 
@@ -78,6 +138,13 @@ class Archive:
 
     def verify(self, *options, code=0):
         return self.run("verify", *options, code=code)
+
+    def losses(self):
+        """The rows of the command's table, without their rule."""
+        with self.running("losses", stdout=subprocess.PIPE, text=True) as process:
+            _, *rows = csv.reader(process.communicate(timeout=600)[0].splitlines())
+        assert process.returncode == 0
+        return [tuple(filter(None, row[1:])) for row in rows]
 
     @contextlib.contextmanager
     def running(self, *arguments, **streams):

@@ -23,11 +23,15 @@ class MockJournal:
         self.lines = []
         self.freed = 0
         self.acknowledged = 0
-        self.used, self.credits = {}, {}
+        self.used, self.from_credits, self.credits = {}, {}, {}
+        self.rule = {"name": "api", "journal": "month", "quota": [{"per": "month"}]}
         self.window = JANUARY
         self.page_size = 10000
         self.export_fields = {}
-        self.oldest_age = 0
+        self.capacity = 1_000_000
+        """Of the outbox, in lines."""
+        self.idle_seconds = 0
+        """Since the last line."""
         self.before, self.after = {}, {}
         """For a path's last segment, what happens once before its answer is made, or before it is sent."""
 
@@ -43,12 +47,14 @@ class MockJournal:
         window = window or self.window
         used = self.used[key, window] = self.used.get((key, window), 0) + tokens
         balance = self.credits[key] = self.credits.get(key, 0) + credits
+        self.from_credits[key, window] = self.from_credits.get((key, window), 0) - credits * (kind != "credits")
         if not silently:
             figures = {"tokens": tokens, "usedAfter": used, "credits": credits, "creditsAfter": balance}
             self.write(kind, rule="api", key=key, window=window, **figures, **fields)
 
     def erase(self, key):
         self.used = {place: used for place, used in self.used.items() if place[0] != key}
+        self.from_credits = {place: paid for place, paid in self.from_credits.items() if place[0] != key}
         self.credits.pop(key, None)
         for index, line in enumerate(self.lines):
             if line.get("key") == key:
@@ -76,15 +82,24 @@ class MockJournal:
         return answer
 
     def _rules(self, _):
-        return 200, {"rules": [{"name": "api", "journal": "month"}, {"name": "other"}]}
+        return 200, {"rules": [self.rule, {"name": "other"}]}
 
     def _cluster(self, _):
-        return 200, {"members": [], "journal": {"oldestAgeSeconds": self.oldest_age}}
+        return 200, {"members": [], "journal": {"outboxUsed": (len(self.lines) - self.freed) / self.capacity}}
+
+    def _clock(self, _):
+        last = datetime.fromisoformat(self.lines[-1]["at"]) + timedelta(seconds=self.idle_seconds)
+        return 200, {"timeMs": int(last.timestamp() * 1000) + 1}
+
+    def _keys(self, _):
+        keys = [{"key": key.replace("\\x00", "\0"), "credits": credits} for key, credits in self.credits.items()]
+        return 200, {"keys": keys, "next": None}
 
     def _usage(self, query):
         since = max(query["since"], self.export_fields.get("missingUntil", ""))
         rows = [
             {"key": key.replace("\\x00", "\0"), "start": start, "used": used}
+            | {"fromCredits": self.from_credits[key, start]}
             for (key, start), used in self.used.items()
             if used and (FEBRUARY if start == JANUARY else MARCH) > since
         ]

@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from archives import Archive
-from guide import follow, step_with, steps_of
+from guide import Step, follow, step_with, steps_of
 from millrace_client import Client, testing
 from mock_nodes import eventually
 from real_nodes import BINARY, ENVIRONMENT, RealNodes
@@ -48,7 +48,7 @@ def test_the_guide_bills_a_job_with_its_further_charges_in_its_own_window(databa
         limiter.acquire("llm", "ann", 7, idempotency_key="february")
         assert "lines have waited for" in archive.verify(code=1)
         archive.copy()
-    assert [row[1:3] for row in ask(archive, "AS from_credits")] == [("job:restore", 1200), ("slow", 130)]
+    assert [row[1:3] for row in ask(archive, "from_credits")] == [("job:restore", 1200), ("slow", 130)]
     assert ask(archive, "AS model") == [("large", 1200), (None, 130)]
     assert ask(archive, "AS billed") == [("ann", "slow", 130)]
 
@@ -59,13 +59,14 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
         {"name": "month", "journal": "month", **quotas},
         {"name": "day", "journal": "day", **quotas},
         {"name": "hour", "journal": "1h", "quota": "400/1h", "plans": {"pro": {"quota": "2000/1h"}}},
+        {"name": "plain", "journal": "month", "quota": "300/month", "plans": {"pro": {"quota": "600/month"}}},
         {"name": "busy", "journal": "month", "quota": "1000000000/month"},
     ]
     chance, stop, held = random.Random(os.environ.get("SEED", "1")), threading.Event(), []
 
     def change():
-        rule, key = chance.choice(["month", "day", "hour"]), chance.choice(["ann", "bob", "cy"])
-        cost, per = chance.randrange(1, 200), rule.replace("hour", "1h")
+        rule, key = chance.choice(["month", "day", "hour", "plain"]), chance.choice(["ann", "bob", "cy"])
+        cost, per = chance.randrange(1, 200), {"hour": "1h", "plain": "month"}.get(rule, rule)
         rare = [
             lambda: limiter.reset(rule, key),
             lambda: limiter.delete_key(rule, key),
@@ -109,6 +110,8 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
         finally:
             stop.set()
             caller.join()
+        for reservation in held:
+            reservation.cancel()
         archive.copy()
         verify("--since", "2027-02-01")
     kinds = {"call", "charge", "reserve", "commit", "cancel", "undo", "refund", "credits", "set", "erase"}
@@ -129,7 +132,7 @@ def test_odd_bytes_stay_text(database):
         assert archive.verify() == "checked 3 lines and 2 rows of the export: no difference\n"
 
 
-def test_after_a_restore_the_guide_brings_the_balances_back(database, tmp_path):
+def test_after_a_restore_the_guide_brings_the_balances_back_and_makes_no_credit(database, tmp_path):
     def millrace(*arguments):
         subprocess.run([BINARY, *arguments], cwd=tmp_path, env=ENVIRONMENT, check=True, timeout=120)
 
@@ -141,41 +144,65 @@ def test_after_a_restore_the_guide_brings_the_balances_back(database, tmp_path):
         archive.addresses = nodes.addresses
         return nodes
 
+    def post(path, body, **headers):
+        status, answer = nodes.ask(0, "POST", f"/v1/{path}", body, headers)
+        assert status == 200, answer
+        return answer
+
+    def repair():
+        steps = [Step(step.command) for step in steps_of("journal")[-4:-1]]
+        follow(steps, nodes.addresses, tmp_path, database)
+
     def balances():
-        return [limiter.key_state("api", key).credits for key in ("ann", "cy")]
+        return [limiter.key_state("api", key).credits for key in ("ann", '-cy, "jr"', "dan")]
 
     archive = Archive(database, [])
     with cluster("old") as nodes, Client(nodes.addresses, timeout=90) as limiter:
         nodes.wait_until_ready()
         limiter.grant("api", "ann", 100, lasting=True, idempotency_key="order-1")
         limiter.acquire("api", "bob", 5, exactly_once=True)
+        limiter.grant("api", "dan", 10_000, lasting=True)
+        limiter.acquire("api", "dan", 1_000_000, exactly_once=True)
+        failed = limiter.acquire("api", "dan", 70, exactly_once=True)
+        call = {"rule": "api", "key": "dan", "cost": 8000, "ttlMs": 3_600_000}
+        stream = post("reserve", call, **{"Idempotency-Key": "stream"})["id"]
         archive.copy()
         millrace("backup", "backup", "--http", nodes.addresses[0])
+        post(f"reserve/{stream}/commit", {"actual": 500})
+        failed.undo()
         limiter.grant("api", "ann", 500, lasting=True, idempotency_key="order-2")
         limiter.grant("api", "ann", -200, lasting=True, idempotency_key="back-1")
         limiter.acquire("api", "ann", 1_000_030, exactly_once=True)
         limiter.set_key("api", "ann", credits=1000, idempotency_key="a-set")
-        gift = f"{nodes.addresses[0]}/v1/rules/api/keys/cy/grant"
         for _ in range(2):
-            subprocess.run(["curl", "-sSf", gift, "-d", '{"tokens":100,"lasting":true}'], check=True, timeout=120)
+            post("rules/api/keys/-cy%2C%20%22jr%22/grant", {"tokens": 100, "lasting": True})
         limiter.delete_key("api", "bob")
-        assert balances() == [1000, 200]
+        assert balances() == [1000, 200, 9500]
         archive.copy()
     for name in ("restored", "restored again"):
         with cluster(name) as nodes, Client(nodes.addresses, timeout=90) as limiter:
             nodes.wait_until_ready()
             if name == "restored":
-                assert "undone 1 erasure" in archive.copy()
+                assert "a restore has lost lines" in archive.verify(code=1)
+                assert "the cluster has lost" in archive.copy()
             else:
                 assert "--adopt" in archive.copy(code=78)
                 archive.copy("--adopt")
-            assert "key 'bob'" in archive.verify()
-            for rule, key, _, call, credits, after in ask(archive, "AS lost"):
-                amount = [str(abs(credits)), *["--take-back"] * (credits < 0)]
-                millrace("key", "grant", rule, key, *amount, "--lasting", "--id", call, "--http", nodes.addresses[0])
-                assert limiter.key_state(rule, key).credits == after
-            assert balances() == [1000, 200]
+            output = archive.verify("--since", "2100-01-01", code=1)
+            assert "key 'ann': after a restore, the balance is 900 credits too low" in output
+            assert "key 'dan': after a restore, a reservation from the backup is still open" in output
+            assert "key 'bob'" in archive.verify(code=1)
+            repair()
+            assert balances() == [1000, 200, 1930]
+            post(f"reserve/{stream}/cancel", None)
+            limiter.grant("api", "ann", 500, lasting=True, idempotency_key="order-2")
             limiter.delete_key("api", "bob")
-            archive.copy()
-            assert ask(archive, "AS lost") == []
-            assert "note" not in archive.verify()
+            for _ in range(2):
+                repair()
+                assert balances() == [1000, 200, 9500]
+            assert [(row[0], row[2]) for row in archive.losses()] == [("ann", "1000030"), ("dan", "430")]
+            assert "the row is 430 tokens too low" in archive.verify(code=1)
+            if name == "restored again":
+                archive.run("accept")
+                assert "note" not in archive.verify()
+                assert archive.losses() == []

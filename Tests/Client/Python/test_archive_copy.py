@@ -8,11 +8,13 @@ import psycopg
 import pytest
 
 from archives import Archive
-from mock_journal import MockJournal
+from mock_journal import JANUARY, MockJournal
 from mock_nodes import DROP, UNDECIDED, eventually, problem
 from real_nodes import ROOT
 
 pytestmark = pytest.mark.system
+
+AT_ONCE = ("--acknowledge-after", "0")
 
 
 @pytest.fixture
@@ -36,7 +38,7 @@ def test_a_line_becomes_a_row_and_is_acknowledged_only_once_it_is_stored(journal
     journal.call("ann", 30, -20, id="order-2", labels={"model": "large"})
     stored = []
     journal.before["acknowledge"] = lambda: stored.append(archive.count())
-    assert archive.copy() == "copied 3 lines\n"
+    assert archive.copy(*AT_ONCE) == "copied 3 lines\n"
     assert (stored, journal.acknowledged) == ([3], 3)
     assert archive.select(
         "number, kind, rule, key, id, labels, made_by, tokens, used_after, credits, credits_after"
@@ -49,13 +51,40 @@ def test_a_line_becomes_a_row_and_is_acknowledged_only_once_it_is_stored(journal
     assert archive.copy() == "copied 0 lines\n"
 
 
+def test_lines_are_acknowledged_five_minutes_after_they_were_stored(journal, archive):
+    def acknowledged_after(time):
+        archive.sql("UPDATE millrace_pages SET stored_at = stored_at - %s::interval", time)
+        journal.call("ann")
+        archive.copy()
+        return journal.acknowledged
+
+    archive.copy()
+    assert [acknowledged_after(time) for time in ("3 min", "2 min", "1 day")] == [0, 1, 3]
+    assert archive.sql("SELECT position FROM millrace_pages") == [(4,)]
+
+
+def test_a_crowded_outbox_gives_up_its_older_lines_early(journal, archive):
+    journal.capacity, journal.page_size = 100, 1
+    calls(journal, "ann", *map(str, range(38)))
+    archive.copy()
+    assert journal.acknowledged == 0
+    journal.call("ann")
+    archive.copy()
+    assert journal.acknowledged == 20
+
+
+def test_a_token_that_may_not_see_the_outbox_is_enough(journal, archive, mock):
+    mock.answers = [lambda request: journal(request) if "journal" in request.path else problem(403, "forbidden")]
+    assert (archive.copy(), journal.acknowledged) == ("copied 1 line\n", 0)
+
+
 def test_large_pages_are_read_ahead_and_only_once(journal, archive, mock):
     journal.page_size = 1000
     calls(journal, "ann", *map(str, range(3500)))
     journal.before["acknowledge"] = lambda: eventually(lambda: sum("after=" in path for path in mock.paths) == 1)
-    archive.copy()
+    archive.copy(*AT_ONCE)
     assert archive.select("number") == list(range(1, 3502))
-    assert sum(request.method == "GET" for request in mock.requests) == 4
+    assert sum(request.method == "GET" and "after=now" not in request.path for request in mock.requests) == 4
 
 
 def test_once_ends_although_lines_keep_coming(journal, archive, mock):
@@ -67,10 +96,10 @@ def test_once_ends_although_lines_keep_coming(journal, archive, mock):
 def test_a_copier_that_is_killed_before_its_acknowledgement_stores_nothing_twice(journal, archive, mock):
     calls(journal, "ann", "a", "b")
     mock.answers = [lambda request: DROP if request.method == "POST" else journal(request)]
-    with archive.running("copy"):
+    with archive.running("copy", *AT_ONCE):
         eventually(lambda: any(request.method == "POST" for request in mock.requests))
     mock.answers = [journal]
-    assert (archive.copy(), archive.count(), journal.acknowledged) == ("copied 0 lines\n", 3, 3)
+    assert (archive.copy(*AT_ONCE), archive.count(), journal.acknowledged) == ("copied 0 lines\n", 3, 3)
 
 
 def test_a_page_that_another_copier_has_stored_meanwhile_is_dropped(journal, archive):
@@ -83,7 +112,7 @@ def test_a_page_that_another_copier_has_stored_meanwhile_is_dropped(journal, arc
 def test_lines_that_another_copier_has_acknowledged_are_no_gap(journal, archive):
     archive.copy()
     calls(journal, "ann", "a")
-    journal.before["journal"] = lambda: (archive.copy(), calls(journal, "ann", "b"))
+    journal.before["journal"] = lambda: (archive.copy(*AT_ONCE), calls(journal, "ann", "b"))
     archive.copy("--timeout", "600")
     assert archive.select("kind") == ["break", "call", "call"]
 
@@ -100,9 +129,9 @@ def test_two_copiers_go_through_kills_and_outages(journal, archive, mock, postgr
         eventually(lambda: journal.acknowledged > goal, within=180)
 
     (caller := threading.Thread(target=call_on, daemon=True)).start()
-    with archive.running("copy", "--timeout", "3") as survivor:
+    with archive.running("copy", "--timeout", "3", "--acknowledge-after", "0.5") as survivor:
         for _ in range(2):
-            with archive.running("copy"):
+            with archive.running("copy", *AT_ONCE):
                 make_progress()
         postgres.crash()
         postgres.start()
@@ -158,7 +187,7 @@ def test_a_restore_marks_the_lost_lines_and_a_later_erasure_reaches_them(journal
     assert "has lost 2 lines" in archive.copy()
     assert archive.select("id", f"lost_at = '{restored.lines[2]['at']}'") == ["b", "c"]
     assert archive.select("number, id", "lost_at IS NULL") == [(1, None), (2, "a"), (3, None), (4, "d")]
-    assert "note" not in archive.verify()
+    assert archive.losses() == [("ann", JANUARY, "2")]
     restored.erase("ann")
     archive.copy()
     assert archive.select("id", "id IS NOT NULL OR key IS NOT NULL") == []
@@ -170,12 +199,14 @@ def test_a_restore_that_undoes_an_erasure_is_reported_until_the_key_is_erased_ag
     journal.erase("ann")
     archive.copy()
     mock.answers = [restored := backup.restored()]
-    assert "key 'ann'" in archive.verify()
-    assert "undone 1 erasure" in archive.copy()
+    assert "key 'ann'" in archive.verify(code=1)
+    assert "has lost 1 line" in archive.copy()
     assert archive.select("key", "key IS NOT NULL") == []
-    (note, _) = archive.verify().splitlines()
-    assert "key 'ann'" in note
-    assert "erase it again" in note
+    assert "undone 1 erasure" in archive.run("losses")
+    count, key, *_ = archive.verify(code=1).splitlines()
+    assert "undone 1 erasure" in count
+    assert "key 'ann'" in key
+    assert "erase it again" in key
     restored.erase("ann")
     archive.copy()
     assert "note" not in archive.verify()
@@ -200,6 +231,7 @@ def test_a_second_restore_must_be_adopted(journal, archive, mock, second, kept, 
     archive.copy("--adopt")
     assert archive.select("id", "lost_at IS NULL AND kind = 'call'") == [*kept, "new"]
     assert archive.select("number", "lost_at IS NULL") == [line["number"] for line in last.lines]
+    archive.run("accept")
     assert "note" not in archive.verify()
 
 
@@ -229,6 +261,7 @@ def test_an_adopted_cluster_may_send_lines_that_the_archive_has(journal, archive
     mock.answers = [backup.restored()]
     archive.copy("--adopt")
     assert archive.select("id, lost_at IS NULL", "kind = 'call'") == [("a", 1), ("b", 1), ("c", 1), ("x", 0)]
+    archive.run("accept")
     assert "note" not in archive.verify()
 
 
@@ -241,6 +274,7 @@ def test_a_new_cluster_must_be_adopted_and_has_lost_all_lines(journal, archive, 
     calls(new.start(), "ann", "b")
     archive.copy()
     assert archive.select("number, id, lost_at IS NULL") == [(1, None, 0), (2, "a", 0), (1, None, 1), (2, "b", 1)]
+    archive.run("accept")
     assert "note" not in archive.verify()
 
 
@@ -269,6 +303,13 @@ def test_odd_names_stay_text(journal, archive):
     assert archive.select("key", "key IS NOT NULL") == []
 
 
+def test_an_empty_key_is_not_a_missing_one(journal, archive):
+    archive.copy()
+    journal.call("")
+    archive.copy()
+    assert archive.select("key, id") == [(None, None), ("", None)]
+
+
 def test_it_commits_to_disk_even_if_the_database_would_not(journal, archive):
     archive.copy()
     archive.sql(
@@ -294,6 +335,7 @@ def test_mistakes_get_a_message_and_a_code(journal, archive, mock, postgres):
     assert "UTF8" in on(postgres.new_database("TEMPLATE template0 ENCODING LATIN1 LOCALE 'C'")).copy(code=78)
     assert "hush" not in on("postgres:/ann:hush@db").copy(code=64)
     assert "the database" in on(archive.database + "?port=1").copy("--timeout", "0.1", code=75)
+    assert "no parameter 'pgbouncer'" in on(archive.database + "?pgbouncer=true").copy(code=64)
     assert "with a zone" in archive.verify("--since", "2027-01-01T09:30", code=64)
     with_authority = on(archive.database, MILLRACE_TLS_CA="absent.pem")
     assert "MILLRACE_TLS_CA" in with_authority.copy("--nodes", f"https://{mock.addresses[0]}", code=78)

@@ -23,7 +23,7 @@ def archive(mock, database):
 @pytest.fixture
 def february(journal, archive):
     """The journal has begun in January, so that its start excuses nothing in February."""
-    journal.start().call("ann", 10, 100)
+    journal.start().call("ann", 10, 100, kind="credits")
     journal.window = FEBRUARY
     journal.call("ann", 20, -5)
     journal.call("ann", -4, kind="commit", window=JANUARY)
@@ -51,6 +51,34 @@ def test_it_names_each_key_and_window_that_differs(february, archive):
         f"differs: rule api, key 'cy', window {FEBRUARY}: the export has 4, and the lines end at 0",
         "checked 6 lines and 3 rows of the export: 5 differences",
     ]
+
+
+def test_it_compares_balances_and_what_credits_have_paid(february, archive):
+    february.credits |= {"ann": 96, "cy": 7}
+    february.from_credits["bob", FEBRUARY] = 3
+    assert archive.verify(code=1).splitlines()[:3] == [
+        "differs: rule api, key 'ann': the balance is 96, and the lines end at 95",
+        f"differs: rule api, key 'bob', window {FEBRUARY}: the export has 3 from credits, and the lines have 0",
+        "note: rule api: 1 balance changed while the journal was off, or had another period",
+    ]
+    del february.credits["ann"]
+    assert "the balance is 0, and the lines end at 95" in archive.verify("--since", "2027-02-01", code=1)
+
+
+@pytest.mark.parametrize(("periods", "code"), [(["day", "month"], 1), (["month", "year"], 0), (["12h"], 0)])
+def test_rows_need_not_show_credits_that_a_plan_spends_in_another_period(february, archive, periods, code):
+    february.rule["plans"] = {"other": {"quota": [{"per": per} for per in periods]}}
+    february.from_credits["ann", FEBRUARY] = 0
+    archive.verify(code=code)
+
+
+def test_its_requests_do_not_grow_with_the_customers(journal, archive, mock):
+    for number in range(500):
+        journal.call(f"key-{number}", 5, 10, kind="credits")
+    archive.copy()
+    mock.requests.clear()
+    archive.verify()
+    assert [path.partition("?")[0].rpartition("/")[2] for path in mock.paths] == ["rules", "usage", "keys", "journal"]
 
 
 def test_a_change_of_any_column_fails(journal, archive):
@@ -92,7 +120,7 @@ def test_calls_and_erasures_during_the_check_are_no_difference(february, archive
         february.erase(erased)
         february.call(erased, 1)
         if copies:
-            archive.copy()
+            archive.copy("--acknowledge-after", "0")
 
     def after_the_export():
         go_on("bob")
@@ -107,11 +135,21 @@ def test_calls_and_erasures_during_the_check_are_no_difference(february, archive
     assert "gap" not in output
 
 
+def test_a_key_that_is_erased_after_its_lines_were_read_is_no_difference(february, archive):
+    def erase():
+        february.erase("ann")
+        archive.copy("--acknowledge-after", "0")
+
+    february.before["usage"] = lambda: february.call("ann", 3, -1)
+    february.before["journal"] = erase
+    assert "ann" not in archive.verify("--timeout", "600")
+
+
 def test_it_checks_the_lines_that_wait_and_leaves_them_waiting(february, archive):
     february.call("ann", 1, silently=True)
     february.call("ann", 1)
     assert "begins at 21, after a usage of 20" in archive.verify(code=1)
-    assert february.acknowledged == 5
+    assert february.acknowledged == 0
 
 
 def test_it_ends_although_lines_keep_coming(february, archive, mock):
@@ -126,7 +164,7 @@ def test_usage_from_before_the_journal_is_a_note(journal, archive):
     archive.copy()
     journal.after["usage"] = lambda: journal.call("bob", 1)
     assert archive.verify().splitlines()[1:3] == [
-        "note: rule api: 2 balances changed while the journal was off, or had another period",
+        "note: rule api: 3 balances changed while the journal was off, or had another period",
         "note: rule api: 3 windows changed while the journal was off, or had another period",
     ]
 
@@ -161,11 +199,22 @@ def test_a_gap_fails_until_its_windows_are_no_longer_checked(journal, archive, t
     assert archive.verify("--since", "2027-02-01") == "checked 2 lines and 1 row of the export: no difference\n"
 
 
+def test_a_gap_can_be_accepted_and_the_next_one_fails_again(february, archive):
+    for _ in range(2):
+        february.call("ann", 1)
+        february.freed = len(february.lines)
+        february.call("ann", 1)
+        archive.copy()
+        archive.verify(code=1)
+        assert archive.run("accept") == "accepted 1 gap or restore\n"
+        assert "note: lines are missing in a gap at position 6" in archive.verify()
+
+
 def test_a_copier_may_be_an_hour_behind(february, archive):
     february.call("ann")
-    february.oldest_age = 3600
+    february.idle_seconds = 3600
     assert "note: the archive is 1 line behind the cluster" in archive.verify()
-    february.oldest_age = 3660
+    february.idle_seconds = 3660
     assert "differs: the archive is 1 line behind the cluster, and lines have waited for 61" in archive.verify(code=1)
     archive.copy()
     archive.verify()

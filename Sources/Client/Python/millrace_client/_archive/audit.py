@@ -1,41 +1,30 @@
-"""Checks that a key's lines add up, and end at its rows in the export. It does no I/O."""
+"""Checks that a key's lines add up, and end at its rows in the export and at its balance. It does no I/O."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
 from typing import NamedTuple
 
-SECOND = timedelta(seconds=1)
+from .figures import Figures
+from .scratch import Entry
+
+SECOND = 1
 """A window's start is rounded up by less than this."""
 SWITCHES = ("started", "stopped", "period")
 """The breaks at which a rule's journal has changed. They explain a jump only if no other break does."""
-
-
-class Entry(NamedTuple):
-    """The part of a line that the sums need. With the position 0, it is a row of the export."""
-
-    position: int
-    at: datetime
-    kind: str
-    window: datetime | None
-    tokens: int
-    used_after: int
-    credits: int
-    credits_after: int
 
 
 class Break(NamedTuple):
     """A place in the journal across which sums need not add up."""
 
     position: int
-    at: datetime | None
+    at: float | None
     """Windows that began later are not affected. None if that is not known."""
     reason: str
     """That of a break line, or "gap", "erasure" or "undone-erasure"."""
 
 
 class Finding(NamedTuple):
-    window: datetime | None
+    window: float | None
     """None for the balance."""
     text: str
     excuse: Break | None
@@ -43,37 +32,47 @@ class Finding(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Scope:
-    """What is known about a rule's lines and its export."""
+    """What is known about a rule's lines."""
 
     breaks: Sequence[Break]
     settled: int
     """The last position before the export began. A row may show the usage at any position from here on."""
-    lines_since: datetime | None
+    lines_since: float | None
     """Earlier lines are not read."""
-    rows_since: datetime | None
-    """The export has all windows that end later. None if the rule has no journal now."""
 
 
 @dataclass(slots=True)
 class _Window:
     used: int = 0
+    from_credits: int | None = 0
+    """None if lines that it needs are missing, since no line has the total."""
+    first: int = 0
     position: int = 0
+    """Those of its first and its last line."""
     is_exported: bool = False
     """It is certain to end late enough for the export."""
     had_exported_value: bool = False
+    had_exported_credits: bool = False
     twin: Break | None = None
     """Two windows have this start."""
 
 
 class Audit:
-    """Takes one key's rows of the export, and then its lines in their order."""
+    """Takes one key's figures from the cluster, and then its lines in their order."""
 
-    def __init__(self, scope: Scope) -> None:
+    def __init__(self, scope: Scope, figures: Figures | None, key: str) -> None:
+        """There are no `figures` if the rule has no journal now."""
+        self.first: int | None = None
+        """The position of its first line."""
         self._scope = scope
-        self._rows: dict[datetime, int] = {}
-        self._windows: dict[datetime, _Window] = {}
-        self._balance = 0
-        self._first: int | None = None
+        self._rows_since = None if figures is None else figures.since
+        self._rows_show_credits = figures is not None and figures.shows_credits and key not in figures.exceptions
+        self._rows: dict[float, int] = {}
+        self._from_credits: dict[float, int] = {}
+        self._windows: dict[float, _Window] = {}
+        self._balance = self._listed_balance = 0
+        self._had_listed_balance = False
+        self._previous: Entry | None = None
         self._last = 0
         self._was_erased = False
         self._twin: Break | None = None
@@ -84,23 +83,28 @@ class Audit:
         for entry in entries:
             if entry.position == 0 and entry.window is not None:
                 self._rows[entry.window] = self._rows.get(entry.window, 0) + entry.used_after
+                self._from_credits[entry.window] = -entry.credits
+            elif entry.position == 0:
+                self._listed_balance = entry.credits_after
             elif entry.kind == "erase":
                 self._erase(entry)
             elif entry.kind == "break":
                 self._twin, self._twins = Break(entry.position, entry.at, "window"), self._twins + 1
             elif entry.window is not None:
-                self._first = self._first or entry.position
+                self.first = self.first or entry.position
                 yield from self._follow_usage(entry, entry.window)
                 yield from self._follow_balance(entry)
-        if self._scope.rows_since is not None and not self._was_erased:
-            yield from self._compare()
+                self._previous = entry
+        if self._rows_since is not None and not self._was_erased:
+            yield from self._compare_rows()
+            yield from self._compare_balance()
 
     def _erase(self, entry: Entry) -> None:
         """An erasure that still waits in the outbox. It may have come after the export, and has blanked some lines."""
         self._windows.clear()
         self._balance, self._last, self._was_erased = 0, entry.position, True
 
-    def _follow_usage(self, entry: Entry, start: datetime) -> Iterator[Finding]:
+    def _follow_usage(self, entry: Entry, start: float) -> Iterator[Finding]:
         scope = self._scope
         window = self._windows.setdefault(start, _Window())
         window.twin, self._twin = window.twin or self._twin, None
@@ -111,20 +115,45 @@ class Audit:
         if before != window.used and not is_unread and not window.twin:
             text = f"the line at position {entry.position} begins at {before}, after a usage of {window.used}"
             yield Finding(start, text, self._excuse(window.position, entry.position, start))
-        window.used, window.position = entry.used_after, entry.position
-        if scope.rows_since is not None:
-            window.is_exported |= start >= scope.rows_since or (entry.kind == "call" and entry.at > scope.rows_since)
+        self._follow_credits(entry, window, start)
+        window.used, window.first, window.position = entry.used_after, window.first or entry.position, entry.position
+        if (since := self._rows_since) is not None:
+            window.is_exported |= start >= since or (entry.kind == "call" and entry.at > since)
+
+    def _follow_credits(self, entry: Entry, window: _Window, start: float) -> None:
+        before, previous = entry.used_after - entry.tokens, self._previous
+        if before == 0 or before != window.used:
+            window.from_credits = None if before else 0
+        # One change of several windows has all its credits in its first line.
+        if previous and previous.window not in (None, start) and _is_one_change(previous, entry):
+            window.from_credits = self._windows.get(previous.window or 0, window).from_credits = None
+        if entry.position > self._scope.settled:
+            window.had_exported_credits |= window.from_credits in (None, self._from_credits.get(start, 0))
+        if window.from_credits is None or entry.kind == "credits":
+            return
+        if entry.kind == "set":  # Credits have paid for the last tokens, so those go first. The credits stay spent.
+            window.from_credits = max(0, window.from_credits + min(0, entry.tokens))
+        else:
+            window.from_credits -= entry.credits
 
     def _follow_balance(self, entry: Entry) -> Iterator[Finding]:
         before = entry.credits_after - entry.credits
         if before != self._balance and (self._last or self._scope.lines_since is None):
             text = f"the line at position {entry.position} begins at {before}, after a balance of {self._balance}"
             yield Finding(None, text, self._excuse(self._last, entry.position, None))
+        if entry.position > self._scope.settled:
+            self._had_listed_balance |= self._listed_balance in (self._balance, before)
         self._balance, self._last = entry.credits_after, entry.position
 
-    def _compare(self) -> Iterator[Finding]:
+    def _compare_balance(self) -> Iterator[Finding]:
+        is_known = self._last or self._scope.lines_since is None
+        if is_known and self._balance != self._listed_balance and not self._had_listed_balance:
+            text = f"the balance is {self._listed_balance}, and the lines end at {self._balance}"
+            yield Finding(None, text, self._excuse(min(self._last, self._scope.settled), None, None))
+
+    def _compare_rows(self) -> Iterator[Finding]:
         twin: Break | None = None
-        previous: datetime | None = None
+        previous: float | None = None
         for start in sorted(self._rows.keys() | self._windows.keys()):
             window, row = self._windows.get(start, _Window()), self._rows.get(start, 0)
             # The export keeps twins apart: each moves the rows that follow closely by a second.
@@ -133,8 +162,15 @@ class Audit:
             if window.used != row and not window.had_exported_value and (window.is_exported or start in self._rows):
                 text = f"the export has {row}, and the lines end at {window.used}"
                 yield Finding(start, text, twin or self._excuse(min(window.position, self._scope.settled), None, start))
+            elif row and not twin and self._rows_show_credits:
+                yield from self._compare_credits(window, start)
 
-    def _excuse(self, after: int, before: int | None, start: datetime | None) -> Break | None:
+    def _compare_credits(self, window: _Window, start: float) -> Iterator[Finding]:
+        if window.from_credits not in (None, paid := self._from_credits[start]) and not window.had_exported_credits:
+            text = f"the export has {paid} from credits, and the lines have {window.from_credits}"
+            yield Finding(start, text, self._excuse(window.first, None, start))
+
+    def _excuse(self, after: int, before: int | None, start: float | None) -> Break | None:
         """The break between two positions that explains a jump best."""
         found: Break | None = None
         for one in self._scope.breaks:
@@ -146,6 +182,10 @@ class Audit:
             # An erased key has no line from before its erasure.
             if one.reason not in ("erasure", "undone-erasure"):
                 found = one if found is None or found.reason in SWITCHES else found
-            elif self._first is None or self._first > one.position:
+            elif self.first is None or self.first > one.position:
                 return one
         return found
+
+
+def _is_one_change(first: Entry, second: Entry) -> bool:
+    return (first.at, first.kind, first.id) == (second.at, second.kind, second.id)

@@ -6,8 +6,10 @@ import math
 import os
 import re
 import signal
+import sqlite3
 import sys
 import traceback
+from contextlib import closing
 from datetime import UTC, datetime
 from typing import NoReturn
 
@@ -18,8 +20,8 @@ from .source import Source
 from .text import counted, shown
 
 _NOTES = """\
-MILLRACE_TOKEN has the access token: 'copy' needs the scope 'journal', and 'verify' also 'read'. MILLRACE_TLS_CA names a
-file with the authority of the nodes' certificates. PostgreSQL's variables and files, such as PGPASSWORD, work as usual.
+MILLRACE_TOKEN has the access token: give it the scopes 'journal' and 'read'. MILLRACE_TLS_CA names a file with the
+authority of the nodes' certificates. PostgreSQL's variables and files, such as PGPASSWORD, work as usual.
 
 Exit codes: 0 done; 1 'verify' has found a difference; 64 wrong arguments; 70 a bug; 75 the nodes or the database did
 not answer; 78 wrong configuration, or the archive of another cluster."""
@@ -46,6 +48,9 @@ def main() -> int:
     except (Failure, InvalidCall) as error:
         print(shown(f"error: {error}"), file=sys.stderr)
         return error.code if isinstance(error, Failure) else Exit.CONFIGURATION
+    except sqlite3.OperationalError as error:
+        print(f"error: the temporary file: {error}; name a folder with more room in TMPDIR", file=sys.stderr)
+        return Exit.CONFIGURATION
     except BrokenPipeError:
         os._exit(128 + signal.SIGPIPE)
     except Exception:  # Python's own code for this is that of a difference.
@@ -55,6 +60,8 @@ def main() -> int:
 
 def _run(options: argparse.Namespace) -> Exit:
     try:
+        from . import restores
+        from .address import address_of
         from .copier import Copier
         from .database import Database
         from .verifier import Verifier
@@ -64,33 +71,39 @@ def _run(options: argparse.Namespace) -> Exit:
             "this program needs psycopg 3: install the package with its extra, as 'millrace-client[postgres]' "
             f"({str(error).splitlines()[0]})",
         ) from None
-    database = Database(options.database)
-    with _client(options.nodes, options.timeout) as client:
-        source = Source(client)
-        if options.command == "verify":
-            return database.run(lambda connection: Verifier(source, connection, options.since).run(), options.timeout)
-        copier = Copier(source, database, once=options.once, adopt=options.adopt)
-        database.run(copier.run, options.timeout if options.once else math.inf)
-        print(f"copied {counted(copier.copied, 'line')}")
-        return Exit.DONE
+    is_service = options.command == "copy" and not options.once
+    address = address_of(options.database, writes=options.command in ("copy", "accept"))
+    with closing(Database(address, math.inf if is_service else options.timeout)) as database:
+        if options.command in ("losses", "accept"):
+            (restores.print_losses if options.command == "losses" else restores.accept)(database)
+            return Exit.DONE
+        with _client(options.nodes, options.timeout) as client:
+            source = Source(client)
+            if options.command == "verify":
+                return database.patiently(lambda: Verifier(source, database, options.since).run())
+            copier = Copier(source, database, once=options.once, adopt=options.adopt, delay=options.acknowledge_after)
+            database.patiently(copier.run)
+    print(f"copied {counted(copier.copied, 'line')}")
+    return Exit.DONE
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = _Parser(prog="millrace-archive", description="Keeps Millrace's journal in PostgreSQL.", epilog=_NOTES)
     commands = parser.add_subparsers(dest="command", required=True)
 
-    def command(name: str, purpose: str) -> argparse.ArgumentParser:
+    def command(name: str, purpose: str, *, asks_nodes: bool = True) -> argparse.ArgumentParser:
         own = commands.add_parser(name, help=purpose, description=f"This command {purpose}.", epilog=_NOTES)
-        own.add_argument("database", help="such as postgresql://USER@HOST/NAME")
-        own.add_argument(
-            "--nodes",
-            "--http",
-            help="the nodes, as HOST:PORT or as URLs, with commas between them. "
-            "The default is MILLRACE_URL, then MILLRACE_HTTP, then 127.0.0.1:8081",
-        )
+        own.add_argument("database", help="such as postgresql://USER@HOST/NAME, perhaps with ?schema=NAME")
+        if asks_nodes:
+            own.add_argument(
+                "--nodes",
+                "--http",
+                help="the nodes, as HOST:PORT or as URLs, with commas between them. "
+                "The default is MILLRACE_URL, then MILLRACE_HTTP, then 127.0.0.1:8081",
+            )
         own.add_argument(
             "--timeout",
-            type=_seconds,
+            type=_timeout,
             default=30,
             metavar="SECONDS",
             help="for how long the nodes or the database may fail (default: 30). 'copy' without --once never gives up",
@@ -104,16 +117,32 @@ def _parser() -> argparse.ArgumentParser:
         action="store_true",
         help="go on with a cluster that does not know the archive's cursor, and mark the lines that it lacks as lost",
     )
-    verify = command("verify", "checks that the archive is unchanged, that its lines add up, and end at the export")
+    copy.add_argument(
+        "--acknowledge-after",
+        type=_seconds,
+        default=300,
+        metavar="SECONDS",
+        help="for how long the nodes keep stored lines, in case the database fails over to a replica that lacks them "
+        "(default: 300)",
+    )
+    verify = command("verify", "checks that the lines are unchanged, add up, and end at the export and the balances")
     verify.add_argument(
         "--since", type=_time, metavar="TIME", help="only windows that end after 2027-01-01, or 2027-01-01T09:30:00Z"
     )
+    command("losses", "lists as CSV the credits and tokens that restores have lost", asks_nodes=False)
+    command("accept", "lets 'verify' pass in spite of the gaps and restores so far", asks_nodes=False)
     return parser
 
 
 def _seconds(text: str) -> float:
-    if not re.fullmatch(r"[0-9]{1,5}(\.[0-9]+)?", text) or float(text) == 0:
-        raise argparse.ArgumentTypeError("write a number of seconds above 0 and below 100000")
+    if not re.fullmatch(r"[0-9]{1,5}(\.[0-9]+)?", text):
+        raise argparse.ArgumentTypeError("write a number of seconds below 100000")
+    return float(text)
+
+
+def _timeout(text: str) -> float:
+    if _seconds(text) == 0:
+        raise argparse.ArgumentTypeError("write a number of seconds above 0")
     return float(text)
 
 

@@ -9,18 +9,18 @@ import time
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from .._errors import InvalidCall
-from . import tables
+from . import schema, tables
+from .acknowledger import Acknowledger, note_page
 from .database import Connection, Database, log
+from .rows import Rows
 from .source import MANY_LINES, ForeignCursor, Line, Page, Source
 from .tables import State
-from .text import counted, stored
+from .text import counted
 
 WAIT_SECONDS = 20
 """For how long a node holds a request while there is no line."""
 PAUSE_SECONDS = 0.2
 """Lines gather for this long once the copier has caught up, since each acknowledgement is a write to the nodes' log."""
-_MARK_LOST = tables.amendment(lost_at="%(at)s::timestamptz")
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,37 +32,35 @@ class Reading:
 
 
 class Copier:
-    def __init__(self, source: Source, database: Database, *, once: bool, adopt: bool) -> None:
+    def __init__(self, source: Source, database: Database, *, once: bool, adopt: bool, delay: float) -> None:
+        """Lines are acknowledged `delay` seconds after they were stored."""
         self.copied = 0
         self._source, self._database = source, database
         self._once, self._adopt = once, adopt
+        self._rows, self._acknowledger = Rows(), Acknowledger(source, database, delay)
 
-    def run(self, connection: Connection) -> None:
+    def run(self) -> None:
         """Returns only with `once`, when it has the lines that were waiting as it began."""
-        # A copier that freezes must not keep its lock, and an acknowledged line must be on the database's disk.
-        connection.execute("SET idle_in_transaction_session_timeout = '60s'")
-        connection.execute(
-            "SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'"
-        )
-        tables.create(connection)
-        tables.create_incoming(connection)
-        goal: int | None = None
-        acknowledged: str | None = None
+        with self._database.transaction() as connection:
+            schema.migrate(connection, self._database.schema)
+        end: str | None = None
+        wait = 0
         while True:
-            before = tables.state(connection)
-            reading = self._read(before, wait=0 if self._once or acknowledged is None else WAIT_SECONDS)
-            if (after := self._store(connection, before, reading)) is None:
+            with self._database.transaction() as connection:
+                state = tables.state(connection)
+            reading = self._read(state, wait)
+            if not self._store(state, reading):
                 continue
-            waiting = 0
-            # A cursor that is stored but was not in this answer may be one of the cluster before a restore.
-            if after.cursor == reading.page.next != acknowledged:
-                waiting, acknowledged = self._acknowledge(reading.page.next), reading.page.next
+            self._acknowledger.run()
             self._database.note_progress()
-            goal = after.number + waiting if goal is None or after.number < before.number else goal
-            if self._once and (after.number >= goal or not reading.page.lines):
+            lines = reading.page.lines
+            if not self._once:
+                wait = WAIT_SECONDS
+                time.sleep(PAUSE_SECONDS if len(lines) < MANY_LINES else 0)
+            elif not lines or any(line["cursor"] == end for line in lines):
                 return
-            if waiting < MANY_LINES and not self._once:
-                time.sleep(PAUSE_SECONDS)
+            elif end is None or len(lines) < MANY_LINES:  # A gap or another copier may have taken the last end.
+                end = self._source.end()
 
     def _read(self, state: State, wait: float) -> Reading:
         try:
@@ -77,53 +75,47 @@ class Copier:
         self._adopt = False
         return reading
 
-    def _acknowledge(self, cursor: str) -> int:
-        try:
-            return self._source.acknowledge(cursor)
-        except InvalidCall as error:
-            if error.code != "foreign-cursor":
-                raise
-            return 0  # The cluster has been replaced since the page was read. The next read tells by which.
-
-    def _store(self, connection: Connection, state: State, reading: Reading) -> State | None:
-        """Returns the new state, or None if another copier was faster."""
+    def _store(self, state: State, reading: Reading) -> bool:
+        """Returns False if another copier was faster."""
         page = reading.page
-        is_second_restore = reading.after not in (None, state.cursor)
-        # A gap or a loss gets the time of the next line. Until that comes, a cursor that the cluster knows stays.
-        if not page.lines and (page.missed or reading.after is not None):
-            return state if tables.state(connection) == state else None
-        with connection.transaction():
-            lines = _unknown(connection, page.lines, state) if not is_second_restore else page.lines
-            is_whole = len(lines) == len(page.lines)
-            last_number = _former_number(connection, state) if is_second_restore else state.number
-            rows = tables.with_gap(lines, last_number=last_number, missed=page.missed and is_whole)
-            tables.fill_incoming(connection, rows, state.position)
+        with self._database.transaction() as connection:
+            # A gap or a loss gets the time of the next line. Until that comes, a cursor that the cluster knows stays.
+            if not page.lines and (page.missed or reading.after is not None):
+                return tables.state(connection) == state
             if tables.state(connection, lock=True) != state:
-                return None
-            new = replace(state, cursor=page.next, position=state.position + len(rows))
+                return False
+            is_second_restore = reading.after not in (None, state.cursor)
+            lines = _unknown(connection, page.lines, state) if not is_second_restore else page.lines
+            last_number = _former_number(connection, state) if is_second_restore else state.number
+            rows = tables.with_gap(lines, last_number=last_number, missed=page.missed and len(lines) == len(page.lines))
+            new, lost = replace(state, cursor=page.next, position=state.position + len(rows)), 0
             if rows:
                 new = replace(new, number=rows[-1]["number"], at=datetime.fromisoformat(rows[-1]["at"]))
-                if is_second_restore:
-                    _take_back_first_restore(connection, state, rows[0]["at"])
-                if rows[0]["number"] <= last_number:
-                    _mark_lost(connection, rows[0])
                 new = _with_former(new, state, reading.after, rows)
-                _append(connection, rows, state)
+                if is_second_restore:
+                    lost += self._rows.take_back_restore(connection, rows[0]["at"], state)
+                if rows[0]["number"] <= last_number:
+                    lost += self._rows.lose_from(connection, rows[0], state)
+                self._rows.append(connection, rows, state)
             connection.execute(
                 "UPDATE millrace_archive"
                 " SET cursor = %s, position = %s, number = %s, former_cursor = %s, former_position = %s, at = %s",
                 (new.cursor, new.position, new.number, new.former_cursor, new.former_position, new.at),
             )
+            note_page(connection, new.position, page.next)
         self.copied += len(lines)
-        if rows and (is_second_restore or rows[0]["number"] <= last_number):
-            _report_loss(connection, rows[0]["at"])
+        if lost:
+            log.warning(
+                "the cluster has lost %s of the archive; their lost_at is %s. See 'millrace-archive losses'",
+                *(counted(lost, "line"), rows[0]["at"]),
+            )
         if len(rows) > len(lines):
             log.warning(
-                "lines before number %s are gone: the outbox was full, or another reader has acknowledged them. "
-                "If keys were erased in that time, erase them again",
+                "lines before number %s are gone: the outbox was full, another reader has acknowledged them, or the "
+                "database has gone back in time. If keys were erased in that time, erase them again",
                 lines[0]["number"],
             )
-        return new
+        return True
 
 
 def _unknown(connection: Connection, lines: list[Line], state: State) -> list[Line]:
@@ -150,46 +142,3 @@ def _with_former(new: State, old: State, after: str | None, rows: list[Line]) ->
 def _former_number(connection: Connection, state: State) -> int:
     query = "SELECT coalesce(max(number), 0) FROM millrace_journal WHERE position = %s"
     return int(connection.execute(query, [state.former_position]).fetchall()[0][0])
-
-
-def _take_back_first_restore(connection: Connection, state: State, at: str) -> None:
-    """The second restore may come from a later backup, which has lines that the first one has lost."""
-    values = {"former": state.former_position, "at": at}
-    connection.execute(
-        tables.amendment(lost_at="NULL::timestamptz") + " WHERE position <= %(former)s"
-        " AND lost_at = (SELECT lost_at FROM millrace_journal WHERE position = %(former)s)",
-        values,
-    )
-    connection.execute(_MARK_LOST + " WHERE position > %(former)s AND lost_at IS NULL", values)
-
-
-def _mark_lost(connection: Connection, first: Line) -> None:
-    """The cluster gives out a number again, so it has lost the line that had it, and all later ones."""
-    connection.execute(
-        _MARK_LOST + " WHERE lost_at IS NULL AND position > coalesce(("
-        "SELECT position FROM millrace_journal WHERE lost_at IS NULL AND number < %(number)s"
-        " ORDER BY position DESC LIMIT 1), 0)",
-        first,
-    )
-
-
-def _append(connection: Connection, rows: list[Line], after: State) -> None:
-    connection.execute(
-        f"INSERT INTO millrace_journal SELECT *, {tables.checksum()},"
-        " lag(at, 1, %s::timestamptz) OVER (ORDER BY position) FROM incoming",
-        [after.at],
-    )
-    blank = tables.amendment(key="NULL::text", id="NULL::text", labels="NULL::jsonb", erased="true")
-    for position, line in enumerate(rows, after.position + 1):
-        if line["kind"] == "erase" and "key" in line:
-            query = blank + " WHERE rule = %s AND key = %s AND position <= %s"
-            connection.execute(query, (line["rule"], stored(line["key"]), position))
-
-
-def _report_loss(connection: Connection, at: str) -> None:
-    ((lines, erasures),) = connection.execute(
-        "SELECT count(*), count(*) FILTER (WHERE kind = 'erase') FROM millrace_journal WHERE lost_at = %s", [at]
-    )
-    log.warning("the cluster has lost %s of the archive; their lost_at is %s", counted(lines, "line"), at)
-    if erasures:
-        log.warning("that has undone %s: erase those keys again", counted(erasures, "erasure"))

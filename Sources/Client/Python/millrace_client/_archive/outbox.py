@@ -3,9 +3,10 @@
 from dataclasses import dataclass
 
 from . import tables
-from .database import Connection
-from .source import Source
+from .scratch import Row, Scratch
+from .source import Line, Source
 from .tables import State
+from .text import seconds, stored
 
 
 class Missed(Exception):
@@ -14,32 +15,47 @@ class Missed(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Outbox:
-    """The rows that are in the table `incoming` now."""
+    """The rows that the scratch file has got. Their positions follow the archive's."""
 
     count: int
-    first_number: int
-    """If the archive has lines with this number or a later one, a restore has lost them."""
     ends_in_gap: bool
 
 
-def load_outbox(source: Source, connection: Connection, state: State, *, accepts_gaps: bool) -> Outbox:
+def load_outbox(source: Source, scratch: Scratch, state: State, *, accepts_gaps: bool) -> Outbox:
     """Reads at least up to the line that is the newest now."""
     cursor, end = state.cursor, source.end()
-    count, first_number, last_number = 0, state.number + 1, state.number
+    count, last_number = 0, state.number
     while cursor != end:
         page = source.page(cursor)
         rows = tables.with_gap(page.lines, last_number=last_number, missed=page.missed)
         has_gap = page.missed or len(rows) > len(page.lines)
         if has_gap and not accepts_gaps:
+            scratch.run("DELETE FROM lines WHERE position > ?", state.position)
             raise Missed
         if not rows:
-            return Outbox(count, first_number, page.missed)
-        tables.fill_incoming(connection, rows, state.position + count)
-        first_number, last_number = min(first_number, rows[0]["number"]), rows[-1]["number"]
-        count, cursor = count + len(rows), page.next
+            return Outbox(count, page.missed)
+        scratch.add(_row(line, position) for position, line in enumerate(rows, state.position + count + 1))
+        count, cursor, last_number = count + len(rows), page.next, rows[-1]["number"]
         # The end may have been in the gap. And only a later line tells whose lines were erased.
         if has_gap or any(line.get("erased") for line in rows):
             end = source.end()
         elif any(line["cursor"] == end for line in rows):
             break
-    return Outbox(count, first_number, False)
+    return Outbox(count, False)
+
+
+def _row(line: Line, position: int) -> Row:
+    get = line.get
+    key, call, window = get("key"), get("id"), get("window")
+    return (
+        *(get("rule"), key and stored(key), position, seconds(line["at"]), line["kind"], window and seconds(window)),
+        *(
+            get("tokens", 0),
+            get("usedAfter", 0),
+            get("credits", 0),
+            get("creditsAfter", 0),
+            call and stored(call),
+            None,
+        ),
+        *(line["number"], get("reason"), get("erased", False), False),
+    )

@@ -2,9 +2,10 @@
 
 from collections import Counter
 from collections.abc import Iterable
-from datetime import datetime
 
-from .audit import SWITCHES, Finding
+from .audit import SWITCHES, Break, Finding
+from .losses import Loss
+from .restores import PENDING
 from .text import counted, shown, utc
 
 _EXCUSES = {
@@ -15,11 +16,15 @@ _EXCUSES = {
     "erasure": "a key was erased during this check",
     "undone-erasure": "a restore has undone erasures; if this key was one of them, erase it again",
 }
+_LOSSES = ("gap", "restore", "undone-erasure")
+"""They explain a difference, but excuse it only once an operator has accepted them."""
 
 
 class Report:
-    def __init__(self) -> None:
+    def __init__(self, accepted: set[float]) -> None:
+        """`accepted` has the times of gaps and restores."""
         self.differences = 0
+        self._accepted, self._has_losses = accepted, False
         self._unjournaled: Counter[tuple[str, str]] = Counter()
 
     def difference(self, text: str) -> None:
@@ -29,8 +34,20 @@ class Report:
     def note(self, text: str) -> None:
         print(shown(f"note: {text}"))
 
+    def gap(self, gap: Break) -> None:
+        until = f", before {utc(gap.at)}" if gap.at else ""
+        self._explained(f"lines are missing in a gap at position {gap.position}{until}", gap)
+
+    def loss(self, rule: str, key: str, loss: Loss) -> None:
+        texts = [(None, PENDING)] * loss.is_pending
+        if loss.grants:
+            texts.append((None, f"the balance is {_off(sum(grant.credits for grant in loss.grants), 'credit')}"))
+        for window, text in (*texts, *((at, f"the row is {_off(n, 'token')}") for at, n in loss.tokens.items())):
+            self._has_losses = True
+            self.difference(f"{subject(rule, key, window)}: after a restore, {text}")
+
     def findings(self, rule: str, key: str, findings: Iterable[Finding]) -> None:
-        unjournaled: set[datetime | None] = set()
+        unjournaled: set[float | None] = set()
         for window, what, excuse in findings:
             text = f"{subject(rule, key, window)}: {what}"
             if excuse is None:
@@ -38,17 +55,28 @@ class Report:
             elif excuse.reason in SWITCHES:  # That concerns every customer who was there at the time.
                 unjournaled.add(window)
             else:
-                tell = self.difference if excuse.reason == "gap" else self.note
-                tell(f"{text} (position {excuse.position}: {_EXCUSES.get(excuse.reason, excuse.reason)})")
+                reason = _EXCUSES.get(excuse.reason, excuse.reason)
+                self._explained(f"{text} (position {excuse.position}: {reason})", excuse)
         self._unjournaled.update((rule, "window" if window else "balance") for window in unjournaled)
 
     def finish(self, lines: int, rows: int) -> None:
         for (rule, noun), count in sorted(self._unjournaled.items()):
             self.note(f"rule {rule}: {counted(count, noun)} changed while the journal was off, or had another period")
+        if self._has_losses:
+            self.note(
+                "repair what 'millrace-archive losses' lists, and give up the rest with 'millrace-archive accept'"
+            )
         verdict = counted(self.differences, "difference") if self.differences else "no difference"
         print(f"checked {counted(lines, 'line')} and {counted(rows, 'row')} of the export: {verdict}")
 
+    def _explained(self, text: str, cause: Break) -> None:
+        (self.difference if cause.reason in _LOSSES and cause.at not in self._accepted else self.note)(text)
 
-def subject(rule: str | None, key: str | None, window: datetime | None) -> str:
+
+def _off(lacking: int, noun: str) -> str:
+    return f"{counted(abs(lacking), noun)} too {'low' if lacking >= 0 else 'high'}"
+
+
+def subject(rule: str | None, key: str | None, window: float | None) -> str:
     parts = (rule and f"rule {rule}", key and f"key '{key}'", window and f"window {utc(window)}")
     return ", ".join(part for part in parts if part)

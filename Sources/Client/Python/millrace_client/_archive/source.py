@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
-from datetime import datetime
 from typing import Any
 
 from .._blocking import Client
@@ -11,7 +10,6 @@ from .._encoding import target
 from .._errors import InvalidCall, Unavailable
 from .._exchange import Call
 from .failure import Exit, Failure
-from .text import utc
 
 PAGE_SIZE = 10_000
 MANY_LINES = 1000
@@ -72,26 +70,29 @@ class Source:
             return False
         return True
 
-    def acknowledge(self, cursor: str) -> int:
-        """Returns how many lines wait."""
-        return self._client.acknowledge_journal(cursor)
+    def acknowledge(self, cursor: str) -> None:
+        self._client.acknowledge_journal(cursor)
 
-    def longest_wait(self) -> int:
-        """For how many seconds the oldest line has waited for its acknowledgement, by the cluster's clock."""
+    def outbox_used(self) -> float:
+        """The part of the outbox that lines fill, from 0 to 1."""
         status = self._ask(Call("GET", target("cluster"), ("members",)))
-        return int(status.get("journal", {}).get("oldestAgeSeconds", 0))
+        return float(status.get("journal", {}).get("outboxUsed", 0))
 
-    def periods(self) -> dict[str, str]:
-        """For each rule with a journal, the period that its lines explain."""
+    def now(self) -> float:
+        """The cluster's time, in seconds since 1970."""
+        return float(self._ask(Call("GET", target("clock"), ("timeMs",)))["timeMs"]) / 1000
+
+    def rules(self) -> list[dict[str, Any]]:
+        """Those with a journal."""
         rules = self._ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"]
-        return {rule["name"]: rule["journal"] for rule in rules if rule.get("journal")}
+        return [rule for rule in rules if rule.get("journal")]
 
-    def export(self, rule: str, per: str, since: datetime) -> Iterator[dict[str, Any]]:
-        """The pages of the rule's usage."""
+    def pages(self, rule: str, name: str, **query: str) -> Iterator[dict[str, Any]]:
+        """The pages of the rule's list of `usage` or of `keys`."""
         after: str | None = None
         while True:
-            path = target("rules", rule, "usage", per=per, since=utc(since), after=after)
-            yield (body := self._ask(Call("GET", path, ("usage",), is_large=True)))
+            path = target("rules", rule, name, **query, top=PAGE_SIZE, after=after)
+            yield (body := self._ask(Call("GET", path, (name,), is_large=True)))
             if (after := body["next"]) is None:
                 return
 

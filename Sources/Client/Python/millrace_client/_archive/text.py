@@ -1,4 +1,4 @@
-"""Keeps keys, ids and labels from acting on a terminal."""
+"""Times and counts as text, and names that cannot act on a terminal."""
 
 import re
 from datetime import UTC, datetime
@@ -16,8 +16,13 @@ def shown(text: str) -> str:
     return "".join(character if character.isprintable() else _escaped(character) for character in text)
 
 
-def utc(time: datetime) -> str:
-    return time.astimezone(UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
+def seconds(time: str) -> float:
+    """A node's time, in seconds since 1970."""
+    return datetime.fromisoformat(time).timestamp()
+
+
+def utc(time: float) -> str:
+    return datetime.fromtimestamp(time, UTC).isoformat(timespec="seconds").replace("+00:00", "Z")
 
 
 def counted(count: int, noun: str) -> str:

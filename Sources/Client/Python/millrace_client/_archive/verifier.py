@@ -1,186 +1,177 @@
 """`millrace-archive verify`.
 
-The export is read while calls go on. So the verifier notes where the archive ends, reads the export, and then reads the
-journal to its end: from the archive, and from the outbox what the archive lacks. Each row must be a value that its
-window had in between. PostgreSQL sorts rows and lines by key, so only one key is in memory at a time.
+The export and the balances are read while calls go on. So the verifier notes where the archive ends, reads them, and
+then reads the journal to its end: from the archive, and from the outbox what the archive lacks. Each figure must be a
+value that it had in between. A scratch file sorts it all by key, so only one key is in memory at a time.
 """
 
+import contextlib
 import itertools
-from collections.abc import Iterator
-from datetime import UTC, datetime, timedelta
-from typing import Any
+from collections import defaultdict
+from datetime import UTC, datetime
 
-import psycopg
-
-from . import tables
-from .audit import Audit, Break, Entry, Scope
-from .database import Connection
+from .audit import Audit, Break, Scope
+from .database import Behind, Database
 from .failure import Exit, Failure
+from .figures import Figures, load_figures
 from .outbox import Missed, Outbox, load_outbox
+from .reader import Reader
 from .report import Report, subject
+from .restores import Restores
+from .scratch import Scratch
 from .source import Source
-from .tables import State
-from .text import counted, stored, utc
+from .text import counted, utc
 
-_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-_MARGIN = timedelta(minutes=1)
+_MARGIN_SECONDS = 60
 """A row's start may be shown some seconds late."""
 _MOST_SECONDS_BEHIND = 3600
 """A copier that leaves lines waiting for longer has stopped, or cannot keep up."""
-_LINES = f"""(
-    SELECT {", ".join(tables.COLUMNS)} FROM millrace_journal WHERE lost_at IS NULL AND number < %(first_waiting)s
-    UNION ALL SELECT * FROM incoming) AS lines"""
-"""The journal as the cluster has it."""
-_BY_KEY = f"""
-    SELECT * FROM (
-        SELECT rule, key, position, at, kind, window_start, coalesce(tokens, 0), coalesce(used_after, 0),
-            coalesce(credits, 0), coalesce(credits_after, 0)
-        FROM {_LINES} WHERE position >= %(first)s AND key IS NOT NULL
-        UNION ALL SELECT rule, key, 0, NULL, NULL, window_start, 0, used, 0, 0 FROM exported) AS everything
-    ORDER BY rule COLLATE "C", key COLLATE "C", position"""
-"""A key's rows of the export come first, with the position 0."""
 
 
 class Verifier:
     """One run."""
 
-    def __init__(self, source: Source, connection: Connection, since: datetime | None) -> None:
-        self._source, self._connection, self._since = source, connection, since
-        self._report = Report()
-        self._rows = 0
-        self._rows_since: dict[str, datetime] = {}
-        self._lines_since = since
+    def __init__(self, source: Source, database: Database, since: datetime | None) -> None:
+        self._source, self._database = source, database
+        self._since = None if since is None else since.timestamp()
+        self._scratch = Scratch()
+        self._reader = Reader(database, self._scratch)
+        self._state = self._reader.state()
+        """The archive's end, as far as it has been read."""
+        self._report = Report({at.timestamp() for at in self._state.accepted})
 
     def run(self) -> Exit:
-        connection = self._connection
-        if not tables.exist(connection):
-            raise Failure(Exit.CONFIGURATION, "the database has no archive: run 'millrace-archive copy' first")
-        settled = tables.state(connection).position
-        self._load_export()
-        tables.create_incoming(connection)
-        connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
-        accepts_gaps = False
-        while True:
-            try:
-                with connection.transaction():
-                    state = tables.state(connection)
-                    self._check(state, load_outbox(self._source, connection, state, accepts_gaps=accepts_gaps), settled)
-                break
-            except Missed:
-                accepts_gaps = tables.state(connection) == state
+        settled = self._state.position
+        figures = self._load_figures()
+        lines_since = self._lines_since()
+        first = 1
+        if lines_since is not None:
+            first = self._reader.first_position(datetime.fromtimestamp(lines_since, UTC), self._state)
+        # A loss counts however old it is.
+        self._reader.load(min(first, self._reader.first_position_of_losses(self._state) or first) - 1, settled)
+        outbox = self._database.patiently(self._load_the_rest)
+        self._check_rows(first)
+        self._check_restores(settled)
+        breaks = self._breaks(settled, outbox)
+        for gap in breaks[None]:
+            if gap.reason == "gap" and gap.position >= first:
+                self._report.gap(gap)
+        self._check_keys(first, settled, lines_since if first > 1 else None, breaks, figures)
+        self._check_lag()
+        ((lines,),) = self._scratch.run("SELECT count(*) FROM lines WHERE position >= ? AND kind <> 'gap'", first)
+        self._report.finish(lines, sum(one.rows for one in figures.values()))
         if self._report.differences:
             return Exit.DIFFERENCE
-        if not self._rows_since:
+        if not figures:
             raise Failure(Exit.CONFIGURATION, "no rule has a journal, so there is no export to compare")
         return Exit.DONE
 
-    def _load_export(self) -> None:
-        self._connection.execute(
-            "CREATE TEMP TABLE exported (rule text, key text, window_start timestamptz, used int8)"
-        )
-        for rule, per in self._source.periods().items():
-            since = asked = self._since or _EPOCH
-            for page in self._source.export(rule, per, asked):
-                if "missingUntil" in page:
-                    since = max(since, datetime.fromisoformat(page["missingUntil"]))
-                with self._connection.cursor().copy("COPY exported FROM STDIN") as copy:
-                    for row in page["usage"]:
-                        copy.write_row((rule, stored(row["key"]), row["start"], row["used"]))
-                self._rows += len(page["usage"])
-            self._rows_since[rule] = since
-            if self._since is not None and since > asked:
-                self._report.note(f"rule {rule}: the export may lack windows that ended up to {utc(since)}")
-        if self._since is not None:
-            query = "SELECT least(min(window_start), %s) FROM exported"
-            self._lines_since = self._connection.execute(query, [self._since]).fetchall()[0][0] - _MARGIN
+    def _load_figures(self) -> dict[str, Figures]:
+        figures = {}
+        for rule in self._source.rules():
+            own = figures[rule["name"]] = load_figures(self._source, self._scratch, rule, self._since or 0)
+            if self._since is not None and own.since > self._since:
+                self._report.note(f"rule {rule['name']}: the export may lack windows that ended up to {utc(own.since)}")
+        return figures
 
-    def _check(self, state: State, outbox: Outbox, settled: int) -> None:
-        first = self._first_position(state)
-        values = {"first": first, "last": state.position, "first_waiting": outbox.first_number, "settled": settled}
-        self._check_rows(values)
-        breaks = self._breaks(values)
+    def _lines_since(self) -> float | None:
+        if self._since is None:
+            return None
+        ((earliest,),) = self._scratch.run('SELECT min("window") FROM lines')
+        return float(min(self._since, earliest or self._since) - _MARGIN_SECONDS)
+
+    def _load_the_rest(self) -> Outbox:
+        """Follows the archive until the outbox has all lines that it lacks, or those are gone for good."""
+        has_missed = False
+        while True:
+            state = self._reader.state()
+            if state.position < self._state.position:
+                raise Behind("it has gone back in time, and lacks lines that it had")
+            is_gap = has_missed and state == self._state
+            if is_gap and self._reader.is_standby():
+                raise Behind("it is a standby, and lacks lines that the nodes no longer have")
+            self._reader.load(self._state.position, state.position)
+            self._state = state
+            with contextlib.suppress(Missed):
+                return load_outbox(self._source, self._scratch, state, accepts_gaps=is_gap)
+            has_missed = True
+
+    def _check_rows(self, first: int) -> None:
+        """Finds changes that no sum shows, such as another label, or a missing line of 0 tokens."""
+        query = 'SELECT position, rule, key, "window" FROM lines WHERE is_changed ORDER BY position'
+        for position, *names in (*self._scratch.run(query), *self._reader.strays()):
+            whose = subject(*names)
+            self._report.difference(f"{whose}{whose and ': '}the line at position {position} was changed")
+        query = "SELECT position FROM lines WHERE position BETWEEN ? AND ? ORDER BY position"
+        positions = (position for (position,) in self._scratch.run(query, first, self._state.position))
+        for before, after in itertools.pairwise(itertools.chain([first - 1], positions, [self._state.position + 1])):
+            if after == before + 2:
+                self._report.difference(f"the line at position {before + 1} was deleted")
+            elif after > before + 2:
+                self._report.difference(f"the lines at positions {before + 1} to {after - 1} were deleted")
+
+    def _check_restores(self, settled: int) -> None:
+        # The copier may not have seen a restore yet, or may have marked its lines after they were read.
+        query = "SELECT position, number, at FROM lines WHERE position > ? AND coalesce(reason, kind) IN (?, ?)"
+        mark = "UPDATE lines SET lost_at = ? WHERE position < ? AND number >= ? AND lost_at IS NULL"
+        for position, number, at in sorted(self._scratch.run(query, settled, "restore", "gap")):
+            if self._scratch.run(mark, at, position, number).rowcount:
+                self._report.difference(
+                    "a restore has lost lines of the archive: let 'copy' mark them, and verify again"
+                )
+        restores = Restores(self._scratch, self._state)
+        for rule, key, loss in restores.losses():
+            self._report.loss(rule, key, loss)
+        for text in restores.undone_erasures():
+            self._report.difference(text)
+
+    def _breaks(self, settled: int, outbox: Outbox) -> defaultdict[str | None, list[Break]]:
+        """By the rule that they concern. Those under None concern all rules."""
+        query = """
+            SELECT rule, position, at, kind, reason, lost_at IS NOT NULL FROM lines
+            WHERE (kind = 'erase' AND lost_at IS NOT NULL) OR (key IS NULL AND lost_at IS NULL
+                AND (kind = 'gap' OR (kind = 'break' AND NOT erased) OR (kind = 'erase' AND position > ?)))
+            ORDER BY position"""
+        rows = self._scratch.run(query, settled).fetchall()
         if outbox.ends_in_gap:
-            breaks.append((None, Break(state.position + outbox.count + 1, None, "gap")))
-        for _, gap in breaks:
-            if gap.reason == "gap" and gap.position >= first:
-                until = f", before {utc(gap.at)}" if gap.at else ""
-                self._report.difference(f"lines are missing in a gap at position {gap.position}{until}")
-        for rule, rows in itertools.groupby(self._select(_BY_KEY, values), lambda row: row[0]):
-            own = [one for concerns, one in breaks if concerns in (None, rule)]
-            scope = Scope(own, settled, self._lines_since if first > 1 else None, self._rows_since.get(rule))
-            for key, entries in itertools.groupby(rows, lambda row: row[1]):
-                self._report.findings(rule, key, Audit(scope).findings(Entry._make(row[2:]) for row in entries))
-        waiting = self._count("incoming", first)
-        if waiting:
-            self._check_lag(waiting)
-        self._report.finish(self._count("millrace_journal", first) + waiting, self._rows)
+            rows.append((None, self._state.position + outbox.count + 1, None, "gap", None, False))
+        breaks: defaultdict[str | None, list[Break]] = defaultdict(list)
+        undone: set[str] = set()
+        for rule, position, at, kind, reason, is_lost in rows:
+            if is_lost:
+                undone.add(rule)
+                continue
+            breaks[rule].append(one := Break(position, at, "erasure" if kind == "erase" else reason or kind))
+            while undone and one.reason in ("restore", "gap"):
+                breaks[undone.pop()].append(one._replace(reason="undone-erasure"))
+        return breaks
 
-    def _count(self, table: str, first: int) -> int:
-        query = f"SELECT count(*) FROM {table} WHERE position >= %s AND kind <> 'gap'"
-        return int(self._connection.execute(query, [first]).fetchall()[0][0])
+    def _check_keys(
+        self,
+        first: int,
+        settled: int,
+        lines_since: float | None,
+        breaks: defaultdict[str | None, list[Break]],
+        figures: dict[str, Figures],
+    ) -> None:
+        keys = self._scratch.by_key("lost_at IS NULL AND (position >= ? OR position = 0)", first)
+        for rule, own in itertools.groupby(keys, lambda key: key[0]):
+            scope = Scope(sorted(breaks[None] + breaks[rule], key=lambda one: one.position), settled, lines_since)
+            has_erasures = any(one.reason == "erasure" for one in scope.breaks)
+            for _, key, entries in own:
+                audit = Audit(scope, figures.get(rule), key)
+                findings = list(audit.findings(entries))
+                # Its first lines may have been read before its erasure, and the others afterwards.
+                if not (findings and has_erasures and audit.first and self._reader.is_erased(audit.first)):
+                    self._report.findings(rule, key, findings)
 
-    def _check_lag(self, waiting: int) -> None:
+    def _check_lag(self) -> None:
+        query = "SELECT count(*), min(at) FROM lines WHERE position > ? AND kind <> 'gap'"
+        ((waiting, oldest),) = self._scratch.run(query, self._state.position)
+        if not waiting:
+            return
         text = f"the archive is {counted(waiting, 'line')} behind the cluster"
-        if (seconds := self._source.longest_wait()) > _MOST_SECONDS_BEHIND:
+        if (seconds := int(self._source.now() - oldest)) > _MOST_SECONDS_BEHIND:
             self._report.difference(f"{text}, and lines have waited for {seconds // 60} minutes: see that 'copy' runs")
         else:
             self._report.note(text)
-
-    def _first_position(self, state: State) -> int:
-        """That of the last line before those that count, so that no change at the border goes unnoticed.
-
-        If that line was deleted and was old enough for it, the check begins behind it.
-        """
-        if self._lines_since is None:
-            return 1
-        # Times can go back, so the earliest position need not have the earliest time.
-        query = """
-            SELECT position, previous_at FROM millrace_journal
-            WHERE position = (SELECT min(position + 0) FROM millrace_journal WHERE at >= %s)"""
-        found = self._connection.execute(query, [self._lines_since]).fetchone()
-        first, previous_at = found or (state.position + 1, state.at)
-        query = "SELECT coalesce(max(position), 0) FROM millrace_journal WHERE position < %s"
-        before = self._connection.execute(query, [first]).fetchall()[0][0]
-        has_gone = before < first - 1 and previous_at is not None and previous_at < self._lines_since
-        return int(first if has_gone else max(before, 1))
-
-    def _check_rows(self, values: dict[str, int]) -> None:
-        """Finds changes that no sum shows, such as another label, or a missing line of 0 tokens."""
-        changed = f"""
-            SELECT position, rule, key, window_start FROM millrace_journal
-            WHERE position >= %(first)s AND checksum <> {tables.checksum()} ORDER BY position"""
-        for position, *names in self._select(changed, values):
-            whose = subject(*names)
-            self._report.difference(f"{whose}{whose and ': '}the line at position {position} was changed")
-        holes = """
-            SELECT before + 1, position - 1 FROM (
-                SELECT position, lag(position, 1, %(first)s::int8 - 1) OVER (ORDER BY position) AS before FROM (
-                    SELECT position FROM millrace_journal WHERE position >= %(first)s
-                    UNION SELECT %(last)s::int8 + 1) AS positions) AS pairs
-            WHERE position > before + 1"""
-        for low, high in self._select(holes, values):
-            which = f"line at position {low} was" if low == high else f"lines at positions {low} to {high} were"
-            self._report.difference(f"the {which} deleted")
-
-    def _breaks(self, values: dict[str, int]) -> list[tuple[str | None, Break]]:
-        """Each with the rule that it concerns, if that is only one."""
-        query = f"""
-            SELECT rule, position, at, CASE kind WHEN 'erase' THEN 'erasure' ELSE coalesce(reason, kind) END
-            FROM {_LINES} WHERE key IS NULL AND NOT (erased AND kind = 'break')
-                AND kind IN ('break', 'gap', 'erase') AND (kind <> 'erase' OR position > %(settled)s)
-            ORDER BY position"""
-        breaks = [(rule, Break(*rest)) for rule, *rest in self._select(query, values)]
-        restores = [one for _, one in breaks if one.reason in ("restore", "gap")]
-        lost = """
-            SELECT rule, position FROM millrace_journal
-            WHERE kind = 'erase' AND (lost_at IS NOT NULL OR number >= %(first_waiting)s)"""
-        for rule, position in self._select(lost, values):
-            restore = next((one for one in restores if one.position > position), None)
-            if restore is not None and (undone := (rule, restore._replace(reason="undone-erasure"))) not in breaks:
-                breaks.append(undone)
-        return breaks
-
-    def _select(self, query: str, values: dict[str, int]) -> Iterator[tuple[Any, ...]]:
-        with self._connection.cursor("verify", binary=True) as cursor:
-            cursor.itersize = 10_000
-            yield from cursor.execute(query, values)

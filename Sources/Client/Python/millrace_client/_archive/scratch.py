@@ -1,0 +1,54 @@
+"""A temporary file in which lines and the cluster's figures are sorted by key.
+
+A standby can have no temporary table, and it ends long statements. So PostgreSQL only hands out rows by their position.
+"""
+
+import itertools
+import sqlite3
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
+
+
+class Entry(NamedTuple):
+    """The part of a line that the sums need. Times are in seconds since 1970.
+
+    With the position 0, it has the cluster's figures, as one line would that led there from nothing: those of a row in
+    the export, or without a window the key's balance.
+    """
+
+    position: int
+    at: float
+    kind: str
+    window: float | None
+    tokens: int
+    used_after: int
+    credits: int
+    credits_after: int
+    id: str | None
+    lost_at: float | None
+
+
+Row = tuple[Any, ...]
+"""The rule, the key, the fields of an `Entry`, the number, the reason, whether it is erased, and whether changed."""
+
+_ENTRY = 'position, at, kind, "window", tokens, used_after, credits, credits_after, id, lost_at'
+
+
+class Scratch:
+    def __init__(self) -> None:
+        self._file = sqlite3.connect("")  # It has no name, and goes with the process.
+        self._file.execute(f"CREATE TABLE lines (rule, key, {_ENTRY}, number, reason, erased, is_changed)")
+
+    def add(self, rows: Iterable[Row]) -> None:
+        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join(16 * '?')})", rows)
+
+    def run(self, query: str, *values: object) -> sqlite3.Cursor:
+        return self._file.execute(query, values)
+
+    def by_key(self, condition: str, *values: object) -> Iterator[tuple[str, str, Iterator[Entry]]]:
+        """Each rule and key, with its entries by position."""
+        query = f"""
+            SELECT rule, key, {_ENTRY} FROM lines
+            WHERE key IS NOT NULL AND ({condition}) ORDER BY rule, key, position"""
+        for (rule, key), rows in itertools.groupby(self.run(query, *values), lambda row: row[:2]):
+            yield rule, key, (Entry._make(row[2:]) for row in rows)

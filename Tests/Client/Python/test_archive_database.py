@@ -1,0 +1,274 @@
+"""`millrace-archive` behind a pooler, beside a standby, under time limits and among other roles."""
+
+import subprocess
+import uuid
+
+import psycopg
+import pytest
+
+from archives import Archive, Pooler, Postgres, sql
+from millrace_client import testing
+from mock_journal import JANUARY, MockJournal
+from mock_nodes import eventually
+from real_nodes import BINARY, ROOT
+
+pytestmark = pytest.mark.system
+
+RELATIONS = ["millrace_archive", "millrace_items", "millrace_journal", "millrace_pages"]
+
+
+@pytest.fixture
+def journal(mock):
+    mock.answers = [MockJournal().start()]
+    return mock.answers[0]
+
+
+@pytest.fixture
+def archive(mock, database):
+    return Archive(database, mock.addresses)
+
+
+@pytest.fixture(scope="module")
+def pair():
+    """A primary and its standby."""
+    with Postgres() as primary, primary.standby() as standby:
+        yield primary, standby
+
+
+def name_of(database):
+    return database.rpartition("/")[2]
+
+
+def new_role(database, options=""):
+    sql(database, f"CREATE ROLE {(name := f'role_{uuid.uuid4().hex}')} LOGIN {options}")
+    return name
+
+
+def readable(database, role):
+    query = "SELECT relname FROM pg_class WHERE relname = ANY(%s) AND has_table_privilege(%s, oid, 'SELECT') ORDER BY 1"
+    return [name for (name,) in sql(database, query, RELATIONS, role)]
+
+
+def test_behind_a_pooler_no_line_is_lost_when_a_standby_that_lags_takes_over():
+    rules = {"rules": [{"name": "llm", "quota": "100/month", "journal": "month"}]}
+    with (
+        testing.cluster(rules, date="2027-01-14", program=BINARY) as nodes,
+        Postgres() as primary,
+        primary.standby() as standby,
+        Pooler(primary) as pooler,
+    ):
+        limiter, database, ledger = nodes.client(timeout=90), primary.new_database(), {}
+        archive = Archive(pooler.url(database), nodes.addresses)
+
+        def work(count):
+            for number in range(len(ledger), len(ledger) + count):
+                assert limiter.acquire("llm", "ann", number + 1, idempotency_key=f"job-{number}")
+                ledger[f"job-{number}"] = number + 1
+            eventually(lambda: archive.count() and f"job-{number}" in archive.select("id"), within=180)
+
+        limiter.grant("llm", "ann", 10_000, lasting=True)
+        limiter.acquire("llm", "eve", 5)
+        stream = limiter.reserve("llm", "ann", 800, idempotency_key="stream", ttl=3600)
+        with archive.running("copy") as copier:
+            work(10)
+            standby.catch_up(primary)
+            standby.fall_behind()
+            limiter.delete_key("llm", "eve")
+            work(20)
+            assert "eve" not in archive.select("key")
+            assert "eve" in Archive(standby.url(name_of(database)), []).select("key")
+            primary.crash()
+            standby.promote()
+            archive = Archive(standby.url(name_of(database)), nodes.addresses)
+            pooler.switch_to(standby)
+            stream.commit(50)
+            work(5)
+            assert copier.poll() is None
+        ledger["stream"] = 50
+        assert dict(archive.sql("SELECT job, tokens FROM millrace_items WHERE key = 'ann'")) == ledger
+        assert "eve" not in archive.select("key")
+        assert limiter.key_state("llm", "ann").limits[0].used == sum(ledger.values())
+        assert Archive(pooler.url(database), nodes.addresses).verify().endswith("no difference\n")
+
+
+def test_other_clients_of_a_pooler_inherit_nothing(journal, database, mock, postgres):
+    sql(database, f"ALTER DATABASE {name_of(database)} SET synchronous_commit = off")
+    session = """
+        SELECT pg_backend_pid(),
+            (SELECT array_agg(setting ORDER BY name) FROM pg_settings WHERE name <> 'application_name'),
+            (SELECT count(*) FROM pg_class WHERE relpersistence = 't'), (SELECT count(*) FROM pg_prepared_statements),
+            (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid())"""
+    with Pooler(postgres) as pooler:
+        before = sql(pooler.url(database), session)
+        archive = Archive(pooler.url(database) + "?schema=billing", mock.addresses)
+        for _ in range(2):
+            journal.call("ann")
+            archive.copy()
+            archive.verify()
+        assert sql(pooler.url(database), session) == before
+    assert sql(database, "SELECT count(*) FROM billing.millrace_journal") == [(3,)]
+
+
+def test_a_schema_of_its_own_needs_no_other_right(journal, database, mock):
+    role = new_role(database)
+    sql(database, f'CREATE SCHEMA "Our Bills" AUTHORIZATION {role}')
+    url = database.replace("postgres@", f"{role}@")
+    assert "permission denied" in Archive(url + "?schema=other", mock.addresses).copy(code=78)
+    archive = Archive(url + "?application_name=bills&schema=Our%20Bills&sslmode=prefer", mock.addresses)
+    archive.copy()
+    archive.verify()
+    query = "SELECT DISTINCT relnamespace::regnamespace::text FROM pg_class WHERE relname LIKE 'millrace%'"
+    assert sql(database, query) == [('"Our Bills"',)]
+
+
+def test_copy_finds_the_primary_and_verify_is_content_with_the_standby(journal, mock, pair):
+    primary, standby = pair
+    name = name_of(primary.new_database())
+    standby.catch_up(primary)
+    both = Archive(f"host={standby.folder},{primary.folder} user=postgres dbname={name}", mock.addresses)
+    journal.call("ann", 5)
+    both.copy()
+    standby.catch_up(primary)
+    on_standby = Archive(standby.url(name), mock.addresses)
+    assert on_standby.verify() == "checked 2 lines and 1 row of the export: no difference\n"
+    assert on_standby.losses() == []
+    on_standby.sql("SELECT pg_wal_replay_pause()")
+    try:
+        eventually(lambda: on_standby.sql("SELECT pg_get_wal_replay_pause_state()") == [("paused",)])
+        journal.call("ann", 5)
+        both.copy()
+        assert "1 line behind" in on_standby.verify()
+        both.copy("--acknowledge-after", "0")
+        assert "it is a standby, and lacks lines" in on_standby.verify("--timeout", "1", code=75)
+    finally:
+        on_standby.sql("SELECT pg_wal_replay_resume()")
+    on_standby.verify("--timeout", "180")
+
+
+def test_verify_goes_on_when_its_connection_is_ended(journal, archive):
+    journal.call("ann", 5)
+    archive.copy()
+    query = "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = current_database()"
+    journal.before["usage"] = lambda: archive.sql(query + " AND application_name = 'millrace-archive'")
+    output = archive.verify("--timeout", "180")
+    assert "waiting for the database" in output
+    assert "checked 2 lines and 1 row of the export: no difference" in output
+
+
+def test_it_waits_for_a_free_connection(journal, database, mock):
+    role = new_role(database, "CONNECTION LIMIT 1")
+    sql(database, f"GRANT CREATE ON SCHEMA public TO {role}")
+    archive = Archive(database.replace("postgres@", f"{role}@"), mock.addresses)
+    with (
+        psycopg.connect(archive.database) as other,
+        archive.running("copy", "--once", "--timeout", "180", stderr=subprocess.PIPE, text=True) as copier,
+    ):
+        assert "too many connections" in copier.stderr.readline()
+        other.close()
+        assert copier.wait(180) == 0
+    assert Archive(database, []).count() == 1
+
+
+def test_pages_erasures_and_restores_get_through_a_limit_on_statements(journal, archive, mock):
+    """A trigger ends each statement that writes over 50 rows, as a time limit would."""
+    archive.copy()
+    archive.sql("""
+        CREATE FUNCTION limit_rows() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            IF (SELECT count(*) FROM written) > 50 THEN RAISE query_canceled; END IF;
+            RETURN NULL;
+        END $$;
+        CREATE TRIGGER inserts AFTER INSERT ON millrace_journal REFERENCING NEW TABLE AS written
+            EXECUTE FUNCTION limit_rows();
+        CREATE TRIGGER updates AFTER UPDATE ON millrace_journal REFERENCING NEW TABLE AS written
+            EXECUTE FUNCTION limit_rows()""")
+    backup = journal.backup()
+    for key in 300 * ["ann", "bob"]:
+        journal.call(key)
+    assert archive.copy() == "copied 600 lines\n"
+    journal.erase("ann")
+    assert archive.copy() == "copied 1 line\n"
+    assert archive.select("key", "kind = 'call'") == 300 * [None, "bob"]
+    assert archive.select("position", "previous_at IS NULL OR previous_at >= at") == [1]
+    archive.verify()
+    mock.answers = [backup.restored()]
+    assert "has lost 601 lines" in archive.copy()
+
+
+@pytest.mark.parametrize("limit", ["statement_timeout", "the pooler's query_timeout"])
+def test_a_real_time_limit_shrinks_the_statements_of_all_commands(journal, database, mock, postgres, limit):
+    """A policy makes each row take 20 ms, so that 80 rows do not fit into a second."""
+    role = new_role(database)
+    Archive(database, mock.addresses).copy()
+    for _ in range(80):
+        journal.call("ann")
+    sql(
+        database,
+        f"""
+        GRANT ALL ON ALL TABLES IN SCHEMA public TO {role};
+        ALTER TABLE millrace_journal ENABLE ROW LEVEL SECURITY;
+        CREATE FUNCTION slow(bigint) RETURNS boolean LANGUAGE plpgsql
+            AS 'BEGIN PERFORM pg_sleep(0.02); RETURN true; END';
+        CREATE POLICY slow ON millrace_journal USING (slow(number));
+        ALTER DATABASE {name_of(database)} SET role = {role};
+        ALTER DATABASE {name_of(database)} SET statement_timeout = {1000 * (limit == "statement_timeout")}""",
+    )
+    with Pooler(postgres, query_timeout=int(limit != "statement_timeout")) as pooler:
+        archive = Archive(pooler.url(database), mock.addresses)
+        archive.copy("--timeout", "180")
+        output = archive.verify("--timeout", "180")
+    assert "checked 81 lines and 1 row of the export: no difference" in output
+    assert "behind" not in output
+
+
+def test_only_the_owner_reads_the_tables(journal, archive):
+    anonymous = new_role(archive.database)
+    archive.sql(f"ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO {anonymous}, PUBLIC")
+    archive.copy()
+    assert readable(archive.database, anonymous) == []
+    archive.sql(f"GRANT SELECT ON millrace_items TO {anonymous}")
+    archive.copy()
+    assert readable(archive.database, anonymous) == ["millrace_items"]
+
+
+def story_of_the_fixture(copy):
+    """`copy` is called with the cluster whenever 0.5.0 has copied its lines."""
+    journal = MockJournal()
+    journal.name = "first"
+    journal.start().call("ann", 0, 500, kind="credits", id="order-1", by="shop")
+    journal.call("ann", 30, -20, id="chat-1", labels={"model": "large"})
+    journal.call("eve", 7)
+    backup = journal.backup()
+    journal.call("ann", 0, 100, kind="credits", id="order-2")
+    copy(journal)
+    journal = backup.restored()
+    journal.name = "second"
+    journal.erase("eve")
+    journal.call("bob", 4, id="chat-2")
+    copy(journal)
+    return journal
+
+
+def test_an_archive_of_release_0_5_0_opens_whole(database, mock):
+    owner, anonymous, analyst = (new_role(database) for _ in range(3))
+    sql(database, f"GRANT CREATE ON SCHEMA public TO {owner}")
+    sql(database, f"ALTER DEFAULT PRIVILEGES FOR ROLE {owner} GRANT ALL ON TABLES TO {anonymous}")
+    as_owner = Archive(database.replace("postgres@", f"{owner}@"), mock.addresses)
+    dump = ROOT / "Tests/Fixtures/5355d903-archive.sql"
+    subprocess.run(["psql", "-Xq", "-vON_ERROR_STOP=1", "-f", dump, as_owner.database], check=True, timeout=120)
+    sql(database, f"GRANT SELECT ON millrace_journal TO {analyst}")
+    mock.answers = [journal := story_of_the_fixture(lambda _: None)]
+    rows = as_owner.select("*")
+    assert len(rows) == 8
+    before = as_owner.verify(code=1)
+    assert before.splitlines()[0] == "differs: rule api, key 'ann': after a restore, the balance is 100 credits too low"
+    assert before.endswith("1 difference\n")
+
+    assert Archive(database, mock.addresses).copy("--acknowledge-after", "0") == "copied 0 lines\n"
+    assert (as_owner.select("*"), as_owner.verify(code=1), journal.acknowledged) == (rows, before, 7)
+    access = [readable(database, role) for role in (owner, anonymous, analyst)]
+    assert access == [RELATIONS, [], ["millrace_journal"]]
+    journal.call("ann", 0, 100, kind="credits", id="order-2")
+    assert as_owner.copy() == "copied 1 line\n"
+    as_owner.verify()
+    query = f"SELECT job, tokens, from_credits FROM millrace_items WHERE key = 'ann' AND window_start = '{JANUARY}'"
+    assert as_owner.sql(query) == [("chat-1", 30, 20)]
