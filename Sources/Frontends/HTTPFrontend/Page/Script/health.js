@@ -3,7 +3,7 @@
 function showHealth({state, title, summary = '', problems = []}) {
   const isNew = $('health').className !== state || $('icon').href === 'data:,';
   $('health').className = state;
-  put('mark', {healthy: '✓', down: '✕', unknown: '?'}[state] ?? '!');
+  put('mark', {healthy: '✓', down: '✕', diverged: '✕', unknown: '?'}[state] ?? '!');
   put('title', title);
   put('summary', summary);
   list($('problems'), problems, text => text, text => make('li', '', shown(text)));
@@ -11,7 +11,7 @@ function showHealth({state, title, summary = '', problems = []}) {
   if (!isNew) return;
   // A tab in the background shows the state too.
   const pen = Object.assign(make('canvas'), {width: 32, height: 32}).getContext('2d');
-  pen.fillStyle = {healthy: '#1f9d55', down: '#d92128', unknown: '#8a93a0'}[state] ?? '#f0a500';
+  pen.fillStyle = {healthy: '#1f9d55', down: '#d92128', diverged: '#d92128', unknown: '#8a93a0'}[state] ?? '#f0a500';
   pen.arc(16, 16, 14, 0, 2 * Math.PI);
   pen.fill();
   $('icon').href = pen.canvas.toDataURL();
