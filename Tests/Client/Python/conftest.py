@@ -6,7 +6,7 @@ import uuid
 import pytest
 
 from archives import Postgres
-from millrace_client import AsyncClient, AsyncReservation, Client
+from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client
 from millrace_client._errors import warn_once
 from mock_nodes import MockNodes
 from real_nodes import RealNodes
@@ -31,7 +31,7 @@ class Blocking:
         if inspect.isasyncgen(pending):
             return iter(lambda: self._run(anext(pending, None)), None)
         result = asyncio.run_coroutine_threadsafe(resolve(), self._loop).result()
-        return Blocking(result, self._loop) if isinstance(result, AsyncReservation) else result
+        return Blocking(result, self._loop) if isinstance(result, AsyncReservation | AsyncSlot) else result
 
     def __bool__(self):
         return bool(self._target)

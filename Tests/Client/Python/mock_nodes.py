@@ -22,9 +22,6 @@ def problem(status, name):
     return status, {"type": f"urn:millrace:problem:{name}", "detail": "what is wrong", "remedy": "what to do"}
 
 
-NO_ROUTE = problem(404, "unknown-path")
-
-
 def slot(lease_ms):
     return 200, {"id": "f00d", "slot": 0, "generation": 7, "leaseMs": lease_ms}
 
@@ -58,7 +55,7 @@ class MockNodes:
     the lists `undos` and `undo_answers`.
     """
 
-    def __init__(self, count):
+    def __init__(self, count, address=("127.0.0.1", 0)):
         self.answers = [ALLOWED]
         self.requests = []
         self.undo_answers = [UNDONE]
@@ -67,8 +64,8 @@ class MockNodes:
         self.ready = set()
         self._lock = threading.Lock()
         self._closed = threading.Event()
-        self._servers = [self._serve(node) for node in range(count)]
-        self.addresses = [f"127.0.0.1:{server.server_port}" for server in self._servers]
+        self._servers = [self._serve(node, address) for node in range(count)]
+        self.addresses = [f"{address[0]}:{server.server_port}" for server in self._servers]
 
     @property
     def paths(self):
@@ -94,7 +91,7 @@ class MockNodes:
             self._closed.wait()
         return answer
 
-    def _serve(self, node):
+    def _serve(self, node, address):
         nodes = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -128,6 +125,6 @@ class MockNodes:
         class Server(ThreadingHTTPServer):
             request_queue_size = 128
 
-        server = Server(("127.0.0.1", 0), Handler)
+        server = Server(address, Handler)
         threading.Thread(target=server.serve_forever, args=[0.005], daemon=True).start()
         return server

@@ -29,6 +29,7 @@ rules:
   - {name: kept, quota: 100/720h, keepWindows: 2, usageBy: day, plans: {pro: {quota: 1000/720h}}}
   - {name: three, rate: 3/1d}
   - {name: paced, rate: 1/3s}
+  - {name: delayed, rate: 1/6s, onLimit: {delay: 30s}}
   - {name: job, concurrency: 1, lease: 3s}
 """
 

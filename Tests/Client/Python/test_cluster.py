@@ -1,6 +1,7 @@
 """Each call against real nodes."""
 
 import asyncio
+import socket
 import ssl
 import subprocess
 import time
@@ -76,8 +77,8 @@ def test_one_reservation_or_charge_covers_several_limits(limiter, key):
     with limiter.reserve_all(permits) as reservation:
         settled = reservation.commit([5, 14])
     assert [(one.committed, one.returned, one.charged) for one in settled] == [(5, 15, 0), (10, 0, 4)]
-    with limiter.reserve_all(permits) as reservation:
-        assert reservation.commit(12) == Settlement(committed=12, returned=8, charged=2, after_final_bill=False)
+    with limiter.reserve_all([Permit("api", key, 10), Permit("api", team, 10)]) as reservation:
+        assert reservation.commit(12) == Settlement(committed=10, returned=0, charged=2, after_final_bill=False)
     with limiter.reserve_all(permits):
         assert (used(limiter, key), used(limiter, team)) == (17 + 20, 26 + 10)
     assert limiter.charge_all([Permit("api", key, 0), Permit("api", team, 70)])
@@ -205,7 +206,7 @@ def secured(tmp_path_factory):
     for name in ("authority", "stranger"):
         certify(name, "-addext keyUsage=critical,keyCertSign,cRLSign")
     issuer = "-CA authority.pem -CAkey authority.key"
-    certify("node", f"{issuer} -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1")
+    certify("node", f"{issuer} -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1,DNS:node.test")
     made = run(BINARY, "token", "new", "web", "--scope", "decide", "--scope", "read")
     (folder / "tokens").write_text(made.stdout)
     token = next(word for word in made.stderr.split() if word.startswith("millrace-token-"))
@@ -228,6 +229,21 @@ def test_tokens_and_an_authority_of_ones_own(connect, secured, key):
     assert (no_scope.value.status, unknown.value.status) == (403, 401)
     with pytest.raises(Unavailable, match="certificate verify failed"):
         connect(addresses, token=token, ca=folder / "stranger.pem", timeout=1.5).acquire("api", key)
+
+
+def test_a_name_with_a_final_dot_fits_its_certificate(connect, secured, key, monkeypatch):
+    addresses, token, folder = secured
+    real = socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _, *arguments, **more: real("127.0.0.1", *arguments, **more))
+    name = addresses[0].replace("127.0.0.1", "node.test.")
+    assert connect(name, token=token, ca=folder / "authority.pem", timeout=30).acquire("api", key)
+
+
+def test_a_call_waits_for_the_turn_that_its_rule_gives_it(connect, cluster, key):
+    limiter = connect(cluster.addresses, timeout=3, attempt_timeout=1)
+    assert connect(cluster.addresses).acquire("delayed", key)
+    assert limiter.acquire("delayed", key, exactly_once=True, fail_fast=True)
+    assert not limiter.acquire("delayed", key, wait=0)
 
 
 def test_the_error_says_if_only_one_side_speaks_tls(connect, secured, cluster, key):

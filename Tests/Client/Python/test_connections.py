@@ -7,11 +7,12 @@ import os
 import socket
 import threading
 import weakref
+from contextlib import closing
 
 import pytest
 
 from millrace_client import AsyncClient, Client, InvalidCall, Unavailable
-from mock_nodes import ALLOWED, HANG, UNDECIDED, eventually
+from mock_nodes import ALLOWED, HANG, UNDECIDED, MockNodes, eventually
 
 BODY = json.dumps(ALLOWED[1]).encode()
 WHOLE = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(BODY), BODY)
@@ -86,6 +87,17 @@ def test_the_timeout_covers_the_lookup_of_a_name(connect, mock, name_server):
     name_server.answers.set()
     assert limiter.acquire("api", "ann")
     assert mock.requests[0].headers["Host"].startswith("node.test:")
+
+
+@pytest.mark.parametrize("failure", [HANG, UNDECIDED], ids=["frozen", "503"])
+def test_a_call_goes_to_the_next_address_of_a_name(connect, mock, name_server, failure):
+    port = int(mock.addresses[0].split(":")[1])
+    with closing(MockNodes(1, ("127.0.0.2", port))) as first:
+        first.answers = [failure]
+        name_server.answers.set()
+        limiter = connect(f"node.test:{port}", attempt_timeout=1 if failure == HANG else 30)
+        assert all(limiter.acquire("api", "ann") for _ in range(3))
+        assert first.requests
 
 
 def open_files():

@@ -40,7 +40,7 @@ def test_an_export_that_lacks_windows_says_so_after_its_last_row(connect, mock):
 def test_nothing_is_missing_from_all_that_is_kept(connect, mock):
     mock.answers = [usage("a/b", None, missingUntil=JANUARY)]
     assert [row.key for row in connect(mock.addresses).key_usage("api", "a/b")] == ["a/b"]
-    assert mock.paths == ["/v1/rules/api/keys/a%2Fb/usage"]
+    assert mock.paths == ["/v1/key/usage?rule=api&key=a%2Fb"]
 
 
 def test_a_restore_is_reported_once_for_a_list(connect, mock, caplog):

@@ -30,12 +30,12 @@ def bodies(mock, path):
 
 
 @pytest.mark.parametrize("error", [None, ConnectionError, GeneratorExit, KeyboardInterrupt])
-def test_however_the_block_is_left_the_highest_number_is_committed(connect, mock, answers, error):
+def test_however_the_block_is_left_the_last_number_is_committed(connect, mock, answers, error):
     with (
         pytest.raises(error) if error else contextlib.nullcontext(),
         connect(mock.addresses).reserve("llm", "ann", 8000, on_expiry="progress") as reservation,
     ):
-        for used in (10, 900, 899):
+        for used in (10, 901, 900):
             reservation.progress(used)
         if error:
             raise error
@@ -130,7 +130,7 @@ def test_wrong_progress_is_refused_at_once(connect, mock, answers):
         limiter.reserve("llm", "ann", 100, on_expiry="none")
     with pytest.raises(InvalidCall, match="reserve with on_expiry"):
         limiter.reserve("llm", "ann", 100).progress(1)
-    assert "onExpiry" not in mock.requests[0].body
+    assert mock.requests[0].body["onExpiry"] == "all"
     with limiter.reserve("llm", "ann", 100, on_expiry="progress") as reservation:
         for used in (-1, None, "7", [1, 2]):
             with pytest.raises(InvalidCall, match="'used'"):

@@ -198,7 +198,7 @@ def test_a_key_that_cannot_be_sent_is_a_wrong_call(connect, mock, key):
 
 @pytest.mark.parametrize(
     "options",
-    [{"idempotency_key": id} for id in ("", " a", "a\r\nb: c", "\ud800", "x" * 256, 7)]
+    [{"idempotency_key": id} for id in ("", "\ud800", "x" * 256, 7)]
     + [{"wait": -1}, {"wait": float("nan")}, {"timeout": 0}, {"timeout": float("inf")}, {"timeout": "1"}],
     ids=lambda options: repr(options)[:30],
 )

@@ -7,7 +7,7 @@ import anyio
 import pytest
 
 from millrace_client import AsyncClient, InvalidCall, Permit, Refused, Unavailable
-from mock_nodes import CHARGED, DROP, NO_ROUTE, REFUSED, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem
+from mock_nodes import CHARGED, DROP, REFUSED, RESERVED, SETTLED, UNDECIDED, eventually, problem
 
 RESERVE, COMMIT, CANCEL, CHARGE = "/v1/reserve", "/v1/reserve/abc/commit", "/v1/reserve/abc/cancel", "/v1/charge"
 PERMITS = [Permit("llm", "ann", 900, plan="pro"), Permit("cents", "acme", 30)]
@@ -119,7 +119,9 @@ def test_a_rest_that_the_key_cannot_owe_is_reported_after_the_commit(connect, mo
     assert mock.paths == [RESERVE, CHARGE, COMMIT]
 
 
-@pytest.mark.parametrize(("actual", "rests", "committed"), [([512, 34], [0, 4], [512, 30]), (40, [0, 10], [40, 30])])
+@pytest.mark.parametrize(
+    ("actual", "rests", "committed"), [([512, 34], [0, 4], [512, 30]), ([40, 40], [0, 10], [40, 30])]
+)
 def test_each_permit_is_charged_its_own_rest(connect, mock, actual, rests, committed):
     mock.answers = [RESERVED, CHARGED, (200, {"committed": committed, "returned": [900 - committed[0], 0]})]
     connect(mock.addresses).reserve_all(PERMITS).commit(actual)
@@ -130,7 +132,7 @@ def test_each_permit_is_charged_its_own_rest(connect, mock, actual, rests, commi
     ]
 
 
-@pytest.mark.parametrize("actual", [[], [1000], [1000, 40, 5], [1000, -1], [1000, None], b"ab"], ids=str)
+@pytest.mark.parametrize("actual", [[], [1000], [1000, 40, 5], [1000, -1], [1000, None], b"ab", 20], ids=str)
 def test_a_wrong_list_of_costs_counts_nothing_and_leaves_the_reservation_open(connect, mock, actual):
     mock.answers = [RESERVED, SETTLED]
     with pytest.raises(InvalidCall, match="'actual'"), connect(mock.addresses).reserve_all(PERMITS) as reservation:
@@ -138,16 +140,11 @@ def test_a_wrong_list_of_costs_counts_nothing_and_leaves_the_reservation_open(co
     assert mock.paths == [RESERVE, CANCEL]
 
 
-@pytest.mark.parametrize(
-    ("costs", "actual", "warnings"),
-    [((1, 400), 300, 1), ((1, 400), [1, 300], 0), ((1, 400), 0, 0), ((400, 400), 300, 0)],
-)
-def test_one_number_for_different_costs_gets_one_warning(connect, mock, caplog, key, costs, actual, warnings):
-    answers = {RESERVE: RESERVED, CHARGE: CHARGED, COMMIT: (200, {"returned": [0, 100]})}
-    mock.answers = [lambda request: answers[request.path]]
-    for _ in range(2):
-        connect(mock.addresses).reserve_all([Permit(key, "ann", cost) for cost in costs]).commit(actual)
-    assert caplog.text.count("pass a list") == warnings
+@pytest.mark.parametrize(("costs", "actual"), [((1, 400), 0), ((400, 400), 300)])
+def test_one_number_may_stand_for_equal_costs_and_zero_for_any(connect, mock, costs, actual):
+    mock.answers = [RESERVED, (200, {"returned": [0, 100]})]
+    connect(mock.addresses).reserve_all([Permit("llm", "ann", cost) for cost in costs]).commit(actual)
+    assert mock.requests[1].body == {"actual": [actual, actual]}
 
 
 def test_only_its_own_node_is_asked_to_end_an_isolated_reservation(connect, mock):
@@ -157,15 +154,14 @@ def test_only_its_own_node_is_asked_to_end_an_isolated_reservation(connect, mock
 
 
 @pytest.mark.parametrize(
-    ("cancelled_during", "undo", "paths"),
+    ("cancelled_during", "paths"),
     [
-        (RESERVE, UNDONE, [RESERVE, RESERVE, "/v1/undo"]),
-        (RESERVE, NO_ROUTE, [RESERVE, RESERVE, CANCEL, "/v1/undo"]),
-        (CHARGE, UNDONE, [RESERVE, CHARGE, CHARGE, COMMIT]),
+        (RESERVE, [RESERVE, RESERVE, "/v1/undo"]),
+        (CHARGE, [RESERVE, CHARGE, CHARGE, COMMIT]),
     ],
-    ids=["reserve", "reserve at old nodes", "commit"],
+    ids=["reserve", "commit"],
 )
-def test_a_call_goes_on_when_its_task_is_cancelled(mock, cancelled_during, undo, paths):
+def test_a_call_goes_on_when_its_task_is_cancelled(mock, cancelled_during, paths):
     was_cancelled = threading.Event()
 
     def answer(request):
@@ -187,7 +183,7 @@ def test_a_call_goes_on_when_its_task_is_cancelled(mock, cancelled_during, undo,
             was_cancelled.set()
             assert task.cancelled()
 
-    mock.answers, mock.undo_answers = [answer], [undo]
+    mock.answers = [answer]
     asyncio.run(main())
     assert mock.paths + [undo.path for undo in mock.undos] == paths
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import pytest
 
 from millrace_client import AsyncClient, Client, InvalidCall, Overloaded, Permit, Unavailable, _cluster, _places
-from mock_nodes import ALLOWED, GIVEN_BACK, HANG, NO_ROUTE, RESERVED, SETTLED, UNDECIDED, eventually, slot
+from mock_nodes import ALLOWED, GIVEN_BACK, HANG, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem, slot
 from real_nodes import RealNodes
 
 
@@ -93,6 +93,17 @@ def test_a_call_that_waits_for_its_turn_needs_no_place(connect, mock):
         assert limiter.acquire("api", "ann", wait=5, timeout=20)
 
 
+def test_a_call_that_its_rule_delays_gives_its_place_up(connect, mock):
+    def answer(request):
+        if request.body["key"] == "ann" and "waitMs" not in request.body:
+            return 422, {**problem(422, "needs-wait")[1], "delayMs": 30_000}
+        return ALLOWED if request.body["key"] == "bob" or limiter.acquire("api", "bob", timeout=20) else None
+
+    limiter, mock.answers = connect(mock.addresses, max_in_flight=1), [answer]
+    assert limiter.acquire("api", "ann")
+    assert [request.body.get("waitMs") for request in mock.requests] == [None, 30_000, None]
+
+
 def test_a_renewal_needs_no_place(make_client, mock):
     limiter = make_client("blocking", mock.addresses, max_in_flight=1)
     mock.answers = [slot(3000)]
@@ -155,9 +166,8 @@ def is_admitted(limiter, *arguments, **options):
         return False
 
 
-@pytest.mark.parametrize("undo", [UNDECIDED, NO_ROUTE], ids=["new nodes", "old nodes"])
-def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connect, mock, undo):
-    mock.answers, mock.undo_answers = [UNDECIDED], [undo]
+def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connect, mock):
+    mock.answers, mock.undo_answers = [UNDECIDED], [UNDECIDED]
     limiter = connect(mock.addresses, exactly_once=True)
     assert not is_admitted(limiter, "api", "first", timeout=1)
     permits = [Permit("api", "ann", 5, "pro")]
@@ -172,7 +182,7 @@ def test_in_a_known_outage_calls_fail_unsent_until_a_probe_gets_a_verdict(connec
             call()
     eventually(lambda: mock.requests[-1].body == {"rule": "api", "key": "ann", "plan": "pro", "cost": 0})
     assert (mock.requests[-1].id, {request.body["key"] for request in calls_in(mock)}) == (None, {"first"})
-    mock.answers, mock.undo_answers = [ALLOWED], [NO_ROUTE]
+    mock.answers, mock.undo_answers = [ALLOWED], [UNDONE]
     eventually(lambda: is_admitted(limiter, "api", "last"))
 
 

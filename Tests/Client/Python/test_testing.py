@@ -1,7 +1,10 @@
 """An application's tests start clusters of their own."""
 
 import asyncio
+import os
 import socket
+import subprocess
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, date, datetime, timedelta
@@ -11,7 +14,8 @@ import pytest
 
 from millrace_client import AsyncClient, InvalidCall, MillraceError
 from millrace_client.testing import cluster
-from real_nodes import BINARY
+from mock_nodes import eventually
+from real_nodes import BINARY, ROOT
 
 RULES = {"rules": [{"name": "api", "quota": "100/month"}]}
 
@@ -84,6 +88,19 @@ def test_without_a_date_the_clock_begins_now_and_can_skip():
 def test_wrong_rules_fail_with_the_programs_message():
     with pytest.raises(MillraceError, match=r"(?s)did not start.*fortnight"):
         cluster({"rules": [{"name": "api", "quota": "1/fortnight"}]})
+
+
+@pytest.mark.system
+def test_the_nodes_end_if_their_test_is_killed(tmp_path):
+    program = "from millrace_client.testing import cluster; nodes = cluster(); print(*nodes.addresses); input()"
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python"), "TMPDIR": str(tmp_path)}
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+    with subprocess.Popen([sys.executable, "-uc", program], env=environment, **pipes) as test:
+        port = int(test.stdout.readline().split(":")[1])
+        test.kill()
+    eventually(lambda: not list(tmp_path.glob("*/millrace-dev-*")))
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection(("127.0.0.1", port))
 
 
 def test_a_missing_program_is_explained(monkeypatch, tmp_path):

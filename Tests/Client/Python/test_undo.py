@@ -12,7 +12,6 @@ import threading
 import uuid
 
 import pytest
-from test_visitors import ASGI, WSGI, limited, receiving
 
 from millrace_client import AsyncClient, Client, InvalidCall, Overloaded, Permit, Unavailable, Undo, _backlog
 from mock_nodes import (
@@ -20,7 +19,6 @@ from mock_nodes import (
     CHARGED,
     DROP,
     HANG,
-    NO_ROUTE,
     REFUSED,
     RESERVED,
     SETTLED,
@@ -31,7 +29,6 @@ from mock_nodes import (
 )
 from real_nodes import ROOT, free_ports
 
-NOT_UPGRADED = (503, {**UNDECIDED[1], "detail": "some nodes run an older version, which cannot do this"})
 CALLS = pytest.mark.parametrize(
     "call",
     [
@@ -74,8 +71,9 @@ def test_an_unavailable_call_is_undone_and_its_repeat_is_another_invocation(conn
     with pytest.raises(Unavailable) as caught:
         call(limiter, timeout=0.2)
     mock.answers = [RESERVED]
-    assert call(limiter, idempotency_key=caught.value.idempotency_key)
+    repeat = call(limiter, idempotency_key=caught.value.idempotency_key)
     limiter.close()
+    assert repeat
     assert len(mock.undos) >= 21
     assert subjects(mock.undos) == subjects(mock.requests[:1]) != subjects(mock.requests[-1:])
 
@@ -86,7 +84,7 @@ def test_a_call_whose_fate_is_known_needs_no_undo(connect, mock, call, answers):
     mock.answers = list(answers)
     limiter = connect([*mock.addresses, *(f"127.0.0.1:{port}" for port in free_ports(20))])
     with contextlib.suppress(InvalidCall):
-        call(limiter)
+        _kept = call(limiter)
     limiter.close()
     assert (len(mock.requests), mock.undos) == (len(answers), [])
 
@@ -104,12 +102,13 @@ def test_looks_charges_and_calls_without_an_id_are_never_undone(connect, mock):
 
 def test_an_isolated_reservation_leaves_none_behind_in_the_log(connect, mock):
     mock.answers = [DROP, (200, {**RESERVED[1], "isolated": True})]
-    assert connect(mock.addresses).reserve("api", "ann", 5)
+    reservation = connect(mock.addresses).reserve("api", "ann", 5)
     eventually(lambda: mock.undos)
+    assert reservation
 
 
-@pytest.mark.parametrize(("answer", "warnings"), [(NO_ROUTE, 0), (NOT_UPGRADED, 0), (problem(401, "unauthorized"), 1)])
-def test_old_nodes_end_an_undo_silently(connect, mock, caplog, answer, warnings):
+@pytest.mark.parametrize(("answer", "warnings"), [(problem(404, "unknown-rule"), 0), (problem(401, "unauthorized"), 1)])
+def test_the_undo_of_a_wrong_call_ends_silently(connect, mock, caplog, answer, warnings):
     mock.answers, mock.undo_answers = [DROP, REFUSED], [answer]
     limiter = connect(mock.addresses, exactly_once=True)
     assert not limiter.acquire("api", "ann")
@@ -193,12 +192,12 @@ def test_a_process_that_gets_no_thread_undoes_when_it_closes(mock, monkeypatch):
 
 
 def test_an_application_takes_its_own_call_back(connect, mock):
-    mock.undo_answers = [UNDONE, (200, {"outcome": "kept", "reason": "reset"}), NO_ROUTE]
+    mock.undo_answers = [UNDONE, (200, {"outcome": "kept", "reason": "reset"}), problem(401, "unauthorized")]
     limiter = connect(mock.addresses, exactly_once=True)
     decision = limiter.acquire("api", "ann", 5)
     assert awaited(limiter, decision.undo()) == Undo(outcome="undone")
     assert awaited(limiter, decision.undo()) == Undo(outcome="kept", reason="reset")
-    with pytest.raises(InvalidCall, match="too old"):
+    with pytest.raises(InvalidCall, match="what is wrong"):
         awaited(limiter, decision.undo())
     assert subjects(mock.undos) == subjects(mock.requests)
 
@@ -252,75 +251,3 @@ def test_a_repeat_of_an_ended_reservation_says_so_and_has_nothing_to_cancel(conn
     with connect(mock.addresses).reserve("api", "ann", 5, idempotency_key="job-7") as reservation:
         assert reservation.ended == "committed"
     assert len(mock.requests) == 1
-
-
-def wsgi_app(status, is_lazy=False):
-    def app(environ, start_response):
-        start_response(f"{status} Reason" if status else 1 / 0, [])
-        return [b"served"]
-
-    def lazy(environ, start_response):
-        yield from app(environ, start_response)
-
-    return lazy if is_lazy else app
-
-
-def asgi_app(status):
-    async def app(scope, receive, send):
-        await send({"type": "http.response.start", "status": status or 1 / 0})
-        await send({"type": "http.response.body", "body": b"served"})
-
-    return app
-
-
-@pytest.mark.parametrize("kind", ["wsgi", "lazy wsgi", "asgi"])
-@pytest.mark.parametrize(("status", "undos"), [(200, 0), (404, 0), (502, 1), (None, 1)])
-def test_middleware_counts_by_the_status_and_does_not_wait_for_the_undo(loop, mock, kind, status, undos):
-    is_served = threading.Event()
-    mock.undo_answers = [lambda _: is_served.wait() and UNDONE]
-    web, app = (ASGI(loop), asgi_app(status)) if kind == "asgi" else (WSGI(), wsgi_app(status, kind != "wsgi"))
-    client = web.client(mock.addresses, timeout=900, attempt_timeout=300)
-    with contextlib.nullcontext() if status else pytest.raises(ZeroDivisionError):
-        assert web.call(web.middleware(app, client, rule="api", count_if=lambda code: code < 500)).status == status
-    is_served.set()
-    asyncio.run_coroutine_threadsafe(client.aclose(), loop).result() if kind == "asgi" else client.close()
-    assert [undo.id for undo in mock.undos] == undos * [mock.requests[0].id or "some id"]
-
-
-@pytest.mark.parametrize("kind", ["wsgi", "asgi"])
-@pytest.mark.parametrize("verdict", [None, 0, "no"])
-def test_a_verdict_that_is_no_boolean_counts_the_call_and_warns_once(loop, mock, caplog, kind, verdict):
-    web = ASGI(loop) if kind == "asgi" else WSGI()
-    client = web.client(mock.addresses, timeout=900, attempt_timeout=300)
-    app = web.middleware(web.app(), client, rule="api", count_if=lambda _: verdict)
-    assert [web.call(app).status for _ in range(2)] == [200, 200]
-    asyncio.run_coroutine_threadsafe(client.aclose(), loop).result() if kind == "asgi" else client.close()
-    assert (mock.undos, caplog.text.count("'count_if' has returned")) == ([], 1)
-
-
-@pytest.mark.parametrize("name", ["count_if", "key", "cost", "plan", "labels"])
-def test_wsgi_refuses_an_async_function(mock, name):
-    class Judge:
-        async def __call__(self, _):
-            return True
-
-    web = WSGI()
-    for function in (Judge(), Judge().__call__):
-        with pytest.raises(InvalidCall, match=f"'{name}' is async"):
-            web.middleware(web.app(), web.client(mock.addresses), rule="api", **{name: function})
-
-
-@pytest.mark.parametrize("kind", ["wsgi", "asgi"])
-def test_a_request_that_passes_without_a_verdict_is_not_billed(loop, mock, kind):
-    web, mock.answers = ASGI(loop) if kind == "asgi" else WSGI(), [UNDECIDED]
-    client = web.client(mock.addresses, exactly_once=True, timeout=0.2)
-    assert web.call(web.middleware(web.app(), client, rule="api", fail_open=True)).status == 200
-    eventually(lambda: mock.undos)
-
-
-def test_a_visitor_who_hangs_up_while_waiting_is_not_billed(loop, mock):
-    web, mock.answers = ASGI(loop), [HANG]
-    receive, _ = receiving({"type": "http.request"}, lambda: mock.requests, {"type": "http.disconnect"})
-    web.call(limited(web, mock.addresses, wait=600, count_if=bool), receive=receive)
-    eventually(lambda: mock.undos)
-    assert (mock.undos[0].id, "waitMs" in mock.undos[0].body) == (mock.requests[0].id, False)

@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import Any, Literal
 
 from ._encoding import key_from_list, time_from
-from ._errors import InvalidCall
+from ._errors import InvalidCall, MillraceError
 from ._exchange import Answer
 from ._undo import Invocation, Undo
 
@@ -109,6 +109,19 @@ class Decision(BaseDecision):
         if not hasattr(self, "_invocation"):
             raise InvalidCall("only an acquire with 'exactly_once' or a reservation can be undone; use 'refund'")
         return self._invocation.undo()
+
+    def _undo_later(self) -> None:
+        """Never blocks. It does nothing if the call has no id, or was undone already."""
+        if self.allowed and hasattr(self, "_invocation") and not self._invocation.is_withdrawn:
+            self._invocation.undo(may_block=False)
+
+
+class Refused(MillraceError):
+    """A refusal where no decision can be returned: at the start of a `with` block, or in a commit."""
+
+    def __init__(self, message: str, decision: Decision) -> None:
+        super().__init__(message, decision)
+        self.decision = decision
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

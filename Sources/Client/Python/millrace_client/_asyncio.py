@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import functools
 import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
-from contextlib import AbstractAsyncContextManager
-from types import TracebackType
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from types import GenericAlias, TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, overload
 
 from ._answers import Settlement
@@ -15,6 +14,7 @@ from ._asyncio_driver import Driver
 from ._calls import Calls
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
+from ._signatures import describe, entry_of, result_of
 from ._slot import BaseSlot, Lease, lost
 from ._steps import Steps, T
 
@@ -119,7 +119,7 @@ def _call(
         steps = call(self._calls, *args, **kwargs)
         return await (self._driver.finish(steps) if must_finish else self._driver.run(steps))
 
-    functools.update_wrapper(method, call)
+    describe(method, call, "AsyncClient", result_of(call))
     return method
 
 
@@ -134,7 +134,7 @@ def _block(
     def method(self: AsyncClient, /, *args: P.args, **kwargs: P.kwargs) -> Pending[Block]:
         return Pending(take(self._driver, call(self._calls, *args, **kwargs)))
 
-    functools.update_wrapper(method, call)
+    describe(method, call, "AsyncClient", GenericAlias(Pending, wrap))
     return method
 
 
@@ -146,7 +146,7 @@ def _list(
             for entry in await self._driver.run(page):
                 yield entry
 
-    functools.update_wrapper(method, call)
+    describe(method, call, "AsyncClient", GenericAlias(AsyncIterator, entry_of(call)))
     return method
 
 
@@ -184,13 +184,19 @@ class AsyncClient(BaseClient):
         self._driver = Driver(tls, max_in_flight)
 
     async def aclose(self) -> None:
-        """Finishes what cancelled tasks have left, waits up to 3 seconds for pending undos, and closes the connections.
-
-        A later call opens new ones.
-        """
+        """Finishes what cancelled tasks have left, and then does what `Client.close` does."""
         await self._driver.finish_chores()
         await self._driver.run(self._backlog.close())
         await self._driver.close()
+
+    @asynccontextmanager
+    async def lifespan(self, app: object) -> AsyncIterator[None]:
+        """Closes the client when an ASGI application shuts down, as in `FastAPI(lifespan=limiter.lifespan)`.
+
+        After SIGTERM, uvicorn ends the process without `atexit`, so nothing else could bill the open streams.
+        """
+        async with self:
+            yield
 
     async def __aenter__(self) -> Self:
         return self

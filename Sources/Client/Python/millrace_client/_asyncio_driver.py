@@ -113,7 +113,7 @@ class Driver:
 
 def _undo(reserving: asyncio.Task[Hold]) -> None:
     if not reserving.cancelled() and reserving.exception() is None:
-        reserving.result().abandon()
+        reserving.result().drop()
 
 
 def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:

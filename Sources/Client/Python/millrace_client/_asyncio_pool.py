@@ -8,7 +8,6 @@ import asyncio
 import socket
 import ssl
 from collections import defaultdict
-from contextlib import suppress
 from typing import TypeAlias, cast
 
 from ._http import MAXIMUM_IDLE_CONNECTIONS, MAXIMUM_IDLE_SECONDS, Endpoint, Response, ResponseReader
@@ -24,7 +23,8 @@ def _settle(outcome: "Outcome | None", result: Response | OSError) -> None:
 
 
 class Connection(asyncio.Protocol):
-    def __init__(self, endpoint: Endpoint, idle: "dict[Connection, float]") -> None:
+    def __init__(self, endpoint: Endpoint, address: Address, idle: "dict[Connection, float]") -> None:
+        self.address = address
         self.reader = ResponseReader(endpoint)
         self._idle = idle
         self._outcome: Outcome | None = None
@@ -71,6 +71,8 @@ class Attempt:
     def __init__(self, step: Send, loop: asyncio.AbstractEventLoop) -> None:
         self.outcome: Outcome = loop.create_future()
         self.connection: Connection | None = None
+        self.address: Address | None = None
+        """That of the connection, even while it is being opened."""
         self.opening: asyncio.Task[None] | None = None
         self._slice = step.timeout / step.slices
         self._timer = loop.call_later(self._slice, self._tick, step.slices - 1)
@@ -102,13 +104,15 @@ class Pool:
         idle, attempt, is_kept = self._idle[step.endpoint], Attempt(step, self._loop), False
         try:
             if connection := _take(idle):
-                attempt.connection = connection
+                attempt.connection, attempt.address = connection, connection.address
                 connection.send(step.request, attempt.outcome)
             else:
                 attempt.opening = self._loop.create_task(self._open(step, attempt))
             result = await attempt.outcome
             if isinstance(result, OSError) or result.status >= 500:
                 _close_all(idle)  # They have probably failed too.
+                if attempt.address:
+                    self._lookups.avoid(attempt.address)
             else:
                 is_kept = len(idle) < MAXIMUM_IDLE_CONNECTIONS and not self._is_closed
             return result
@@ -125,15 +129,8 @@ class Pool:
             _close_all(idle)
 
     async def _open(self, step: Send, attempt: Attempt) -> None:
-        endpoint = step.endpoint
-        tls = self._tls if endpoint.has_tls else None
         try:
-            _, connection = await self._loop.create_connection(
-                lambda: Connection(endpoint, self._idle[endpoint]),
-                sock=await self._connect(step),
-                ssl=tls,
-                server_hostname=endpoint.host if tls else None,
-            )
+            connection = await self._connect(step, attempt)
         except OSError as error:
             _settle(attempt.outcome, error)
         except Exception as error:
@@ -146,14 +143,28 @@ class Pool:
                 attempt.connection = connection
                 connection.send(step.request, attempt.outcome)
 
-    async def _connect(self, step: Send) -> socket.socket:
+    async def _connect(self, step: Send, attempt: Attempt) -> Connection:
         lookup = self._lookups.addresses(step.endpoint)
-        *others, last = lookup.result() if lookup.done() else await asyncio.wrap_future(lookup)
+        *others, last = self._lookups.ordered(lookup.result() if lookup.done() else await asyncio.wrap_future(lookup))
         for address in others:
-            with suppress(OSError):
+            attempt.address = address
+            try:
                 async with asyncio.timeout(step.timeout / (len(others) + 1)):
-                    return await self._dial(address)
-        return await self._dial(last)
+                    return await self._connect_to(step.endpoint, address)
+            except OSError:
+                self._lookups.avoid(address)
+        attempt.address = last
+        return await self._connect_to(step.endpoint, last)
+
+    async def _connect_to(self, endpoint: Endpoint, address: Address) -> Connection:
+        tls = self._tls if endpoint.has_tls else None
+        _, connection = await self._loop.create_connection(
+            lambda: Connection(endpoint, address, self._idle[endpoint]),
+            sock=await self._dial(address),
+            ssl=tls,
+            server_hostname=endpoint.certified_name if tls else None,
+        )
+        return connection
 
     async def _dial(self, address: Address) -> socket.socket:
         stream = socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP)

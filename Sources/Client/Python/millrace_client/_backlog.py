@@ -5,6 +5,7 @@ Threads repeat them, for both clients. So they outlive a cancelled task, and its
 
 import atexit
 import os
+import queue
 import ssl
 import sys
 import threading
@@ -13,8 +14,7 @@ from collections.abc import Callable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
 from dataclasses import dataclass
-from queue import Empty, SimpleQueue
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from ._blocking_driver import Driver
 from ._errors import Overloaded, Unavailable, log
@@ -33,6 +33,16 @@ Task: TypeAlias = Callable[[float], Steps[T]]
 """Gets a timeout. It is called again if it raises `Unavailable`."""
 
 
+class Unfinished(Protocol):
+    """Work whose bill is not settled yet. Its methods add entries, and never block."""
+
+    def interrupt(self) -> None:
+        """The client is closing, but the work may go on."""
+
+    def drop(self) -> None:
+        """The work will not go on."""
+
+
 @dataclass(eq=False, slots=True)
 class Entry:
     name: str
@@ -48,7 +58,8 @@ class Crew:
         self.entries: set[Entry] = set()
         self.closed = threading.Event()
         self.driver = Driver(tls, MAXIMUM_THREADS)
-        self._queue: SimpleQueue[Entry] = SimpleQueue()
+        # gevent replaces this class, perhaps after the import of this module. The original would block all its tasks.
+        self._queue: queue.SimpleQueue[Entry] = queue.SimpleQueue()
         self._threads = 0
         # The garbage collector may end an abandoned call, which adds its undo, while this is held.
         self._lock = threading.RLock()
@@ -70,7 +81,7 @@ class Crew:
             with self._lock:
                 has_no_thread = self._threads == 0
             if has_no_thread:
-                with suppress(Empty):
+                with suppress(queue.Empty):
                     self._try(self._queue.get_nowait(), max(0.01, deadline - now()))
                     continue
             yield Sleep(0.01)
@@ -86,7 +97,7 @@ class Crew:
         while True:
             try:
                 self._try(self._queue.get(timeout=IDLE_SECONDS), TURN_SECONDS)
-            except Empty:
+            except queue.Empty:
                 with self._lock:
                     if self._queue.empty():
                         self._threads -= 1
@@ -129,8 +140,21 @@ class Backlog:
         crew.add(Entry(name, task, now() + KEPT_SECONDS, result))
         return result
 
+    def watch(self, work: Unfinished) -> None:
+        """Until `forget`, the work is told when the client closes, and when the process exits."""
+        _unfinished[work] = self, os.getpid()
+
+    def forget(self, work: Unfinished) -> None:
+        _unfinished.pop(work, None)
+
+    def is_watching(self, work: Unfinished) -> bool:
+        """A forked process must leave the work of its parent alone."""
+        return _unfinished.get(work) == (self, os.getpid())
+
     def close(self) -> Steps[None]:
         """Waits briefly, and drops what is left."""
+        for work in filter(self.is_watching, _unfinished.copy()):
+            work.interrupt()
         if crew := self._crews.get(os.getpid()):
             yield from crew.drain(now() + CLOSING_SECONDS)
             self._crews.pop(os.getpid(), None)
@@ -139,10 +163,16 @@ class Backlog:
 
 _crews: weakref.WeakKeyDictionary[Crew, int] = weakref.WeakKeyDictionary()
 """Each with its process. A crew that has work is kept alive by its threads, even if its client was dropped."""
+_unfinished: dict[Unfinished, tuple[Backlog, int]] = {}
+"""Each with its backlog and its process."""
 
 
 @atexit.register
 def _close_all() -> None:
+    for work, (backlog, _) in _unfinished.copy().items():
+        if backlog.is_watching(work):
+            work.drop()
+            work.interrupt()
     deadline = now() + CLOSING_SECONDS
     for crew, process in list(_crews.items()):
         if process == os.getpid() and not crew.closed.is_set():

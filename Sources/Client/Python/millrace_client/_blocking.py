@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import functools
 import ssl
 import threading
 from collections.abc import Callable, Iterator, Sequence
+from types import GenericAlias
 from typing import Concatenate, ParamSpec, Self, TypeVar, overload
 
 from ._answers import Settlement
@@ -13,6 +13,7 @@ from ._blocking_driver import Driver
 from ._calls import Calls
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
+from ._signatures import describe, entry_of, result_of
 from ._slot import BaseSlot, Lease, lost
 from ._steps import Steps, T
 
@@ -84,7 +85,7 @@ def _call(call: Callable[Concatenate[Calls, P], Steps[T]]) -> Callable[Concatena
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return self._driver.run(call(self._calls, *args, **kwargs))
 
-    functools.update_wrapper(method, call)
+    describe(method, call, "Client", result_of(call))
     return method
 
 
@@ -94,7 +95,7 @@ def _block(
     def method(self: Client, /, *args: P.args, **kwargs: P.kwargs) -> T:
         return wrap(self._driver, self._driver.run(call(self._calls, *args, **kwargs)))
 
-    functools.update_wrapper(method, call)
+    describe(method, call, "Client", wrap)
     return method
 
 
@@ -105,7 +106,7 @@ def _list(
         for page in call(self._calls, *args, **kwargs):
             yield from self._driver.run(page)
 
-    functools.update_wrapper(method, call)
+    describe(method, call, "Client", GenericAlias(Iterator, entry_of(call)))
     return method
 
 
@@ -143,7 +144,10 @@ class Client(BaseClient):
         self._driver = Driver(tls, max_in_flight)
 
     def close(self) -> None:
-        """Waits up to 3 seconds for pending undos, and closes the connections. A later call opens new ones."""
+        """Commits the progress of open streams, waits up to 3 seconds for that and for pending undos, and disconnects.
+
+        A later call opens new connections. If a stream goes on, its end charges the rest.
+        """
         self._driver.run(self._backlog.close())
         self._driver.close()
 

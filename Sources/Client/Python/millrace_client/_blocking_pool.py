@@ -15,7 +15,8 @@ SHORTEST_TIMEOUT = 0.001
 
 
 class Connection:
-    def __init__(self, stream: socket.socket, endpoint: Endpoint) -> None:
+    def __init__(self, stream: socket.socket, endpoint: Endpoint, address: Address) -> None:
+        self.address = address
         self.reader = ResponseReader(endpoint)
         self.idle_since = 0.0
         self.close = stream.close
@@ -83,10 +84,10 @@ class Pool:
             response = connection.exchange(step.request, timeout, longest_slice)
             is_kept = connection.reader.is_reusable and len(idle) < MAXIMUM_IDLE_CONNECTIONS and not self._is_closed
             if response.status >= 500:
-                _close_all(idle)
+                self._leave(connection, idle)
             return response
         except OSError as error:
-            _close_all(idle)  # They have probably failed too.
+            self._leave(connection, idle)
             return error
         finally:
             if connection and is_kept:
@@ -100,22 +101,33 @@ class Pool:
         for idle in list(self._idle.values()):
             _close_all(idle)
 
+    def _leave(self, failed: Connection | None, idle: deque[Connection]) -> None:
+        _close_all(idle)  # They have probably failed too.
+        if failed:
+            self._lookups.avoid(failed.address)
+
     def _connect(self, endpoint: Endpoint, deadline: float) -> Connection:
         try:
-            *others, last = self._lookups.addresses(endpoint).result(max(0, deadline - now()))
+            found = self._lookups.addresses(endpoint).result(max(0, deadline - now()))
         except TimeoutError:
             raise TimeoutError("the lookup of the name timed out") from None
+        *others, last = self._lookups.ordered(found)
         for tried, address in enumerate(others):
             with suppress(OSError):
-                stream = _dial(address, (deadline - now()) / (len(others) + 1 - tried))
-                break
-        else:
-            stream = _dial(last, deadline - now())
-        if self._tls and endpoint.has_tls:
-            stream.settimeout(max(deadline - now(), SHORTEST_TIMEOUT))
-            with stream:  # After a success, the wrapper has taken its file over.
-                stream = self._tls.wrap_socket(stream, server_hostname=endpoint.host)
-        return Connection(stream, endpoint)
+                return self._open(endpoint, address, now() + (deadline - now()) / (len(found) - tried))
+        return self._open(endpoint, last, deadline)
+
+    def _open(self, endpoint: Endpoint, address: Address, deadline: float) -> Connection:
+        try:
+            stream = _dial(address, deadline - now())
+            if self._tls and endpoint.has_tls:
+                stream.settimeout(max(deadline - now(), SHORTEST_TIMEOUT))
+                with stream:  # After a success, the wrapper has taken its file over.
+                    stream = self._tls.wrap_socket(stream, server_hostname=endpoint.certified_name)
+        except OSError:
+            self._lookups.avoid(address)
+            raise
+        return Connection(stream, endpoint, address)
 
 
 def _dial(address: Address, timeout: float) -> socket.socket:

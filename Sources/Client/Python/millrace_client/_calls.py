@@ -7,6 +7,7 @@ from typing import Any, Literal, Unpack
 
 from ._answers import Decision, KeyState, Notice, Refund, Usage, decision_of, key_state_of, refund_of, usage_of
 from ._backlog import Backlog
+from ._booking import Booking
 from ._changes import KeyChange, fields_of
 from ._cluster import Cluster
 from ._encoding import (
@@ -17,6 +18,7 @@ from ._encoding import (
     checked_seconds,
     milliseconds,
     present,
+    rule_segment,
     target,
     time_text,
 )
@@ -72,7 +74,7 @@ class Calls:
     ) -> Steps[Decision]:
         """Takes tokens of a key. A cost of 0 only looks.
 
-        The call may `wait` that many seconds for its turn. Always set `wait` for a rule with `onLimit: {delay: …}`.
+        The call may `wait` that many seconds for its turn. By default, the rule's `onLimit` says how long it may.
         With `exactly_once` or an `idempotency_key`, the call is billed once if it is allowed, and otherwise not at all.
         Without them, a call whose answer is lost may count more than once.
         `labels` go into the rule's journal, and imply `exactly_once`.
@@ -82,7 +84,7 @@ class Calls:
         """
         body = _permit(rule, key, cost, plan) | _options(priority, details, labels)
         own_id = self._id(exactly_once, idempotency_key, body)
-        call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, fails_fast=fail_fast)
+        call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, may_be_delayed=True, fails_fast=fail_fast)
         return self._acquire(call, timeout)
 
     def acquire_all(
@@ -124,6 +126,8 @@ class Calls:
 
         With `on_expiry="progress"`, only those count that the reservation's `progress` has reported. Then an
         `idempotency_key` whose reservation was committed raises `InvalidCall`, with the code "already-committed".
+
+        Keep the result until you have ended it. A reservation that you drop ends as its block would.
         """
         options = _options(priority, details, labels) | _expiry(ttl, on_expiry)
         return self._reserve(_permit(rule, key, cost, plan) | options, idempotency_key, timeout, fail_fast)
@@ -212,7 +216,7 @@ class Calls:
         self, rule: str, key: str, *, plan: str | None = None, timeout: float | None = None
     ) -> Steps[KeyState]:
         """Looks at a key, and takes nothing. `plan` is the plan that the key's calls name, if they do."""
-        call = Call("GET", target("rules", rule, "keys", checked_key(key), plan=plan), ("limits",))
+        call = Call("GET", target("key", rule=rule, key=checked_key(key), plan=plan), ("limits",))
         return key_state_of((yield from self._cluster.ask(call, timeout)).checked(), key)
 
     def set_key(
@@ -229,7 +233,7 @@ class Calls:
 
         Like `grant` and `reset`, it returns the new state, or None if the node could not read that in time.
         """
-        path = target("rules", rule, "keys", checked_key(key), plan=requested_plan)
+        path = target("key", rule=rule, key=checked_key(key), plan=requested_plan)
         return self._change(key, "PUT", path, fields_of(change), idempotency_key, timeout)
 
     def set_keys(
@@ -242,7 +246,8 @@ class Calls:
     ) -> Steps[int]:
         """Changes up to 20,000 keys, all or none, and returns the number of changes."""
         body = {"keys": {checked_key(key): fields_of(change) for key, change in changes.items()}}
-        call = Call("PUT", target("rules", rule, "keys"), ("changed",), body, call_id(idempotency_key), is_large=True)
+        path = target("rules", rule_segment(rule), "keys")
+        call = Call("PUT", path, ("changed",), body, call_id(idempotency_key), is_large=True)
         return int((yield from self._cluster.ask(call, timeout)).checked()["changed"])
 
     def grant(
@@ -260,7 +265,7 @@ class Calls:
 
         With `lasting`, a negative number takes credits back. The balance never goes below zero.
         """
-        path = target("rules", rule, "keys", checked_key(key), "grant", plan=plan)
+        path = target("key", "grant", rule=rule, key=checked_key(key), plan=plan)
         body = {"tokens": checked_count("tokens", tokens, may_be_negative=lasting), "lasting": lasting}
         return self._change(key, "POST", path, body, idempotency_key, timeout)
 
@@ -274,14 +279,14 @@ class Calls:
         timeout: float | None = None,
     ) -> Steps[KeyState | None]:
         """Forgets the key's usage and grants, and ends its block. Its plan stays."""
-        path = target("rules", rule, "keys", checked_key(key), "reset", plan=plan)
+        path = target("key", "reset", rule=rule, key=checked_key(key), plan=plan)
         return self._change(key, "POST", path, None, idempotency_key, timeout)
 
     def delete_key(
         self, rule: str, key: str, *, idempotency_key: str | None = None, timeout: float | None = None
     ) -> Steps[None]:
         """Erases the key under this rule: its plan, terms, credits, usage and past windows. It may be unknown."""
-        path = target("rules", rule, "keys", checked_key(key))
+        path = target("key", rule=rule, key=checked_key(key))
         call = Call("DELETE", path, ("deleted",), None, call_id(idempotency_key))
         (yield from self._cluster.ask(call, timeout)).checked()
 
@@ -302,7 +307,7 @@ class Calls:
         """
         percent = None if above is None else checked_count("above", above)
         query = _filters(plan, prefix, blocked, page_size) | {"above": percent}
-        return pages(self._cluster, (rule, "keys"), query, key_state_of, timeout)
+        return pages(self._cluster, rule, ("rules", rule_segment(rule), "keys"), query, key_state_of, timeout)
 
     def usage(
         self,
@@ -326,7 +331,7 @@ class Calls:
         """
         windows = {"since": time_text("since", since), "window": window, "per": per}
         query = _filters(plan, prefix, blocked, page_size) | windows
-        return pages(self._cluster, (rule, "usage"), query, usage_of, timeout)
+        return pages(self._cluster, rule, ("rules", rule_segment(rule), "usage"), query, usage_of, timeout)
 
     def key_usage(
         self,
@@ -338,8 +343,8 @@ class Calls:
         timeout: float | None = None,
     ) -> Iterator[Steps[list[Usage]]]:
         """Iterates over all rows that are kept of one key, oldest first. `since` and `per` are as for `usage`."""
-        query = {"since": time_text("since", since), "per": per}
-        return pages(self._cluster, (rule, "keys", checked_key(key), "usage"), query, usage_of, timeout)
+        query = {"rule": rule, "key": checked_key(key), "since": time_text("since", since), "per": per}
+        return pages(self._cluster, rule, ("key", "usage"), query, usage_of, timeout)
 
     def notices(
         self, rule: str | None = None, *, after: str | None = None, follow: bool = True, timeout: float | None = None
@@ -393,15 +398,15 @@ class Calls:
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
         invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
         answer = yield from invocation.ask(timeout)
-        hold = Hold(self._cluster, self._backlog, invocation, body, answer, is_shared=given_id is not None)
+        booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
         # The node does not say how much was committed, so the rest could not be charged.
-        if hold.ended == "committed" and body.get("onExpiry") == "progress":
+        if booking.ended == "committed" and body.get("onExpiry") == "progress":
             raise InvalidCall(
                 "a reservation with this idempotency key was committed already, so further progress cannot be billed: "
                 "skip the work, or reserve with another idempotency key to bill it again",
                 "already-committed",
             )
-        return hold
+        return Hold(booking, self._backlog, self._cluster.timeout)
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
@@ -416,10 +421,9 @@ def _options(priority: Priority | None, details: bool, labels: Mapping[str, str]
 
 
 def _expiry(ttl: float, on_expiry: OnExpiry) -> dict[str, Any]:
-    """The default is not sent, since old nodes would refuse the field."""
     if on_expiry not in ("all", "progress"):
         raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
-    return present(ttlMs=milliseconds(checked_seconds("ttl", ttl)), onExpiry=None if on_expiry == "all" else on_expiry)
+    return {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry}
 
 
 def _permits(permits: Sequence[Permit]) -> list[dict[str, Any]]:

@@ -72,9 +72,13 @@ class Cluster:
             return (yield from self._repeat(call, wait, timeout, only))
         give_back = yield from self._take_place(call, timeout)
         try:
-            return (yield from self._repeat(call, wait, timeout, only))
+            answer = yield from self._repeat(call, wait, timeout, only)
         finally:
             give_back()
+        if answer.problem != "needs-wait":
+            return answer
+        call.wait = wait = answer.body["delayMs"] / 1000
+        return (yield from self._repeat(call, wait, timeout, only))
 
     def _take_place(self, call: Call, timeout: float) -> Steps[GiveBack]:
         self._fail_in_outage(call)
@@ -173,11 +177,15 @@ class Cluster:
     def _attempt(self, call: Call, node: Node, wait: float, timeout: float) -> Steps[Answer | str]:
         """Returns the node's verdict, or the reason why it gave none."""
         slices = 1 if call.lane is Lane.RENEWAL else TIMEOUT_SLICES
+        fields = self._fields
+        if call.may_be_delayed and call.wait is None:
+            # A node names a longer delay of the rule instead of waiting, which would look like its failure.
+            fields += f"Millrace-Patience: {int(timeout * 1000 / 2)}\r\n"
         sent_at, attempt = now(), object()
         node.attempts.add(attempt)
         was_in_doubt, call.is_in_doubt = call.is_in_doubt, True
         try:
-            response = yield Send(node.endpoint, call.request(node, self._fields, wait), timeout, slices)
+            response = yield Send(node.endpoint, call.request(node, fields, wait), timeout, slices)
         finally:
             node.attempts.discard(attempt)
         node.probe_at = now() + PROBE_INTERVAL

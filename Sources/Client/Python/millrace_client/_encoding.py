@@ -81,11 +81,18 @@ def call_id(given: str | None) -> str:
     if given is None:
         text = os.urandom(16).hex()  # The module `uuid` takes several times as long.
         return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-8{text[17:20]}-{text[20:]}"
-    if not _is_text(given, MAXIMUM_ID_BYTES) or not given.isprintable() or given != given.strip():
+    if not _is_text(given, MAXIMUM_ID_BYTES):
         raise InvalidCall(
-            f"an idempotency key must be a printable str of 1 to {MAXIMUM_ID_BYTES} bytes, with no space at either end"
+            f"an idempotency key must be a str of 1 to {MAXIMUM_ID_BYTES} bytes in UTF-8, without lone surrogates"
         )
     return given
+
+
+def idempotency_field(text: str) -> str:
+    """The idempotency key itself if a header field keeps it as it is, or else its percent-encoded form."""
+    if text.isascii() and text.isprintable() and text[0] not in ' "' and text[-1] != " ":
+        return text
+    return f'"";text=%"%{text.encode().hex("%")}"'
 
 
 def checked_seconds(name: str, seconds: float, *, may_be_zero: bool = False) -> float:
@@ -105,15 +112,23 @@ def present(**fields: Any) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _escaped(text: str) -> str:
-    # Proxies would drop the segments "." and "..".
-    return quote(text, safe="", errors="surrogatepass").replace(".", "%2E")
+def _escaped(value: object) -> str:
+    return quote(str(value), safe="", errors="surrogatepass")
 
 
 def target(*segments: str, **query: object) -> str:
-    """A path below /v1, with the parameters that are not None."""
-    parameters = "&".join(f"{name}={_escaped(str(value))}" for name, value in present(**query).items())
-    return "/v1/" + "/".join(_escaped(str(segment)) for segment in segments) + (parameters and "?" + parameters)
+    """A path below /v1, with the parameters that are not None. Proxies rewrite paths, so a key is never a segment."""
+    parameters = "&".join(f"{name}={_escaped(value)}" for name, value in present(**query).items())
+    return "/v1/" + "/".join(map(_escaped, segments)) + (parameters and "?" + parameters)
+
+
+def rule_segment(rule: str) -> str:
+    """A proxy would turn the path of the rule "api/../llm" into that of "llm"."""
+    if not isinstance(rule, str) or not re.fullmatch(r"[\w.-]+", rule, re.ASCII) or rule in (".", ".."):
+        raise InvalidCall(
+            f"{rule!r} cannot be the name of a rule in a path: use a-z, 0-9, '.', '_' and '-'", "unknown-rule"
+        )
+    return rule
 
 
 def key_from_list(listed: str) -> str:

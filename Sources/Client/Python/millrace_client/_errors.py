@@ -3,10 +3,6 @@
 import logging
 from datetime import datetime
 from functools import lru_cache
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from ._answers import Decision
 
 log = logging.getLogger("millrace_client")
 """Gets the failures that no exception can report."""
@@ -55,14 +51,6 @@ class InvalidCall(MillraceError):
         self.code = code
         self.status = status
         self.reason = reason
-
-
-class Refused(MillraceError):
-    """A refusal where no decision can be returned: at the start of a `with` block, or in a commit."""
-
-    def __init__(self, message: str, decision: "Decision") -> None:
-        super().__init__(message, decision)
-        self.decision = decision
 
 
 class SlotLost(MillraceError):

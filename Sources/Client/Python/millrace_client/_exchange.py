@@ -5,12 +5,11 @@ from dataclasses import dataclass, field
 from enum import Enum, IntEnum
 from typing import Any
 
-from ._encoding import milliseconds, present, target
+from ._encoding import idempotency_field, milliseconds, present, target
 from ._errors import InvalidCall
 from ._http import Endpoint
 
 PROBLEM_PREFIX = "urn:millrace:problem:"
-UNDO = target("undo")
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -56,6 +55,8 @@ class Call:
     idempotency_key: str | None = None
     wait: float | None = None
     """How long the call may wait for its turn or for notices, in all its attempts together."""
+    may_be_delayed: bool = False
+    """Without a `wait`, the rule's `onLimit` may still let it wait for its turn."""
     is_large: bool = False
     """A healthy node may need longer for it than `attempt_timeout`."""
     lane: Lane = Lane.ORDINARY
@@ -74,7 +75,7 @@ class Call:
         elif self.wait is not None:
             target += f"{'&' if '?' in target else '?'}waitMs={milliseconds(wait)}"
         if self.idempotency_key is not None:
-            fields += f"Idempotency-Key: {self.idempotency_key}\r\n"
+            fields += f"Idempotency-Key: {idempotency_field(self.idempotency_key)}\r\n"
         if self.attempt is not None:
             fields += f"Millrace-Attempt: {self.attempt}\r\n"
         if body is None:
@@ -105,8 +106,6 @@ class Answer:
     def __post_init__(self) -> None:
         if isinstance(kind := self.body.get("type"), str) and kind.startswith(PROBLEM_PREFIX):
             self.problem = kind.removeprefix(PROBLEM_PREFIX)
-        elif self.status == 503 and "older version" in str(self.body.get("detail")):
-            self.problem = "not-upgraded"
 
     def checked(self) -> dict[str, Any]:
         """The body, unless it describes a problem."""
@@ -118,8 +117,6 @@ class Answer:
     def is_verdict_on(self, call: Call) -> bool:
         if self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects):
             return True
-        if self.problem == "not-upgraded":  # An upgrade can help other calls, but not one that has counted before it.
-            return call.target == UNDO
         return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
 
 

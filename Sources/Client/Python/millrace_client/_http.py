@@ -1,4 +1,7 @@
-"""Requests and responses as bytes. `httptools` parses the responses."""
+"""Requests and responses as bytes. `httptools` parses the responses.
+
+Whole HTTP clients cost twice as much for each call: see the benchmarks.
+"""
 
 import ssl
 from dataclasses import dataclass
@@ -31,6 +34,8 @@ class Endpoint:
         self.name = url.netloc
         self.has_tls = url.scheme == "https"
         self.host = host
+        self.certified_name = host.removesuffix(".")
+        """A final dot stops the search in other domains, and certificates omit it."""
         self.port = (443 if self.has_tls else 80) if port is None else port
         self._authority = (f"[{host}]" if ":" in host else host) + ("" if port is None else f":{port}")
 

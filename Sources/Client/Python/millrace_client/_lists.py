@@ -20,20 +20,21 @@ NOTICE_WAIT = 20
 
 def pages(
     cluster: Cluster,
+    rule: str,
     path: tuple[str, ...],
     query: dict[str, Any],
     read: Callable[[dict[str, Any]], T],
     timeout: float | None,
 ) -> Iterator[Steps[list[T]]]:
-    """The pages of a list below /v1/rules. The path begins with the rule, and ends with the name of the list."""
-    rule, name = path[0], path[-1]
+    """The pages of a list about a rule. The path ends with the name of the list."""
+    name = path[-1]
     cursor: str | None = None
     gaps: list[datetime] = []
     has_warned = False
 
     def page() -> Steps[list[T]]:
         nonlocal cursor, has_warned
-        call = Call("GET", target("rules", *path, **query, after=cursor), (name,), is_large=True)
+        call = Call("GET", target(*path, **query, after=cursor), (name,), is_large=True)
         body = (yield from cluster.ask(call, timeout)).checked()
         if body.get("incomplete"):
             log.warning("the list of the rule %r lacks keys that release 0.2.0 or earlier has stored", rule)

@@ -14,6 +14,7 @@ Address: TypeAlias = tuple[socket.AddressFamily, tuple[Any, ...]]
 
 KEPT_SECONDS = 2
 """This outlasts the pause before a repeat, so the repeat gets the result for which the first attempt has waited."""
+AVOIDED_SECONDS = 600
 
 
 class Lookup:
@@ -47,6 +48,7 @@ class Lookups:
 
     def __init__(self) -> None:
         self._latest: dict[Endpoint, Lookup] = {}
+        self._failed_at: dict[Address, float] = {}
         self._lock = threading.Lock()
 
     def addresses(self, endpoint: Endpoint) -> Future[list[Address]]:
@@ -54,6 +56,16 @@ class Lookups:
             if endpoint not in self._latest or self._latest[endpoint].kept_until < now():
                 self._latest[endpoint] = Lookup(endpoint)
             return self._latest[endpoint].addresses
+
+    def avoid(self, address: Address) -> None:
+        """One name may stand for several nodes, and one that has failed may still accept connections."""
+        with self._lock:
+            recent = {other: at for other, at in self._failed_at.items() if now() - at < AVOIDED_SECONDS}
+            self._failed_at = recent | {address: now()}
+
+    def ordered(self, addresses: list[Address]) -> list[Address]:
+        """The address that has failed last comes last."""
+        return sorted(addresses, key=lambda address: self._failed_at.get(address, -math.inf))
 
 
 def _is_address(host: str) -> bool:

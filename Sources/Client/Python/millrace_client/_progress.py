@@ -17,15 +17,13 @@ class Progress:
         self._interval = min(REPORT_SECONDS, ttl / 3)
         self._ends_at = now() + ttl
 
-    def note(self, used: Sequence[int]) -> None:
-        self.used = list(map(max, self.used, used))
-
     def report(self, send: Callable[[list[int]], Steps[object]]) -> Steps[None]:
         """Goes on until the reservation has ended, or the driver stops it."""
         heard = len(self._reserved) * [0]
         while now() < self._ends_at:
             yield Sleep(self._interval)
-            if (used := list(map(min, self.used, self._reserved))) != heard:
+            # The cluster keeps the highest numbers.
+            if (used := list(map(max, heard, map(min, self.used, self._reserved)))) != heard:
                 try:
                     yield from send(used)
                     heard = used

@@ -3,10 +3,10 @@
 import math
 from contextlib import suppress
 
-from ._answers import Decision, decision_of, reason_for
+from ._answers import Decision, Refused, decision_of, reason_for
 from ._cluster import Cluster
 from ._encoding import target
-from ._errors import MillraceError, Refused, SlotLost
+from ._errors import MillraceError, SlotLost
 from ._exchange import Answer, Call, Lane
 from ._steps import Sleep, Steps, now
 

@@ -9,8 +9,9 @@ from typing import Any, Literal
 
 from ._backlog import Backlog
 from ._cluster import Cluster
+from ._encoding import target
 from ._errors import InvalidCall
-from ._exchange import UNDO, Answer, Call, Lane
+from ._exchange import Answer, Call, Lane
 from ._steps import Steps
 
 
@@ -86,7 +87,7 @@ class Invocation:
 
     def discard(self) -> None:
         """Undoes a call that the application does not know to have counted."""
-        self._backlog.add(self._name, self._take_back_if_possible)
+        self._backlog.add(self._name, self._take_back_if_valid)
 
     def undo(self, *, may_block: bool = True) -> Undo:
         self.is_withdrawn = True
@@ -98,11 +99,8 @@ class Invocation:
         call, body = self._call, self._call.body or {}
         if not any(permit["cost"] for permit in body.get("permits", [body])):
             return Undo(outcome="unknown")
-        undo = Call("POST", UNDO, ("outcome",), body, call.idempotency_key, attempt=call.attempt)
-        answer = yield from self._cluster.ask(undo, timeout)
-        if answer.problem in ("unknown-path", "not-upgraded"):
-            raise InvalidCall("the nodes are too old to undo a call; upgrade them", "not-upgraded", answer.status)
-        body = answer.checked()
+        undo = Call("POST", target("undo"), ("outcome",), body, call.idempotency_key, attempt=call.attempt)
+        body = (yield from self._cluster.ask(undo, timeout)).checked()
         return Undo(outcome=body["outcome"], reason=body.get("reason"))
 
     @property
@@ -111,11 +109,11 @@ class Invocation:
 
     @property
     def _name(self) -> str:
-        return f"the undo of the call {self._call.idempotency_key}"
+        return f"the undo of the call {self._call.idempotency_key!r}"
 
-    def _take_back_if_possible(self, timeout: float) -> Steps[None]:
+    def _take_back_if_valid(self, timeout: float) -> Steps[None]:
         try:
             yield from self.take_back(timeout)
         except InvalidCall as error:
-            if error.status in (401, 403):  # Otherwise the call itself was wrong, or the nodes are old.
+            if error.status in (401, 403):  # Otherwise the call itself was wrong.
                 raise

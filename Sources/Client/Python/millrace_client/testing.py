@@ -36,8 +36,9 @@ class Cluster:
 
     def __init__(self, command: list[str], folder: Path) -> None:
         with open(folder / "output", "wb") as output, open(folder / "errors", "wb") as errors:
+            # The pipe closes even if this process is killed, and then the program ends.
             process = subprocess.Popen(
-                command, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, env=_environment(folder)
+                command, stdin=subprocess.PIPE, stdout=output, stderr=errors, env=_environment(folder)
             )
         self._stop = weakref.finalize(self, _stop, process, folder, os.getpid())
         self._clients: list[Client] = []
@@ -124,7 +125,7 @@ def cluster(
         program: The path of `millrace`. By default it is in the variable MILLRACE_BINARY, or on the PATH.
     """
     start = time_text("date", dt.datetime.now(dt.UTC).replace(microsecond=0) if date is None else date)
-    command = [_found(program), "dev", "--free-ports", f"--nodes={nodes}", f"--date={start}"]
+    command = [_found(program), "dev", "--free-ports", "--end-with-input", f"--nodes={nodes}", f"--date={start}"]
     content = json.dumps(dict(rules), ensure_ascii=False) if isinstance(rules, Mapping) else None
     folder = Path(tempfile.mkdtemp(prefix="millrace-test-"))
     try:
@@ -159,8 +160,6 @@ def _addresses(process: subprocess.Popen[bytes], folder: Path) -> list[str]:
     while not (line := re.search(rb"^\{.*\n", (folder / "output").read_bytes(), re.MULTILINE)):
         if process.poll() is not None or time.monotonic() > deadline:
             errors = (folder / "errors").read_text(errors="replace").strip()
-            if "Unknown option '--free-ports'" in errors:
-                errors = "the program is older than this client, and lacks --free-ports"
             raise MillraceError(f"'millrace dev' did not start: {errors or 'it says nothing'}")
         time.sleep(0.01)
     return [node["http"] for node in json.loads(line[0])["nodes"]]
@@ -168,6 +167,6 @@ def _addresses(process: subprocess.Popen[bytes], folder: Path) -> list[str]:
 
 def _stop(process: subprocess.Popen[bytes], folder: Path, owner: int) -> None:
     if os.getpid() == owner:  # A forked worker that exits must leave the nodes running.
-        process.kill()  # Their data is in the folder, so nothing needs a clean stop.
-        process.wait()
+        with process:
+            process.kill()  # Their data is in the folder, so nothing needs a clean stop.
         shutil.rmtree(folder, ignore_errors=True)

@@ -1,0 +1,185 @@
+"""The requests that end a reservation."""
+
+from collections.abc import Sequence
+from typing import Any, Literal, TypeAlias
+
+from ._answers import Decision, Refused, Settlement, decision_of, reason_for
+from ._cluster import Cluster
+from ._encoding import MAXIMUM_ID_BYTES, call_id, present, target
+from ._errors import InvalidCall
+from ._exchange import Answer, Call, Lane
+from ._steps import Steps
+from ._undo import Invocation
+
+Ended: TypeAlias = Literal["cancelled", "committed", "expired"]
+
+
+class Booking:
+    """A reservation as the cluster has it. Each of its methods may be repeated.
+
+    The ids of its commit, charges and cancel follow from its own id. So each of them counts once, even if another
+    process repeats the reservation with its idempotency key and commits again. `is_shared` says that this can
+    happen, since the application has chosen that key.
+    """
+
+    def __init__(
+        self, cluster: Cluster, invocation: Invocation, request: dict[str, Any], answer: Answer, *, is_shared: bool
+    ) -> None:
+        self.decision: Decision = decision_of(answer, invocation)
+        self.id: str | None = answer.body.get("id")
+        self.ended: Ended | None = answer.body.get("ended")
+        self.ttl: float = request["ttlMs"] / 1000
+        self.bills_progress: bool = request["onExpiry"] == "progress"
+        self._cluster = cluster
+        self._invocation = invocation
+        self._request = request
+        self._is_shared = is_shared
+        self._successor: Booking | None = None
+        self._rest: Decision | None = None
+        """The charge of the tokens above the reservation, if it has preceded the commit."""
+        only = {name: request[name] for name in ("rule", "key", "cost", "plan") if name in request}
+        self._permits: list[dict[str, Any]] = request.get("permits", [only])
+        self.reserved: list[int] = [permit["cost"] for permit in self._permits]
+        self._labels = request.get("labels")
+        # A node that was cut off has kept the reservation to itself.
+        self._node = answer.node if self.decision.isolated else None
+
+    @property
+    def is_withdrawn(self) -> bool:
+        """The application has undone it."""
+        return self._invocation.is_withdrawn
+
+    def cancel(self, timeout: float) -> Steps[None]:
+        answer = yield from self._settle("cancel", None, timeout)
+        if any(answer.body.get("billed", [True])):
+            answer.checked()
+
+    def cancel_or_undo(self, timeout: float) -> Steps[None]:
+        try:
+            yield from self.cancel(timeout)
+        except InvalidCall as error:
+            if error.reason != "expired" or (yield from self._invocation.take_back(timeout)).outcome == "kept":
+                raise
+
+    def undo(self, timeout: float) -> Steps[object]:
+        """Unlike a cancel, this leaves the reservation to others who hold it under its idempotency key."""
+        return self.cancel(timeout) if self._node else self._invocation.take_back(timeout)
+
+    def commit(self, costs: list[int], timeout: float) -> Steps[list[Settlement]]:
+        committed = list(map(min, costs, self.reserved))
+        rests = above(costs, committed)
+        # While it is open, the charge comes first: if the commit then fails, no used token is missing, and the node
+        # ignores the charge of an erased key. Otherwise the commit may be rejected, and must then change nothing.
+        rest = self._rest or None  # One that was refused is tried again.
+        if any(rests) and rest is None and (yield from self._is_open(timeout)):
+            rest = self._rest = yield from self._charge("rest", rests, timeout)
+        charges = []
+        answer = yield from self._settle("commit", {"actual": self._as_sent(committed)}, timeout)
+        billed = answer.body.get("billed")
+        if answer.problem == "idempotency-key-reused" or answer.body.get("reason") == "settled":
+            if not (yield from self._is_cancelled_by_another(answer, timeout)):
+                answer.checked()
+            if any(costs) and (successor := (yield from self._reserve_anew(timeout))):
+                successor._rest = self._rest or successor._rest
+                return (yield from successor.commit(costs, timeout))
+            billed = len(costs) * [0]
+        if billed is not None:
+            late, committed = above(committed, billed), billed
+            charges.append((late, (yield from self._charge("late", late, timeout))))
+        if answer.status in (200, 404) or billed is not None:
+            charges.append((rests, (yield from self._charge("rest", rests, timeout)) if rest is None else rest))
+        if billed is not None:
+            returned = above(self.reserved, billed)
+        else:
+            returned = answer.checked()["returned"] if len(costs) > 1 else [answer.checked()["returned"]]
+        for tokens, charge in charges:
+            _require(charge, tokens)
+        is_late = answer.body.get("afterFinalBill", False)
+        return [
+            Settlement(committed=part, returned=unused, charged=extra, after_final_bill=is_late)
+            for part, unused, extra in zip(committed, returned, above(costs, committed), strict=True)
+        ]
+
+    def charge_beyond(self, paid: list[int], costs: list[int], timeout: float) -> Steps[list[Settlement]]:
+        """Bills work that has gone on after `paid` was billed. Each such step has an id of its own."""
+        more = above(costs, paid)
+        _require((yield from self._charge(f"late-{sum(paid)}", more, timeout)), more)
+        committed = list(map(min, paid, self.reserved))
+        return [
+            Settlement(committed=part, returned=held - part, charged=max(cost, billed) - part, after_final_bill=False)
+            for part, held, cost, billed in zip(committed, self.reserved, costs, paid, strict=True)
+        ]
+
+    def _is_open(self, timeout: float) -> Steps[bool]:
+        """Whether nobody else has ended it. A commit with a list of the wrong length tells, and changes nothing."""
+        if self.ended or self.is_withdrawn:
+            return False
+        if not self._is_shared:
+            return True
+        wrong = {"actual": (3 if len(self._permits) == 2 else 2) * [0]}
+        call = Call("POST", target("reserve", str(self.id), "commit"), ("returned",), wrong, lane=Lane.FIRST)
+        return (yield from self._cluster.ask(call, timeout, only=self._node)).status != 404
+
+    def _is_cancelled_by_another(self, rejection: Answer, timeout: float) -> Steps[bool]:
+        """The rejection of a commit does not say so. But only the call that has ended a reservation can be repeated."""
+        if not self._is_shared or self.is_withdrawn:
+            return False
+        nothing = {"actual": self._as_sent(len(self._permits) * [0])}
+        step, body = ("cancel", None) if rejection.status == 404 else ("commit", nothing)
+        return (yield from self._settle(step, body, timeout)).status == 200
+
+    def _reserve_anew(self, timeout: float) -> Steps["Booking | None"]:
+        """The job's next reservation. Unlike a charge, its commit also keeps the job's retries from counting."""
+        if self._successor is None:
+            invocation = self._invocation.anew()
+            answer = yield from invocation.ask(timeout)
+            self._successor = Booking(self._cluster, invocation, self._request, answer, is_shared=True)
+        return self._successor if self._successor.decision else None
+
+    def _charge(self, step: str, costs: list[int], timeout: float) -> Steps[Decision]:
+        if not any(costs):
+            return Decision(allowed=True)
+        permits = [{**permit, "cost": cost} for permit, cost in zip(self._permits, costs, strict=True)]
+        body = ({"permits": permits} if len(permits) > 1 else permits[0]) | present(labels=self._labels)
+        call = Call("POST", target("charge"), ("charged", "allowed"), body, self._id_of_charge(step), lane=Lane.FIRST)
+        return decision_of((yield from self._cluster.ask(call, timeout)))
+
+    def _settle(self, step: str, body: dict[str, Any] | None, timeout: float) -> Steps[Answer]:
+        path = target("reserve", str(self.id), step)
+        call = Call("POST", path, ("returned",), body, self._id_of(step), lane=Lane.FIRST)
+        return self._cluster.ask(call, timeout, only=self._node)
+
+    def report(self, used: list[int]) -> Steps[object]:
+        path = target("reserve", str(self.id), "progress")
+        call = Call("POST", path, ("used",), {"used": self._as_sent(used)}, lane=Lane.FIRST)
+        return (yield from self._cluster.ask(call, only=self._node)).checked()
+
+    def _as_sent(self, counts: list[int]) -> int | list[int]:
+        return counts if len(counts) > 1 else counts[0]
+
+    def _id_of_charge(self, step: str) -> str:
+        """It begins with the reservation's idempotency key, so that the journal shows both as one item.
+
+        The rest of a reservation without labels or progress has a short id, which all clients of a job must share.
+        """
+        readable = f"{self._invocation.idempotency_key}:{step}:{self.id}"
+        is_long = step != "rest" or self._labels or self.bills_progress
+        return readable if is_long and len(readable.encode()) <= MAXIMUM_ID_BYTES else self._id_of(step)
+
+    def _id_of(self, step: str) -> str:
+        return call_id(f"{step}-{self.id}")
+
+
+def _require(charge: Decision, tokens: list[int]) -> None:
+    if not charge:
+        raise Refused(
+            f"the {listed(tokens)} tokens above the reservation were not counted: {reason_for(charge)}", charge
+        )
+
+
+def above(counts: Sequence[int], floors: Sequence[int]) -> list[int]:
+    return [max(0, count - floor) for count, floor in zip(counts, floors, strict=True)]
+
+
+def listed(counts: list[int]) -> str:
+    return " and ".join(map(str, counts))
