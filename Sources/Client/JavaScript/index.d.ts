@@ -87,9 +87,11 @@ export class Client {
   acknowledgeJournal(cursor: string, options?: CallOptions): Promise<number>;
 
   /**
-   * Waits for the undos, commits and cancels that go on in the background, for up to 3,000 ms by default. Call it
-   * before `process.exit`. It returns the number of those that no node has confirmed, and warns of them. They go on for
-   * as long as the process lives, and the client stays usable.
+   * Commits the progress of open streams, and waits for all undos, commits and cancels that are under way, for up to
+   * 3,000 ms by default. Call it before `process.exit`. It returns the number of those that no node has confirmed, and
+   * warns of them. They go on for as long as the process lives.
+   *
+   * The client stays usable. If a stream goes on, its commit charges the rest.
    */
   close(options?: Pick<CallOptions, "timeoutMs">): Promise<number>;
 }
@@ -171,7 +173,7 @@ export interface AcquireAllOptions extends ChangeOptions, DetailsOption, FailFas
 export interface AcquireOptions extends AcquireAllOptions, PlanOption {
   /** The number of tokens. The default is 1, and 0 only looks. */
   cost?: number | undefined;
-  /** How long the call may wait for its turn. Always set it for a rule with `onLimit: {delay: …}`. */
+  /** How long the call may wait for its turn. By default, the rule's `onLimit` says how long it may. */
   waitMs?: number | undefined;
 }
 
@@ -310,7 +312,7 @@ export interface Decision {
 export interface UndoableDecision extends Decision {
   /**
    * Takes the call off the bill, within an hour: its tokens return to their window, and its credits come back. A rate
-   * gets nothing back. It throws `InvalidCall` if the call had no id, or if the nodes' release has no undo.
+   * gets nothing back. It throws `InvalidCall` if the call had no id.
    */
   undo(options?: CallOptions): Promise<Undo>;
 }
@@ -331,7 +333,10 @@ export interface Refusal extends Decision {
   allowed: false;
 }
 
-/** Tokens that the cluster holds for work in progress. */
+/**
+ * Tokens that the cluster holds for work in progress. Keep it until you have ended it: if the garbage collector finds
+ * it open, or the process has nothing left to do, its progress is committed and its other tokens go back.
+ */
 export interface Reservation {
   readonly allowed: true;
   readonly id: string;
@@ -345,8 +350,8 @@ export interface Reservation {
   readonly ended?: "cancelled" | "committed" | "expired" | undefined;
   /**
    * Notes how many tokens the work has used so far, as a list for several permits. It needs `onExpiry: "progress"`.
-   * The highest number is reported in the background, every five seconds or third of `ttlMs`. That does not extend the
-   * reservation.
+   * The last number is billed. A rise is reported in the background, every five seconds or third of `ttlMs`. That does
+   * not extend the reservation.
    */
   progress(used: number | readonly number[]): void;
   /** Commits the last `progress`, or repeats an earlier commit, so it suits a `finally` block. */
@@ -354,7 +359,7 @@ export interface Reservation {
   /**
    * Counts `actual` tokens: unused ones go back, and those above the reservation are charged.
    * For several permits, `actual` is a list in their order, which gets a list of results. One number counts for each
-   * permit, and prints a warning if their costs differ.
+   * permit, and throws `InvalidCall` if their reserved costs differ.
    *
    * After `Unavailable` or an abort, the commit goes on in the background. It is safe to call this again with the same
    * `actual`. It throws `Refused` if a key cannot owe the tokens that must be charged: the commit has happened then,

@@ -30,6 +30,6 @@ export interface TestCluster extends AsyncDisposable {
   skip(duration: string | number): Promise<void>;
   /** Moves the clock forward to a time. A date, such as "2027-02-01", means its beginning in UTC. */
   skipTo(time: string | Date): Promise<void>;
-  /** Ends the nodes, and removes their data. That also happens when the process exits. */
+  /** Ends the nodes, and removes their data. The nodes also end with the process, even if it is killed. */
   close(): Promise<void>;
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { all, run } from "./support/helpers.mjs";
+import { all } from "./support/helpers.mjs";
 import { allowed, hangUp, inTurn, mockNode, patient, problem } from "./support/mock.mjs";
-import { Client, entry, MillraceError } from "./support/package.mjs";
+import { Client, MillraceError } from "./support/package.mjs";
 
 const invalid = { name: "InvalidCall", code: "invalid-argument" };
 
@@ -18,8 +18,7 @@ test("a value that would be changed on its way is never sent", async (t) => {
     () => client.acquire("api", "ann", { waitMs: -1 }),
     () => client.acquire("api", "ann", { timeoutMs: Number.NaN }),
     () => client.acquire("api", "ann", { idempotencyKey: "" }),
-    () => client.acquire("api", "ann", { idempotencyKey: "a\nb" }),
-    () => client.acquire("api", "ann", { idempotencyKey: "a " }),
+    () => client.acquire("api", "ann", { idempotencyKey: "a\ud800" }),
     () => client.acquireAll({ rule: "api", key: "ann" }),
     () => client.reserve("api", "ann"),
     () => client.charge("api", "ann"),
@@ -103,15 +102,17 @@ test("addresses may be one text, and may have a path", async (t) => {
   assert.deepEqual([a.calls[0].line, b.calls[0].line], ["POST /v1/acquire", "POST /limiter/v1/acquire"]);
 });
 
-test("keys stay in their part of the path, and ids are UTF-8", async (t) => {
+test("keys go into the query, and an id is encoded if a header field would change it", async (t) => {
   const node = await mockNode(t, () => ({ body: { changed: 1 } }));
   const client = new Client(node.address, patient);
-  const paths = { ".": ".", "..": "..", "a/../b?#": "a%2F..%2Fb%3F%23", "%2e": "%252e", é: "%C3%A9" };
-  for (const [key, path] of Object.entries(paths)) {
-    await client.setKey("api", key, { plan: null }, { plan: "pro", idempotencyKey: "zoë-東" });
-    const { line, id, body } = node.calls.at(-1);
-    assert.deepEqual([line, body], [`PUT /v1/rules/api/keys/${path}?plan=pro`, { plan: null }]);
-    assert.equal(Buffer.from(id, "latin1").toString(), "zoë-東");
+  for (const [text, key, id] of [
+    ["a/../b?#", "a%2F..%2Fb%3F%23", "a/../b?#"],
+    ['"a"', "%22a%22", '"";text=%"%22%61%22"'],
+    ["é", "%C3%A9", '"";text=%"%c3%a9"'],
+  ]) {
+    await client.setKey("api", text, { plan: null }, { plan: "pro", idempotencyKey: text });
+    const call = node.calls.at(-1);
+    assert.deepEqual([call.line, call.id, call.body], [`PUT /v1/key?plan=pro&rule=api&key=${key}`, id, { plan: null }]);
   }
 });
 
@@ -140,7 +141,7 @@ test("the token is sent, and shows nowhere", async (t) => {
 test("a list goes on after an empty page, and warns that keys are missing", async (t) => {
   const pages = [
     { usage: [], next: "x+y", incomplete: true },
-    { usage: [{ key: "a\\x5cx41%" }, { key: "\\xff" }], next: null },
+    { usage: [{ key: "a\\x5cx41%" }, { key: "\\xff" }, { key: "\\X41" }], next: null },
   ];
   const node = await mockNode(t, inTurn(...pages.map((body) => ({ body }))));
   const warn = t.mock.method(console, "warn", () => {});
@@ -148,7 +149,7 @@ test("a list goes on after an empty page, and warns that keys are missing", asyn
     (row) => row.key,
   );
   assert.match(warn.mock.calls[0].arguments[0], /the list of 'api' lacks keys/);
-  assert.deepEqual(keys, ["a\\x41%", "\\xff"]);
+  assert.deepEqual(keys, ["a\\x41%", "\\xff", "\\X41"]);
   assert.equal(node.calls[1].line, "GET /v1/rules/api/usage?window=previous&after=x%2By");
 });
 
@@ -162,18 +163,6 @@ test("an export warns once of the calls that a restore has lost", async (t) => {
   assert.equal((await all(new Client(node.address, patient).usage("api"))).length, 2);
   assert.equal(warn.mock.callCount(), 1);
   assert.match(warn.mock.calls[0].arguments[0], /lacks the calls from 2027-01-30T12:00:00Z to 2027-02-02T09:00:00Z/);
-});
-
-test("on Bun and an earlier Deno, which may drop them from the path, the keys . and .. are refused", async (t) => {
-  const node = await mockNode(t);
-  for (const runtime of ["bun", "deno"]) {
-    const script = `
-      process.versions.${runtime} = "1.3.0";
-      const { Client } = await import("${entry}");
-      await new Client("${node.address}").keyUsage("api", "..").next().catch((error) => console.log(error.code));`;
-    assert.equal((await run(process.execPath, ["--input-type=module", "-e", script])).stdout, "invalid-key\n");
-  }
-  assert.deepEqual(node.calls, []);
 });
 
 test("a change whose new state could not be read returns null", async (t) => {

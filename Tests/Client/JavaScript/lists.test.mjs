@@ -28,7 +28,7 @@ test("an export that lacks windows says so after its last row", async (t) => {
 test("nothing is missing from all that is kept", async (t) => {
   const { client, node } = await setUp(t, usage("a/b", null, january));
   assert.deepEqual(await all(client.keyUsage("api", "a/b")), [{ key: "a/b" }]);
-  assert.equal(node.calls[0].line, "GET /v1/rules/api/keys/a%2Fb/usage");
+  assert.equal(node.calls[0].line, "GET /v1/key/usage?rule=api&key=a%2Fb");
 });
 
 test("a reader fixes its place before it waits, and keeps it when a node fails", async (t) => {

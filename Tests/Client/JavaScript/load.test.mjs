@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, mockNode, patient, silence } from "./support/mock.mjs";
-import { Client, Overloaded, Unavailable } from "./support/package.mjs";
+import { Client, Connections, Overloaded, Unavailable } from "./support/package.mjs";
 
 const keysOf = (node) => node.calls.map((call) => call.body?.key ?? call.line.split("/").at(-1));
 
@@ -101,7 +101,7 @@ test("a blocked event loop causes no repeat, before a request has left or after 
     return allowed();
   });
   const client = new Client(node.address, { ...patient, attemptTimeoutMs: 1_000 });
-  const { mock } = t.mock.method(globalThis, "fetch");
+  const { mock } = t.mock.method(Connections.prototype, "send");
   const calls = Array.from({ length: 10 }, () => client.acquire("api", "ann"));
   setImmediate(block);
   await Promise.all(calls);

@@ -22,11 +22,11 @@ async function setUp(t, answers = {}) {
   return { client: new Client(node.address, patient), node, answers, steps };
 }
 
-test("however a stream's block is left, its highest number is committed", async (t) => {
+test("however a stream's block is left, its last number is committed", async (t) => {
   for (const leave of [() => {}, () => assert.fail("hung up")]) {
     const { client, steps } = await setUp(t);
     const work = (reservation) => {
-      for (const used of [10, 70, 20]) reservation.progress(used);
+      for (const used of [10, 90, 70]) reservation.progress(used);
       leave();
     };
     await client
@@ -64,7 +64,7 @@ test("progress is reported only when it has risen, capped for each permit, and a
     steps()
       .slice(count + 1)
       .map(([step]) => step),
-    ["charge", "commit"],
+    ["commit"],
   );
 });
 

@@ -79,16 +79,6 @@ test("a refusal that needs credits has no retry time", async (t) => {
   assert.equal(refusal.detail, "the key needs credits");
 });
 
-test("fetch is told to cache nothing, and gets no call that may wait longer than it does", async (t) => {
-  const client = new Client((await mockNode(t)).address, patient);
-  const { mock } = t.mock.method(globalThis, "fetch");
-  for (const waitMs of [200_000, 301_000]) assert.ok((await client.acquire("api", "ann", { waitMs })).allowed);
-  assert.deepEqual(
-    mock.calls.map((call) => call.arguments[1].cache),
-    ["no-store"],
-  );
-});
-
 test("a refusal and a wrong call are not repeated", async (t) => {
   const node = await mockNode(t, inTurn(refused, problem(422, "cost-above-burst"), problem(404, "unknown-rule")));
   const client = new Client(node.address, patient);

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem, refused } from "./support/mock.mjs";
 import { Client, Refused, Unavailable } from "./support/package.mjs";
 
@@ -77,19 +76,16 @@ test("each permit is charged its own rest", async (t) => {
   );
 });
 
-test("one number for permits of different costs gets a warning", async (t) => {
-  const { client } = await setUp(t);
-  const warn = t.mock.method(console, "warn", () => {});
+test("one number may stand for equal costs, and zero for any", async (t) => {
+  const { client, node } = await setUp(t);
   await client.withReservationAll([permits[0], permits[0]], (reservation) => reservation.commit(300));
-  await client.withReservationAll(permits, (reservation) => reservation.commit([300, 1]));
-  assert.equal(warn.mock.callCount(), 0);
-  await client.withReservationAll(permits, (reservation) => reservation.commit(300));
-  assert.match(warn.mock.calls[0].arguments[0], /counts 300 for each of the permits of 900 and 1; pass a list/);
+  await client.withReservationAll(permits, (reservation) => reservation.commit(0));
+  assert.deepEqual([node.calls[1].body, node.calls[3].body], [{ actual: [300, 300] }, { actual: [0, 0] }]);
 });
 
 test("a wrong list of costs counts nothing, and leaves the reservation open", async (t) => {
   const { client, steps } = await setUp(t);
-  for (const actual of [[], [1_000], [1_000, 4, 5], [1_000, -1], [1_000, null], Array(2)]) {
+  for (const actual of [[], [1_000], [1_000, 4, 5], [1_000, -1], [1_000, null], Array(2), 300]) {
     const work = (reservation) => reservation.commit(actual);
     await assert.rejects(client.withReservationAll(permits, work), { name: "InvalidCall", message: /'actual'/ });
   }
@@ -163,18 +159,6 @@ test("a rest that is refused is reported, and the reserved tokens are committed"
   const reservation = await client.reserve("llm", "ann", 900);
   await assert.rejects(reservation.commit(1_000), { name: "Refused", message: /the 100 tokens .* were not counted/ });
   assert.deepEqual(steps(), ["reserve", "charge", "commit"]);
-});
-
-test("a reservation that arrives after an abort is cancelled", async (t) => {
-  let answer;
-  const { client, node, steps } = await setUp(t, { reserve: new Promise((resolve) => (answer = resolve)) });
-  const controller = new AbortController();
-  const reserving = client.reserve("llm", "ann", 900, { signal: controller.signal });
-  await eventually(() => node.calls.length === 1);
-  controller.abort();
-  await assert.rejects(reserving, { name: "AbortError" });
-  answer(allowed({ id: "f1" }));
-  await eventually(() => steps().includes("cancel"));
 });
 
 test("the reservation of a node that was cut off is ended at that node", async (t) => {

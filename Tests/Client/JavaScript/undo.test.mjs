@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually, freePort, run, serve } from "./support/helpers.mjs";
+import { eventually, freePort, run } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
-import { Client, entry, express, rateLimit, rateLimitFetch, Unavailable } from "./support/package.mjs";
+import { Client, Connections, entry, rateLimitFetch, Unavailable } from "./support/package.mjs";
 
 const undone = { body: { outcome: "undone" } };
 const isUndo = (call) => call.line === "POST /v1/undo";
@@ -99,21 +99,15 @@ test("a reservation of a node that is cut off undoes its earlier attempts", asyn
   assert.equal((await undos()).length, 1);
 });
 
-test("nodes that cannot undo are asked once, and their answer does not end an outage", async (t) => {
-  const notUpgraded = {
-    ...busy,
-    body: { ...busy.body, detail: "some nodes run an older version, which cannot do this" },
-  };
-  for (const answer of [problem(404, "not-found"), notUpgraded]) {
-    const { client, undos } = await setUp(
-      t,
-      () => busy,
-      () => answer,
-    );
-    await assert.rejects(client.acquire("api", "ann", { timeoutMs: 300, failFast: true }), Unavailable);
-    assert.equal((await undos()).length, 1);
-    await assert.rejects(client.acquire("api", "ann", { timeoutMs: 300, failFast: true }), /still away/);
-  }
+test("the undo of a wrong call is sent once, and its answer does not end an outage", async (t) => {
+  const { client, undos } = await setUp(
+    t,
+    () => busy,
+    () => problem(404, "unknown-rule"),
+  );
+  await assert.rejects(client.acquire("api", "ann", { timeoutMs: 300, failFast: true }), Unavailable);
+  assert.equal((await undos()).length, 1);
+  await assert.rejects(client.acquire("api", "ann", { timeoutMs: 300, failFast: true }), /still away/);
 });
 
 test("an undo that no node can decide holds up no other", async (t) => {
@@ -128,14 +122,15 @@ test("10,000 undos can wait, one of them probes, and the next is dropped with a 
   let isBack = false;
   let probes = 0;
   const confirmed = new Set();
-  const realFetch = fetch;
-  t.after(() => Object.assign(globalThis, { fetch: realFetch }));
+  const { send } = Connections.prototype;
+  t.after(() => Object.assign(Connections.prototype, { send }));
+  const respond = ({ status = 200, body }) => ({ status, headers: new Headers(), text: JSON.stringify(body) });
   // This stands in for a node, since so many real requests would take long.
-  globalThis.fetch = async (url, { headers }) => {
-    if (url.endsWith("/acquire")) return Response.json(allowed().body);
-    if (isBack) return confirmed.add(headers["Idempotency-Key"]) && Response.json(undone.body);
+  Connections.prototype.send = async (_, { path, headers }) => {
+    if (path.endsWith("/acquire")) return respond(allowed());
+    if (isBack) return confirmed.add(headers["Idempotency-Key"]) && respond(undone);
     probes++;
-    return Response.json(busy.body, { status: 503 });
+    return respond(busy);
   };
   const client = new Client(`127.0.0.1:${await freePort()}`, patient);
   const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf: () => false });
@@ -192,68 +187,4 @@ test("an undo without a verdict is pending, and goes on", async (t) => {
   assert.equal(await client.close({ timeoutMs: 10 }), 1);
   answer = undone;
   await undos();
-});
-
-const countIf = (status) => status < 500;
-
-test("Express counts by the status, however the handler answers, and even after a hang-up", async (t) => {
-  const { node } = await setUp(t, () => allowed());
-  const client = new Client(node.address, patient);
-  const app = express().set("env", "test");
-  app.use(rateLimit(client, { rule: "api", key: (request) => request.path, countIf, labels: () => ({ a: "b" }) }));
-  app.get("/fine", (_, response) => response.status(404).send("none"));
-  app.get("/sent", (_, response) => response.status(502).send("failed"));
-  app.get("/head", (_, response) => response.writeHead(503).end());
-  app.get("/thrown", () => assert.fail());
-  let [visitor, ended] = [undefined, 0];
-  app.get("/left/:status", (request, response) => {
-    response.once("close", () => response.status(Number(request.params.status)).end("late") && ended++);
-    visitor.abort();
-  });
-  const address = await serve(t, app);
-  for (const path of ["/fine", "/sent", "/head", "/thrown", "/left/200", "/left/500"]) {
-    visitor = new AbortController();
-    await fetch(`http://${address}${path}`, { signal: visitor.signal }).catch(() => {});
-  }
-  await eventually(() => ended === 2);
-  await client.close({ timeoutMs: 60_000 });
-  assert.deepEqual(
-    node.calls
-      .filter(isUndo)
-      .map((call) => call.body.key)
-      .sort(),
-    ["/head", "/left/500", "/sent", "/thrown"],
-  );
-  assert.deepEqual(node.calls[0].body.labels, { a: "b" });
-});
-
-test("the middleware for fetch counts by the status, and an error is 500", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const { client, undos } = await setUp(t, ({ body }) => (body.key === "refused" ? refused : allowed()));
-  const visit = (key, next, more) =>
-    rateLimitFetch(client, { rule: "api", key: () => key, countIf, ...more })(new Request("http://a.test"), next);
-  await visit("fine", () => new Response());
-  await visit("failed", () => new Response("", { status: 502 }));
-  await assert.rejects(
-    visit("thrown", () => assert.fail("mine")),
-    /mine/,
-  );
-  await visit("awaited", () => new Response(), { countIf: async () => false });
-  await visit("refused", assert.fail, { countIf: () => false });
-  assert.equal((await visit("mistake", () => new Response(), { countIf: () => assert.fail("typo") })).status, 200);
-  assert.deepEqual((await undos()).map((call) => call.body.key).sort(), ["awaited", "failed", "thrown"]);
-  assert.match(warn.mock.calls[0].arguments[0], /stays counted.*typo/);
-  assert.throws(() => rateLimit(client, { rule: "api", countIf: 200 }), /'countIf' must be a function/);
-});
-
-test("a verdict that is no boolean counts the call, and warns once", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  const { client, undos } = await setUp(t, () => allowed());
-  const mistakes = [() => {}, async () => {}, () => null, () => 0, () => "no"];
-  for (const countIf of mistakes) {
-    const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf });
-    for (const _ of [1, 2]) await limit(new Request("http://a.test"), () => new Response());
-  }
-  assert.deepEqual([await undos(), warn.mock.callCount()], [[], mistakes.length]);
-  assert.match(warn.mock.calls[0].arguments[0], /'countIf' has returned undefined/);
 });

@@ -1,6 +1,7 @@
 // index.d.ts describes the methods. Options that a method does not know go to the node, which checks them.
 /** @import * as API from "millrace-client" */
 import { bodyOf, changedKeyOf, chargeOf, decisionOf, reasonFor, refundOf, refusalOf } from "./answers.js";
+import { Booking } from "./booking.js";
 import { Cluster } from "./cluster.js";
 import {
   checkCount,
@@ -10,15 +11,15 @@ import {
   checkPermits,
   checkText,
   checkTimeout,
-  keyPath,
   query,
   rulePath,
+  subjectOf,
 } from "./encoding.js";
 import { InvalidCall, Refused } from "./errors.js";
+import { Hold } from "./hold.js";
 import { journal, notices, rows } from "./lists.js";
 import { Receipt, undoable } from "./receipt.js";
 import { Reservation, within } from "./reservation.js";
-import { unlessAborted } from "./signals.js";
 import { Slot } from "./slot.js";
 
 /**
@@ -142,13 +143,13 @@ export class Client {
   /** @type {API.Client["keyState"]} */
   async keyState(rule, key, options = {}) {
     const { signal, timeoutMs, ...fields } = checkOptions(options);
-    const path = keyPath(rule, key) + query(fields);
+    const path = `/v1/key${query({ ...fields, ...subjectOf(rule, key) })}`;
     return bodyOf(await this.#cluster.ask({ method: "GET", path, expects: ["limits"], signal, timeoutMs }));
   }
 
   /** @type {API.Client["setKey"]} */
   async setKey(rule, key, change, options = {}) {
-    return this.#changeKey("PUT", keyPath(rule, key), change, options);
+    return this.#changeKey("PUT", "/v1/key", subjectOf(rule, key), change, options);
   }
 
   /** @type {API.Client["setKeys"]} */
@@ -163,18 +164,18 @@ export class Client {
   /** @type {API.Client["grant"]} */
   async grant(rule, key, tokens, options = {}) {
     const { lasting, ...others } = checkOptions(options);
-    return this.#changeKey("POST", `${keyPath(rule, key)}/grant`, { tokens, lasting }, others);
+    return this.#changeKey("POST", "/v1/key/grant", subjectOf(rule, key), { tokens, lasting }, others);
   }
 
   /** @type {API.Client["reset"]} */
   async reset(rule, key, options = {}) {
-    return this.#changeKey("POST", `${keyPath(rule, key)}/reset`, undefined, options);
+    return this.#changeKey("POST", "/v1/key/reset", subjectOf(rule, key), undefined, options);
   }
 
   /** @type {API.Client["deleteKey"]} */
   async deleteKey(rule, key, options = {}) {
     const { call, fields } = splitChange(options);
-    const path = keyPath(rule, key) + query(fields);
+    const path = `/v1/key${query({ ...fields, ...subjectOf(rule, key) })}`;
     bodyOf(await this.#cluster.ask({ method: "DELETE", path, expects: ["deleted"], ...call }));
   }
 
@@ -190,7 +191,11 @@ export class Client {
 
   /** @type {API.Client["keyUsage"]} */
   async *keyUsage(rule, key, options = {}) {
-    yield* rows(this.#cluster, { rule, path: keyPath(rule, key), name: "usage" }, options);
+    yield* rows(
+      this.#cluster,
+      { rule, path: "/v1/key", name: "usage" },
+      { ...checkOptions(options), ...subjectOf(rule, key) },
+    );
   }
 
   /** @type {API.Client["notices"]} */
@@ -215,8 +220,10 @@ export class Client {
   async close(options = {}) {
     const { timeoutMs = CLOSE_MS, ...others } = checkOptions(options);
     checkNoOthers(others);
-    const left = await this.#cluster.backlog.drain(checkTimeout("timeoutMs", timeoutMs));
-    if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} undos; those calls may stay billed`);
+    checkTimeout("timeoutMs", timeoutMs);
+    Hold.interruptAll(this.#cluster.backlog);
+    const left = await this.#cluster.backlog.drain(timeoutMs);
+    if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} calls, so the bill may differ`);
     return left;
   }
 
@@ -243,6 +250,7 @@ export class Client {
         receipt,
         idempotencyKey: id,
         waitMs,
+        mayBeDelayed: true,
         signal,
         timeoutMs,
         failFast: failFast && permit,
@@ -262,30 +270,23 @@ export class Client {
   async #reserve(subject, permits, options) {
     const { failFast, ...others } = checkOptions(options);
     const { call, fields } = splitChange(others);
-    const { signal } = call;
-    signal?.throwIfAborted();
     const receipt = new Receipt(this.#cluster, call.idempotencyKey, { ...fields, ...subject });
     const isShared = Boolean(options.idempotencyKey);
-    const terms = { ...fields, labels: fields.labels && { ...fields.labels }, permits, receipt, isShared };
+    const terms = {
+      onExpiry: fields.onExpiry,
+      labels: fields.labels && { ...fields.labels },
+      permits,
+      receipt,
+      isShared,
+    };
     const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt };
-    // Once sent, the call goes on: at nodes without undo, only its answer tells what to cancel.
-    const asking = this.#cluster.ask({ ...request, ...call, outlivesAbort: true, failFast: failFast && permits[0] });
     let answer;
     try {
-      answer = await unlessAborted(asking, signal);
-    } catch (error) {
-      asking
-        .then(async (late) => {
-          receipt.disown(late);
-          // A caller with its own id can repeat the call, and a cancel would end that repeat's reservation.
-          if (late.status === 200 && !isShared) await new Reservation(this.#cluster, terms, late).cancel();
-        })
-        .catch(() => receipt.disown());
-      receipt.disown();
-      throw error;
+      answer = await this.#cluster.ask({ ...request, ...call, failFast: failFast && permits[0] });
+    } finally {
+      // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
+      if (answer?.status !== 200 || answer.body.isolated) receipt.disown();
     }
-    // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
-    if (answer.status !== 200 || answer.body.isolated) receipt.disown();
     // The node does not say how much was committed, so the rest could not be charged.
     if (answer.body.ended === "committed" && fields.onExpiry === "progress") {
       throw new InvalidCall(
@@ -294,19 +295,21 @@ export class Client {
         "already-committed",
       );
     }
-    return answer.status === 200 ? new Reservation(this.#cluster, terms, answer) : refusalOf(answer);
+    if (answer.status !== 200) return refusalOf(answer);
+    return new Reservation(new Hold(new Booking(this.#cluster, terms, answer), this.#cluster.backlog, fields));
   }
 
   /**
    * @param {string} method
    * @param {string} path
+   * @param {object} subject
    * @param {object | undefined} body
    * @param {API.ChangeOptions} options
    * @returns {Promise<API.KeyState | null>}
    */
-  async #changeKey(method, path, body, options) {
+  async #changeKey(method, path, subject, body, options) {
     const { call, fields } = splitChange(options);
-    const request = { method, path: path + query(fields), expects: ["limits", "changed"], body };
+    const request = { method, path: path + query({ ...fields, ...subject }), expects: ["limits", "changed"], body };
     return changedKeyOf(await this.#cluster.ask({ ...request, ...call }));
   }
 }

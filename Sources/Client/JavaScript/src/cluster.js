@@ -26,6 +26,7 @@ const HOUR_MS = 3_600_000;
  * @property {string[]} expects A success has one of these fields. That tells it from the answer of some other server.
  * @property {object} [body]
  * @property {number} [waitMs] Goes into the body, or else the query. A repeat waits only for the rest of this time.
+ * @property {boolean} [mayBeDelayed] Without `waitMs`, the rule's `onLimit` may still let it wait for its turn.
  * @property {string} [idempotencyKey]
  * @property {Receipt | undefined} [receipt] It has the body, and learns of the attempts that get no verdict.
  * @property {boolean} [once] It gets one attempt, and needs no place. `Backlog` repeats it.
@@ -33,7 +34,6 @@ const HOUR_MS = 3_600_000;
  * @property {boolean} [large] A healthy node may need longer for it than `attemptTimeoutMs`.
  * @property {boolean} [background] The pauses between attempts do not keep the process alive.
  * @property {"first" | "free"} [lane] It gets the next place before other calls, or it needs no place.
- * @property {boolean} [outlivesAbort] Its signal ends only the wait for a place.
  * @property {Permit | false} [failFast] It fails at once in a known outage. The probes may ask about this permit.
  *
  * @typedef {CallOptions & { once?: boolean }} Sending
@@ -41,7 +41,7 @@ const HOUR_MS = 3_600_000;
  *
  * @typedef {object} Answer A node's verdict: a success, a refusal or a problem with the call.
  * @property {number} status
- * @property {Headers} headers
+ * @property {Pick<Headers, "get">} headers
  * @property {any} body
  * @property {string} [problem] The last part of a problem's type.
  * @property {Node} node
@@ -91,13 +91,14 @@ export class Cluster {
     if (checkCount("waitMs", call.waitMs ?? 0) > 0 || call.lane === "free") return this.#repeat(call, timeoutMs);
 
     await this.#takePlace(call, timeoutMs);
+    let answer;
     try {
-      signal?.throwIfAborted();
       // The call keeps its place through its repeats, so that they add no load.
-      return await this.#repeat(call.outlivesAbort ? { ...call, signal: undefined } : call, timeoutMs);
+      answer = await this.#repeat(call, timeoutMs);
     } finally {
       this.#places.giveBack();
     }
+    return answer.problem === "needs-wait" ? this.#repeat({ ...call, waitMs: answer.body.delayMs }, timeoutMs) : answer;
   }
 
   /** @type {(call: Invocation) => Promise<Answer>} */
@@ -164,7 +165,7 @@ export class Cluster {
    */
   async #attempt(call, node, waitMs, timeoutMs) {
     const { signal, receipt = { unanswered: 0 } } = call;
-    const request = encode(call, waitMs, node);
+    const request = encode(call, waitMs, timeoutMs, node);
     const sentAt = { steady: performance.now(), wall: Date.now() };
     receipt.unanswered++;
     try {
@@ -175,11 +176,9 @@ export class Cluster {
         return `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`;
       }
       receipt.unanswered--;
-      // A node of an earlier release rejects an undo even while it can decide nothing.
-      if (!call.once || response.status === 200) {
-        this.#nodes.note(node, Health.ready);
-        this.#outage.noteVerdict();
-      }
+      // Even a node that is cut off can tell that a call is wrong.
+      if (problemIn(body) === undefined) this.#outage.noteVerdict();
+      this.#nodes.note(node, Health.ready);
       return { ...response, body, problem: problemIn(body), node, sentAt };
     } catch (error) {
       if (wasNeverSent(error)) receipt.unanswered--;
@@ -188,7 +187,6 @@ export class Cluster {
         this.#nodes.check(node);
         throw signal.reason;
       }
-      if (error instanceof InvalidCall) throw error;
       this.#nodes.note(node, Health.silent);
       return reasonOf(error, node.url);
     }
@@ -238,12 +236,15 @@ function prepare(call) {
   return { ...call, headers, text };
 }
 
-/** @type {(call: Invocation, waitMs: number, node: Node) => Request} */
-function encode(call, waitMs, node) {
+/** @type {(call: Invocation, waitMs: number, timeoutMs: number, node: Node) => Request} */
+function encode(call, waitMs, timeoutMs, node) {
   let { path, text, headers } = call;
   if (call.waitMs !== undefined) {
     if (text) text = `${text.slice(0, -1)},"waitMs":${waitMs}}`;
     else path += `${path.includes("?") ? "&" : "?"}waitMs=${waitMs}`;
+  } else if (call.mayBeDelayed) {
+    // A node names a longer delay of the rule instead of waiting, which would look like its failure.
+    headers = { ...headers, "Millrace-Patience": String(Math.floor(timeoutMs / 2)) };
   }
   // One address may stand for several nodes. `fetch` cannot close the connection that has brought a 503, and would go
   // on using it. So the next request does that.
@@ -269,8 +270,6 @@ const problemIn = (body) => /^urn:millrace:problem:(.+)/.exec(body.type)?.[1];
  * @type {(call: Call, status: number, body: any) => boolean}
  */
 function hasVerdict(call, status, body) {
-  // Until all nodes are upgraded, the cluster does not note invocations. So no later undo could succeed.
-  if (call.once && status === 503 && /older version/.test(body.detail)) return true;
   if (problemIn(body) !== undefined) return status < 500;
   return status === 200 ? call.expects.some((name) => name in body) : status === 429 && body.allowed === false;
 }
@@ -285,6 +284,6 @@ const wasNeverSent = (error) => /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN)$/.test((err
 function reasonOf(error, node) {
   const cause = error.cause ?? error;
   const reason = String(cause.message || cause.code).trim();
-  const maySpeakTLS = node.protocol === "http:" && /^(ECONNRESET|UND_ERR_SOCKET|HPE_)/.test(cause.code);
+  const maySpeakTLS = node.protocol === "http:" && /^(ECONNRESET|HPE_)/.test(cause.code);
   return maySpeakTLS ? `${reason}; if the node speaks TLS, set 'ca' or write https:// before its address` : reason;
 }

@@ -10,12 +10,6 @@ const encoder = new TextEncoder();
 export const utf8 = (text) => encoder.encode(text);
 
 /**
- * The UTF-8 of a text, with one character for each byte. Header fields are written that way.
- * @type {(text: string) => string}
- */
-const byteString = (text) => Array.from(utf8(text), (byte) => String.fromCharCode(byte)).join("");
-
-/**
  * UTF-8 has no lone surrogates. They would all become U+FFFD, so that different keys would share one limit.
  * @type {(name: string, value: unknown) => string}
  */
@@ -104,11 +98,21 @@ export function json(body) {
   });
 }
 
-/** @type {(rule: string) => string} */
-export const rulePath = (rule) => `/v1/rules/${encodeURIComponent(checkText("rule", rule))}`;
+/**
+ * A proxy would turn the path of the rule "api/../llm" into that of "llm".
+ * @type {(rule: string) => string}
+ */
+export function rulePath(rule) {
+  if (/^(?!\.\.?$)[\w.-]+$/.test(checkText("rule", rule))) return `/v1/rules/${rule}`;
+  const problem = `${JSON.stringify(rule)} cannot be the name of a rule in a path`;
+  throw new InvalidCall(`${problem}: use a-z, 0-9, '.', '_' and '-'`, "unknown-rule");
+}
 
-/** @type {(rule: string, key: string) => string} */
-export const keyPath = (rule, key) => `${rulePath(rule)}/keys/${encodeURIComponent(checkKey(key))}`;
+/**
+ * The parameters that name a key. It goes into the query, since proxies rewrite paths.
+ * @type {(rule: string, key: string) => { rule: string, key: string }}
+ */
+export const subjectOf = (rule, key) => ({ rule: checkText("rule", rule), key: checkKey(key) });
 
 /** @type {(parameters: object) => string} */
 export function query(parameters) {
@@ -118,12 +122,13 @@ export function query(parameters) {
   return pairs.length > 0 ? `?${new URLSearchParams(pairs)}` : "";
 }
 
-/** @type {(id: string) => string} */
+/**
+ * The idempotency key itself if a header field keeps it as it is, or else its percent-encoded form.
+ * @type {(id: string) => string}
+ */
 export function idempotencyField(id) {
-  if (/^ | $|\p{Cc}/u.test(checkText("idempotencyKey", id))) {
-    throw new InvalidCall("'idempotencyKey' must not have control characters, or a space at either end");
-  }
-  return byteString(id);
+  if (/^(?![ "])[ -~]*[!-~]$/.test(checkText("idempotencyKey", id))) return id;
+  return `"";text=%"${Array.from(utf8(id), (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("")}"`;
 }
 
 /**
@@ -138,7 +143,7 @@ export const listedPrefix = (prefix) => String(prefix).replaceAll("\\", "\\x5c")
  */
 export function keyFromList(listed) {
   try {
-    return decodeURIComponent(listed.replaceAll("%", "%25").replace(/\\x([0-9a-f]{2})/gi, "%$1"));
+    return decodeURIComponent(listed.replaceAll("%", "%25").replace(/\\x([0-9a-fA-F]{2})/g, "%$1"));
   } catch {
     return listed;
   }

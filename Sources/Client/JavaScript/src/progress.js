@@ -3,7 +3,7 @@ import { unref } from "./signals.js";
 
 const INTERVAL_MS = 5_000;
 
-/** The highest numbers that a reservation's work has noted. A rise is reported in the background. */
+/** The last numbers that a reservation's work has noted. A rise is reported in the background. */
 export class Progress {
   #report;
   #intervalMs;
@@ -29,12 +29,9 @@ export class Progress {
 
   /** @param {number[]} used */
   note(used) {
-    if (this.#isOver) return;
-    for (const [i, number] of used.entries()) {
-      if (number <= Number(this.used[i])) continue;
-      this.used[i] = number;
-      this.#isNews = true;
-    }
+    // The cluster keeps the highest numbers, so only a rise is news.
+    this.#isNews ||= used.some((number, i) => number > Number(this.used[i]));
+    this.used = used;
     this.#plan();
   }
 

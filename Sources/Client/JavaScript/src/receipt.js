@@ -1,5 +1,5 @@
 /** @import * as API from "millrace-client" */
-/** @import { Answer, Cluster, Sending } from "./cluster.js" */
+/** @import { Cluster, Sending } from "./cluster.js" */
 import { bodyOf } from "./answers.js";
 import { checkNoOthers, checkOptions, json } from "./encoding.js";
 import { InvalidCall, Unavailable } from "./errors.js";
@@ -33,12 +33,9 @@ export class Receipt {
     return new Receipt(this.#cluster, this.idempotencyKey, JSON.parse(this.text));
   }
 
-  /**
-   * Is called when the application will not learn of an admission. Undoes the call in the background if it may count.
-   * @param {Answer} [answer]
-   */
-  disown(answer) {
-    if (this.unanswered > 0 || answer?.status === 200) this.undoLater();
+  /** For a call that the application will not know as admitted. Undoes it in the background if it may count. */
+  disown() {
+    if (this.unanswered > 0) this.undoLater();
   }
 
   undoLater() {

@@ -30,7 +30,13 @@ export async function cluster(options = {}) {
   const { rules, date = new Date(), nodes = 1, program: given, ...others } = checkOptions(options);
   checkNoOthers(others);
   const program = given ?? (process.env.MILLRACE_BINARY || "millrace");
-  const words = ["dev", "--free-ports", `--nodes=${checkCount("nodes", nodes)}`, `--date=${textOf("date", date)}`];
+  const words = [
+    "dev",
+    "--free-ports",
+    "--end-with-input",
+    `--nodes=${checkCount("nodes", nodes)}`,
+    `--date=${textOf("date", date)}`,
+  ];
   const document = typeof rules === "object" && !(rules instanceof URL) ? JSON.stringify(rules) : undefined;
   const path = rules instanceof URL ? url.fileURLToPath(rules) : rules;
 
@@ -99,7 +105,8 @@ class Program {
    */
   constructor(name, words, env, folder) {
     this.#name = name;
-    this.#child = childProcess.spawn(name, words, { env, stdio: ["ignore", "pipe", "pipe"] });
+    // The pipe of its input closes even if this process is killed, and then the program ends.
+    this.#child = childProcess.spawn(name, words, { env });
     this.#child.stderr.setEncoding("utf8").on("data", (/** @type {string} */ text) => {
       this.#log = (this.#log + text).slice(-LOG_CHARACTERS);
     });
@@ -126,12 +133,12 @@ class Program {
     const first = await Promise.race([printed, this.#ended]).finally(() => clearTimeout(timer));
     if (typeof first !== "string" || !first.startsWith("{")) throw this.#failure(first);
     // A cluster that a test forgets must not keep the process alive.
-    for (const handle of [child, child.stdout, child.stderr]) handle.unref?.();
+    for (const handle of [child, ...child.stdio]) handle.unref?.();
     return JSON.parse(first).nodes.map((/** @type {{ http: string }} */ node) => node.http);
   }
 
   async close() {
-    for (const handle of [this.#child, this.#child.stdout, this.#child.stderr]) handle.ref?.();
+    for (const handle of [this.#child, ...this.#child.stdio]) handle.ref?.();
     this.#child.kill("SIGKILL");
     await this.#ended;
     this.#end();
@@ -144,9 +151,6 @@ class Program {
       "build it with `.ci/build` in a clone of Millrace, or install its package; then put it on the PATH, or name " +
       "it in MILLRACE_BINARY or in the option 'program'";
     if (cause?.code) return new MillraceError(`cannot run the program '${this.#name}' (${cause.code}): ${advice}`);
-    if (cause || this.#log.includes("'--free-ports'")) {
-      return new MillraceError(`'${this.#name}' lacks 'dev --free-ports', so it needs a newer millrace: ${advice}`);
-    }
     return new MillraceError(`'${this.#name} dev' did not start: ${this.#log.trim()}`);
   }
 }

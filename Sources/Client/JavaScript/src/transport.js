@@ -1,5 +1,6 @@
+import { Connections } from "./connections.js";
 import { InvalidCall } from "./errors.js";
-import { afterAttentiveMs, onAbort } from "./signals.js";
+import { afterAttentiveMs, onAbort, unlessAborted } from "./signals.js";
 
 /**
  * @typedef {object} Request
@@ -9,11 +10,8 @@ import { afterAttentiveMs, onAbort } from "./signals.js";
  * @property {Uint8Array<ArrayBuffer>} [body]
  * @property {number} [waitMs] How long the node may hold it on purpose.
  *
- * @typedef {{ status: number, headers: Headers, text: string }} Response
+ * @typedef {{ status: number, headers: Pick<Headers, "get">, text: string }} Response
  */
-
-/** Node's `fetch` ends a request whose answer has not begun after 300 s. */
-const LONGEST_FETCH_MS = 290_000;
 
 const VERSION = "0.5.0";
 
@@ -25,34 +23,22 @@ const IDENTITY = globalThis.navigator?.userAgent?.startsWith("Mozilla/")
   ? {}
   : { "User-Agent": `millrace-javascript/${VERSION}` };
 
-const process = Reflect.get(globalThis, "process");
-
-/**
- * Node's own HTTP module. An import would keep the package from loading where there is only `fetch`.
- * @type {(protocol: string) => any}
- */
-function nodeModule(protocol) {
-  const module = process?.getBuiltinModule?.(`node:${protocol.slice(0, -1)}`);
-  if (!module) throw new InvalidCall("the option 'ca' needs Node.js");
-  return module;
-}
-
-/** Bun imitates Node's modules, but builds them on URLs. Deno's are known to send a path unchanged from 2.9 on. */
-const hasNodeModules =
-  Boolean(process?.getBuiltinModule) && !process.versions?.bun && !/^(1|2\.[0-8])\./.test(process.versions?.deno);
+/** Other runtimes only imitate Node's modules. Node.js 20 has no `navigator`. */
+const isNode =
+  Boolean(Reflect.get(globalThis, "process")?.getBuiltinModule) &&
+  /^Node/.test(globalThis.navigator?.userAgent ?? "Node");
 
 /**
  * Sends one request to one node. Only this class keeps the token, in a field that `console.log` cannot see.
  *
- * It uses `fetch`, except for three things that `fetch` cannot do: to trust a certificate authority for one client
- * only, to wait for over five minutes, and to send the keys `.` and `..`. A URL drops those, so that a change of the
- * key would change its rule.
+ * It uses Node's own HTTP modules, and `fetch` in other runtimes. `fetch` cannot trust a certificate authority for one
+ * client only, or leave an address that has failed for another of the same name.
  */
 export class Transport {
   /** @type {Record<string, string>} */
   #headers = { Accept: "application/json, application/problem+json", ...IDENTITY };
-  /** @type {object | undefined} */
-  #agent;
+  /** @type {Connections | undefined} */
+  #connections;
 
   /**
    * @param {string | undefined} token
@@ -66,12 +52,11 @@ export class Transport {
       }
       this.#headers.Authorization = `Bearer ${token.trim()}`;
     }
-    if (ca !== undefined) {
-      const pem = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : String(ca);
-      if (!pem.includes("-----BEGIN ")) throw new InvalidCall("'ca' must be the content of a PEM file, not its name");
-      // A node closes idle connections after 75 s. The client closes them first, so that no request meets that.
-      this.#agent = new (nodeModule("https:").Agent)({ ca: pem, keepAlive: true, timeout: 60_000 });
+    const pem = ca instanceof Uint8Array ? new TextDecoder().decode(ca) : ca;
+    if (pem !== undefined && !String(pem).includes("-----BEGIN ")) {
+      throw new InvalidCall("'ca' must be the content of a PEM file, not its name");
     }
+    if (isNode || pem !== undefined) this.#connections = new Connections(pem);
   }
 
   /**
@@ -83,17 +68,15 @@ export class Transport {
    */
   async send(node, { waitMs = 0, ...request }, timeoutMs, signal) {
     const path = node.pathname.replace(/\/$/, "") + request.path;
-    const hasDots = /\/\.\.?([/?]|$)/.test(path);
-    if (hasDots && !hasNodeModules)
-      throw new InvalidCall("this runtime cannot send '.' or '..' in a path; use Node.js", "invalid-key");
-    const needsNode = this.#agent !== undefined || hasDots || (hasNodeModules && waitMs + timeoutMs > LONGEST_FETCH_MS);
     const attempt = new AbortController();
     const forget = onAbort(signal, () => attempt.abort());
     const giveUp = () => attempt.abort(new Error(`no answer within ${Math.round(waitMs + timeoutMs)} ms`));
     const stopClock = afterAttentiveMs(waitMs, timeoutMs, giveUp);
     const whole = { ...request, path, headers: { ...this.#headers, ...request.headers } };
     try {
-      return await (needsNode ? this.#request(node, whole, attempt.signal) : this.#fetch(node, whole, attempt.signal));
+      const response = this.#connections?.send(node, whole, attempt.signal) ?? fetched(node, whole, attempt.signal);
+      // Bun's `fetch` ignores the signal while it waits for others.
+      return await unlessAborted(response, attempt.signal);
     } catch (error) {
       throw attempt.signal.reason ?? error;
     } finally {
@@ -101,24 +84,11 @@ export class Transport {
       forget();
     }
   }
+}
 
-  /** @type {(node: URL, request: Request, signal: AbortSignal) => Promise<Response>} */
-  async #fetch(node, { path, ...request }, signal) {
-    // Nodes never redirect, and the token must go nowhere else. Next.js may cache what lacks "no-store".
-    const response = await fetch(node.origin + path, { ...request, signal, redirect: "manual", cache: "no-store" });
-    return { status: response.status, headers: response.headers, text: await response.text() };
-  }
-
-  /** @type {(node: URL, request: Request, signal: AbortSignal) => Promise<Response>} */
-  async #request(node, { body, ...request }, signal) {
-    const response = await new Promise((resolve, reject) => {
-      nodeModule(node.protocol)
-        .request(node, { ...request, signal, agent: this.#agent }, resolve)
-        .on("error", reject)
-        .end(body);
-    });
-    let text = "";
-    for await (const part of response.setEncoding("utf8")) text += part;
-    return { status: response.statusCode, headers: new Headers(response.headers), text };
-  }
+/** @type {(node: URL, request: Request, signal: AbortSignal) => Promise<Response>} */
+async function fetched(node, { path, ...request }, signal) {
+  // Nodes never redirect, and the token must go nowhere else. Next.js may cache what lacks "no-store".
+  const response = await fetch(node.origin + path, { ...request, signal, redirect: "manual", cache: "no-store" });
+  return { status: response.status, headers: response.headers, text: await response.text() };
 }

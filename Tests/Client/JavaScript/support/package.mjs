@@ -1,6 +1,7 @@
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
 
+export { Connections } from "../../../../Sources/Client/JavaScript/src/connections.js";
 export * from "../../../../Sources/Client/JavaScript/src/index.js";
 export { cluster as testCluster } from "../../../../Sources/Client/JavaScript/src/testing.js";
 

@@ -75,7 +75,9 @@ test("one reservation or charge covers several limits", async () => {
     { committed: 5, returned: 15, charged: 0 },
     { committed: 10, returned: 0, charged: 4 },
   ]);
-  assert.deepEqual(await commit(12), { committed: 12, returned: 8, charged: 2 });
+  await assert.rejects(commit(12), { code: "actual-of-wrong-length" });
+  const settlement = await client.withReservationAll(permitsOf(10, 10), (reservation) => reservation.commit(12));
+  assert.deepEqual(settlement, { committed: 10, returned: 0, charged: 2 });
   await client.withReservationAll(permitsOf(20, 10), () => {});
   assert.deepEqual((await client.chargeAll(permitsOf(0, 9_970))).charged, [0, 9_970]);
   const { allowed, refusedBy, per, permit } = await client.reserveAll(permitsOf(20, 10));

@@ -3,7 +3,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../support/cluster.mjs";
 import { all, eventually, serve } from "../support/helpers.mjs";
-import { Client, express, rateLimit } from "../support/package.mjs";
+import { Client, Connections, express, rateLimit } from "../support/package.mjs";
 
 let cluster;
 before(async () => {
@@ -105,11 +105,11 @@ for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "
   test(`after a node ${name}, only the calls in flight have an attempt there`, async (t) => {
     await cluster.ready();
     const client = new Client(cluster.addresses, { exactlyOnce: true, timeoutMs: 120_000 });
-    const realFetch = fetch;
+    const { send } = Connections.prototype;
     let failures = 0;
-    t.mock.method(globalThis, "fetch", (url, options) => {
-      const response = realFetch(url, options);
-      if (url === `http://${cluster.addresses[2]}/v1/acquire`) response.catch(() => failures++);
+    t.mock.method(Connections.prototype, "send", function (url, request, signal) {
+      const response = send.call(this, url, request, signal);
+      if (url.host === cluster.addresses[2] && request.path === "/v1/acquire") response.catch(() => failures++);
       return response;
     });
     const callers = Array(4).fill(() => client.acquire("api", name));

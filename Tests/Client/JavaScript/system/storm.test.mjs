@@ -57,7 +57,13 @@ test("behind one address, calls leave a node that is cut off; without another, v
   const behindOne = new Client(`127.0.0.1:${port}`, { exactlyOnce: true, timeoutMs: 60_000, attemptTimeoutMs: 20_000 });
 
   const errors = [];
-  const options = { rule: "api", failOpen: true, timeoutMs: 3_000, onUnavailable: (error) => errors.push(error) };
+  const options = {
+    rule: "api",
+    proxies: 0,
+    failOpen: true,
+    timeoutMs: 3_000,
+    onUnavailable: (error) => errors.push(error),
+  };
   const app = express().use(rateLimit(new Client(other.addresses, { exactlyOnce: true }), options));
   const address = await serve(
     t,

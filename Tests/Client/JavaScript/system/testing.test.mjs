@@ -68,3 +68,13 @@ test("a cluster that is not closed ends with the process, and leaves no file", a
   await eventually(() => isGone({ addresses: [stdout.trim()] }));
   assert.deepEqual(readdirSync(env.TMPDIR), []);
 });
+
+test("a cluster ends if its test is killed", async () => {
+  const script = `
+    import { cluster } from "${new URL("testing.js", entry)}";
+    process.stdout.write((await cluster()).addresses[0], () => process.kill(process.pid, "SIGKILL"));`;
+  const env = { ...process.env, TMPDIR: temporaryFolder() };
+  const { message } = await run(process.execPath, ["--input-type=module", "-e", script], { env }).catch((end) => end);
+  const [address] = message.match(/127\.0\.0\.1:\d+$/);
+  await eventually(() => isGone({ addresses: [address] }));
+});

@@ -1,0 +1,202 @@
+/** @import * as API from "millrace-client" */
+/** @import { Backlog, Chore } from "./backlog.js" */
+/** @import { Booking } from "./booking.js" */
+/** @import { Sending } from "./cluster.js" */
+import { excess, hasTokens } from "./booking.js";
+import { checkCount } from "./encoding.js";
+import { InvalidCall, Unavailable, warnOnce } from "./errors.js";
+import { Progress } from "./progress.js";
+
+/** @typedef {(options: Sending) => Promise<API.Settlement[]>} Payment */
+
+const DEFAULT_TTL_MS = 60_000;
+const warn = warnOnce();
+
+/**
+ * Those whose bill is not settled yet, of all clients.
+ * @type {Set<Hold>}
+ */
+const unfinished = new Set();
+let watchesExit = false;
+
+/**
+ * What the application has done with a reservation.
+ *
+ * The client ends it by itself if the application drops it, and commits a stream when it closes. The work may go on
+ * after that, so a later commit charges what is not paid yet.
+ */
+export class Hold {
+  #backlog;
+  #progress;
+  #expiresAt;
+  /**
+   * How the caller has ended it. That holds from the first attempt, which may take effect without an answer.
+   * @type {number[] | "cancelled" | undefined}
+   */
+  #end;
+  /** @type {Payment | undefined} */
+  #commit;
+  /**
+   * What the backlog would repeat, while the first commit or cancel is under way.
+   * @type {Chore | undefined}
+   */
+  #unconfirmed;
+  /**
+   * What the cluster has been told to bill.
+   * @type {number[] | undefined}
+   */
+  #paid;
+
+  /**
+   * @param {Booking} booking
+   * @param {Backlog} backlog
+   * @param {API.ReserveAllOptions} options
+   */
+  constructor(booking, backlog, { onExpiry, ttlMs }) {
+    this.booking = booking;
+    this.#backlog = backlog;
+    this.#expiresAt = performance.now() + (ttlMs ?? DEFAULT_TTL_MS);
+    if (onExpiry === "progress")
+      this.#progress = new Progress(booking.reserved.length, ttlMs, (used) => booking.report(used));
+    unfinished.add(this);
+    if (!watchesExit) Reflect.get(globalThis, "process")?.on?.("beforeExit", dropAll);
+    watchesExit = true;
+  }
+
+  /**
+   * The process may end soon after a client has closed, so its backlog gets all that is to be billed.
+   * @param {Backlog} backlog
+   */
+  static interruptAll(backlog) {
+    for (const hold of unfinished) {
+      if (hold.#backlog !== backlog) continue;
+      hold.#handOver();
+      if (hold.#end === undefined) hold.#payProgress();
+    }
+  }
+
+  /** @type {API.Reservation["progress"]} */
+  progress(used) {
+    if (!this.#progress)
+      throw new InvalidCall(`progress needs a reservation with { onExpiry: "progress" }`, "no-progress");
+    this.#progress.note(this.#forEachPermit("used", used));
+  }
+
+  /** @type {(actual: unknown, options: API.CallOptions) => Promise<API.Settlement[]>} */
+  async commit(actual, options) {
+    const noted =
+      actual === undefined && this.#progress && (Array.isArray(this.#end) ? this.#end : this.#progress.used);
+    const costs = noted || this.#forEachPermit("actual", actual);
+    if (this.#end !== undefined && String(this.#end) !== String(costs)) {
+      const how = Array.isArray(this.#end) ? `committed with ${this.#end.join(" and ")} tokens` : "cancelled";
+      throw new InvalidCall(`the reservation was ${how} already; charge further tokens`);
+    }
+    this.#commit ??= this.#payment(costs);
+    return this.#finish(costs, this.#commit, unattended(this.#commit), options);
+  }
+
+  /** @type {(options: API.CallOptions) => Promise<void>} */
+  async cancel(options) {
+    const { booking } = this;
+    if (this.#paid) this.#end ??= "cancelled";
+    else await this.#finish("cancelled", booking.cancel.bind(booking), booking.cancelOrUndo.bind(booking), options);
+  }
+
+  /**
+   * Ends a reservation whose block is left, unless the block has done that.
+   * @type {(options: API.CallOptions) => Promise<void>}
+   */
+  async leave(options) {
+    const hasDelivered = this.#end === undefined && hasTokens(this.#progress?.used ?? []);
+    try {
+      await (hasDelivered ? this.commit(undefined, options) : this.cancel(options));
+    } catch (error) {
+      // The stream is delivered, and the backlog has its commit.
+      if (!this.#progress || !(error instanceof Unavailable)) throw error;
+    }
+  }
+
+  /** Ends a reservation that the application has let go of. */
+  drop() {
+    if (this.#unconfirmed || !unfinished.delete(this) || this.#end !== undefined) return;
+    this.#progress?.stop();
+    if (hasTokens(this.#progress?.used ?? [])) this.#payProgress();
+    else if (!this.#paid && !this.booking.ended && performance.now() < this.#expiresAt) {
+      this.#paid = this.booking.reserved.map(() => 0);
+      this.booking.undoLater();
+    }
+  }
+
+  #payProgress() {
+    if (!this.#progress) return;
+    this.#progress.stop();
+    const { used } = this.#progress;
+    if (!this.#paid || hasTokens(excess(used, this.#paid))) this.#backlog.add(unattended(this.#payment(used)));
+  }
+
+  /**
+   * What brings the bill up to these numbers.
+   * @type {(costs: number[]) => Payment}
+   */
+  #payment(costs) {
+    const paid = this.#paid;
+    this.#paid = costs.map((cost, i) => Math.max(cost, paid?.[i] ?? 0));
+    return (options) => (paid ? this.booking.chargeBeyond(paid, costs, options) : this.booking.commit(costs, options));
+  }
+
+  /**
+   * If the task gets no verdict, the backlog takes over with `later`.
+   * @template T
+   * @param {number[] | "cancelled"} end
+   * @param {(options: Sending) => Promise<T>} task
+   * @param {Chore} later
+   * @param {API.CallOptions} options
+   */
+  async #finish(end, task, later, { signal, timeoutMs }) {
+    if (this.#end === undefined) [this.#end, this.#unconfirmed] = [end, later];
+    this.#progress?.stop();
+    try {
+      return await task({ signal, timeoutMs });
+    } catch (error) {
+      if (error instanceof Unavailable || signal?.aborted) this.#handOver();
+      throw error;
+    } finally {
+      this.#unconfirmed = undefined;
+      unfinished.delete(this);
+    }
+  }
+
+  #handOver() {
+    if (this.#unconfirmed) this.#backlog.add(this.#unconfirmed);
+    this.#unconfirmed = undefined;
+  }
+
+  /** @type {(name: string, numbers: unknown) => number[]} */
+  #forEachPermit(name, numbers) {
+    const { reserved } = this.booking;
+    let problem;
+    if (Array.isArray(numbers)) {
+      if (numbers.length === reserved.length) return reserved.map((_, i) => checkCount(name, numbers[i]));
+      problem = `'${name}' must have one number for each permit: ${reserved.length}, and not ${numbers.length}`;
+    } else {
+      const number = checkCount(name, numbers);
+      if (number === 0 || reserved.every((cost) => cost === reserved[0])) return reserved.map(() => number);
+      problem =
+        `'${name}' is one number, and would count for each of the permits, which have reserved ` +
+        `${reserved.join(" and ")}: pass a list with a number for each permit`;
+    }
+    throw new InvalidCall(problem, "actual-of-wrong-length");
+  }
+}
+
+/** The process has nothing left to do, so no work goes on. */
+function dropAll() {
+  for (const hold of unfinished) hold.drop();
+}
+
+/** @type {(payment: Payment) => Chore} */
+const unattended = (payment) => (options) =>
+  payment(options).catch((error) => {
+    if (error instanceof Unavailable) throw error;
+    warn(`a commit has failed in the background: ${error.message}`);
+  });

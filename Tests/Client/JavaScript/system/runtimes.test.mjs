@@ -1,0 +1,39 @@
+// Bun and Deno send their calls with `fetch`.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { binary } from "../support/cluster.mjs";
+import { run, temporaryFolder } from "../support/helpers.mjs";
+import { mockNode, patient, silence } from "../support/mock.mjs";
+import { entry, testCluster } from "../support/package.mjs";
+
+const runtimes = { bun: ["run"], deno: ["run", "--no-config", "--allow-net=127.0.0.1"] };
+
+async function printedBy(runtime, program) {
+  const cwd = temporaryFolder();
+  writeFileSync(join(cwd, "main.mjs"), `import { Client } from "${entry}";\n${program}\nprocess.exit();`);
+  const env = { PATH: process.env.PATH, HOME: cwd, NO_COLOR: "1", DO_NOT_TRACK: "1", DENO_NO_UPDATE_CHECK: "1" };
+  return (await run(runtime, [...runtimes[runtime], "main.mjs"], { cwd, env })).stdout;
+}
+
+for (const runtime of Object.keys(runtimes)) {
+  test(`${runtime} sends the ids and keys that Node.js sends`, async (t) => {
+    const nodes = await testCluster({ rules: { rules: [{ name: "api", quota: "9/1000d" }] }, program: binary });
+    t.after(nodes.close);
+    await nodes.client(patient).acquire("api", "..", { idempotencyKey: "für" });
+    const program = `
+      const client = new Client("${nodes.addresses[0]}", ${JSON.stringify(patient)});
+      const { replayed } = await client.acquire("api", "..", { idempotencyKey: "für" });
+      console.log(replayed, (await client.keyState("api", "..")).remaining);`;
+    assert.equal(await printedBy(runtime, program), "true 8\n");
+  });
+
+  test(`${runtime} ends a call at its timeout, beside 300 other fetches that hang`, async (t) => {
+    const { address } = await mockNode(t, () => silence);
+    const program = `
+      for (let i = 0; i < 300; i++) fetch("http://${address}/other").catch(() => {});
+      await new Client("${address}").acquire("api", "ann", { timeoutMs: 300 }).catch((error) => console.log(error.name));`;
+    assert.equal(await printedBy(runtime, program), "Unavailable\n");
+  });
+}
