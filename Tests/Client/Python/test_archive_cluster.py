@@ -118,6 +118,21 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
     assert kinds <= set(archive.select("kind"))
 
 
+def test_credits_that_come_back_after_the_usage_was_set_are_no_difference(database):
+    with dev({"name": "api", "quota": "100/month", "journal": "month"}) as nodes:
+        limiter, archive = nodes.client(timeout=90), Archive(database, nodes.addresses)
+        limiter.grant("api", "ann", 500, lasting=True)
+        with limiter.reserve("api", "ann", 300, ttl=3600) as reservation:
+            limiter.set_key("api", "ann", used=250)
+            reservation.commit(120)
+        archive.copy()
+        assert archive.select("tokens, credits", "kind = 'commit'") == [(0, 180)]
+        assert archive.verify() == "checked 5 lines and 1 row of the export: no difference\n"
+        archive.sql("UPDATE millrace_journal SET credits = 0 WHERE kind = 'commit'")
+        archive.sql("UPDATE millrace_journal SET credits = -190 WHERE kind = 'reserve'")
+        assert "the export has 150 from credits, and the lines have 140" in archive.verify(code=1)
+
+
 def test_odd_bytes_stay_text(database):
     with dev({"name": "api", "quota": "100/month", "journal": "month"}) as nodes:
         limiter, archive = nodes.client(timeout=90), Archive(database, nodes.addresses)

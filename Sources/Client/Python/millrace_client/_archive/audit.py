@@ -133,6 +133,8 @@ class Audit:
             return
         if entry.kind == "set":  # Credits have paid for the last tokens, so those go first. The credits stay spent.
             window.from_credits = max(0, window.from_credits + min(0, entry.tokens))
+        elif entry.credits > max(0, -entry.tokens):  # A reservation from before a reset returns only its credits.
+            window.from_credits = None
         else:
             window.from_credits -= entry.credits
 

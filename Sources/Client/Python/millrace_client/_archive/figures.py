@@ -52,7 +52,7 @@ def _row(rule: str, key: str, window: float | None, used: int, credits: int) -> 
 def _periods_of_plans(rule: dict[str, Any]) -> Iterator[list[str]]:
     """Of the quotas that credits can extend."""
     for plan in (rule, *rule.get("plans", {}).values()):
-        quotas = plan.get("quota", []) if isinstance(plan, dict) else []
+        quotas = plan.get("quota", [])
         if periods := [quota["per"] for quota in quotas if not quota.get("sliding")]:
             yield periods
 
