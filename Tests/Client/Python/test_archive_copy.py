@@ -303,6 +303,14 @@ def test_odd_names_stay_text(journal, archive):
     assert archive.select("key", "key IS NOT NULL") == []
 
 
+def test_an_item_has_a_jobs_further_charges_and_no_id_that_only_looks_like_one(journal, archive):
+    further = [f"job:{step}:e307c84d13a96867" for step in ("rest", "late", "late-70")]
+    calls(journal, "ann", "job", *further, "job:rest", "job:late:fee")
+    archive.copy()
+    items = archive.sql("SELECT job, tokens FROM millrace_items ORDER BY position")
+    assert items == [("job", 4), ("job:rest", 1), ("job:late:fee", 1)]
+
+
 def test_an_empty_key_is_not_a_missing_one(journal, archive):
     archive.copy()
     journal.call("")

@@ -5,7 +5,7 @@ from psycopg import sql
 from . import tables
 from .database import Connection
 
-FURTHER_CHARGE = r":(rest|late):[0-9a-f]{8,16}$"
+FURTHER_CHARGE = r":(rest|late)(-[0-9]+)?:[0-9a-f]{8,16}$"
 """What the clients add to a reservation's id when they charge tokens beside it."""
 
 _LINES = """
