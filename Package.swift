@@ -187,6 +187,13 @@ let examples: [Target] = [
     program("docs/examples/replicated-store", "WriteAheadLog", nioCore, nioPosix),
 ]
 
+/// The examples of the last release's manual, which must keep working.
+let releasedExamples: [Target] = examples.map { example in
+    .executableTarget(
+        name: "released-\(example.name)", dependencies: example.dependencies,
+        path: "Tests/Releases/5355d903/\(example.name)", exclude: example.exclude, swiftSettings: settings)
+}
+
 let testTargets: [Target] = [
     .target(name: "CAllocationCount", path: "Tests/Support/CAllocationCount"),
     library("Tests/Support/TestSupport", "MillraceBasics"),
@@ -231,7 +238,9 @@ let testTargets: [Target] = [
     tests("Simulations/TrafficReplayTests", "MillraceTrafficReplay"),
     tests("TidyTests", "MillraceMutants"),
     // They run all programs, and import none. With the server as a dependency, they would compile last and on one core.
-    tests("IntegrationTests", "MillraceAdminAPI", "MillraceGRPCMessages", "MillraceLimiterModel", "MillraceClient"),
+    tests(
+        "IntegrationTests", "MillraceAdminAPI", "MillraceGRPCMessages", "MillraceLimiterModel", "MillraceClient",
+        "MillraceSimulator"),
 ]
 
 /// The targets of this package that a target depends on directly.
@@ -264,7 +273,7 @@ func withIndirectDependencies(_ all: [Target]) -> [Target] {
     return all
 }
 
-let targets = selected(of: withIndirectDependencies(sources + simulations + examples + testTargets))
+let targets = selected(of: withIndirectDependencies(sources + simulations + examples + releasedExamples + testTargets))
 
 let targetNames = Set(targets.map(\.name))
 

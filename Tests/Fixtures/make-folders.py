@@ -2,6 +2,7 @@
 """Makes the fixtures of a release with that release's program. README.md says what they hold.
 
 usage: make-folders.py PROGRAM RELEASE FIRST_PORT [killed] [stopped] [snapshot] [backup] [accounts] [bills] [months]
+                       [ledger]
 """
 
 import http.client
@@ -38,6 +39,8 @@ def eventually(condition):
 def send(method, path, body=None, call_id=None):
     connection = http.client.HTTPConnection("127.0.0.1", HTTP + 1, timeout=30)
     fields = {"Content-Type": "application/json", **({"Idempotency-Key": call_id} if call_id else {})}
+    if call_id and "ledger" in WANTED:
+        fields["Millrace-Attempt"] = "first"
     connection.request(method, path, body and json.dumps(body), fields)
     return connection
 
@@ -237,6 +240,31 @@ def use_months(cluster):
     reserve("reservation-2", ("api", "joe", 30), ("by-reservation", "ann", 6))
 
 
+def use_ledger():
+    """Writes a journal with an undo, leaves a stream open, and spends credits past a level of notices."""
+
+    def ask(path, key, cost, call_id, status=200, **more):
+        body = {"rule": "llm", "key": key, "cost": cost, **more}
+        answer = call("POST", path, body, call_id)
+        if answer[0] != status:
+            sys.exit(f"POST {path} {body}: {answer}")
+        return json.loads(answer[1])
+
+    rule = {"name": "llm", "quota": "1000/month", "journal": "month", "notifyAtCredits": [100, 0]}
+    expect(200, "PUT", "/v1/rules", {"rules": [{**rule, "rememberIdsFor": "31d"}]})
+    ask("/v1/acquire", "ann", 1, "acknowledged")
+    read = json.loads(call("GET", "/v1/journal")[1])
+    expect(200, "POST", "/v1/journal/acknowledge", {"through": read["next"]})
+    ask("/v1/acquire", "ann", 30, "kept", labels={"model": "large"})
+    ask("/v1/acquire", "ann", 200, "undone")
+    ask("/v1/undo", "ann", 200, "undone")
+    ask("/v1/acquire", "ann", 7, "to-undo")
+    stream = ask("/v1/reserve", "bob", 400, "stream", ttlMs=3_600_000, onExpiry="progress")
+    expect(200, "POST", f"/v1/reserve/{stream['id']}/progress", {"used": 70})
+    expect(200, "PUT", "/v1/rules/llm/keys/cid", {"quota": "0/month", "credits": 150})
+    ask("/v1/acquire", "cid", 60, "low")
+
+
 class Cluster:
     def __enter__(self):
         self.temporary = tempfile.TemporaryDirectory()
@@ -358,3 +386,17 @@ if "months" in WANTED:
         cluster.fill_log()
         cluster.end(signal.SIGTERM, NODES)
         cluster.pack("months-snapshot-stopped")
+
+if "ledger" in WANTED:
+    with Cluster() as cluster:
+        cluster.set_wall_clock("2027-06-15T11:50")
+        cluster.start()
+        use_ledger()
+        subprocess.run([PROGRAM, "backup", f"{RELEASE}-ledger.backup", "--http", f"127.0.0.1:{HTTP + 1}"], check=True)
+        Path(f"{RELEASE}-ledger-journal.json").write_bytes(call("GET", "/v1/journal")[1])
+        cluster.end(signal.SIGKILL, NODES)
+        cluster.pack("ledger-killed")
+        cluster.start()
+        cluster.fill_log()
+        cluster.end(signal.SIGTERM, NODES)
+        cluster.pack("ledger-snapshot-stopped")

@@ -4,13 +4,17 @@ import Testing
 import TestSupport
 
 extension SystemTests {
-    /// Runs the examples of docs/guides/client.md.
+    /// Runs the examples of docs/guides/client.md, and those of the last release.
     @Suite(.timeLimit(.minutes(5)))
     struct ExamplesTests {
+        /// The folder of each set of examples, by the prefix of its programs.
+        private static let folders: [String: String] = ["": "docs/examples", "released-": "Tests/Releases/5355d903"]
         /// A cluster of three nodes with the example's rules, and the environment variables for the example.
-        private static func run(_ example: String, _ body: (ClusterHarness, [String: String]) throws -> Void) throws {
+        private static func run(
+            _ example: String, _ prefix: String, _ body: (ClusterHarness, [String: String]) throws -> Void
+        ) throws {
             try ClusterHarness.run(nodes: 3) { cluster in
-                let rules = Repository.file("docs/examples/\(example)/rules.yaml").path
+                let rules = Repository.file("\(folders[prefix]!)/\(example)/rules.yaml").path
                 let applied = try Binary.run(
                     "rules", "apply", "-f", rules, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
                 #expect(applied.code == 0, "\(applied)")
@@ -21,10 +25,10 @@ extension SystemTests {
             }
         }
 
-        @Test("Two instances of the web service share their users' limits")
-        func limitedService() throws {
-            try Self.run("limited-service") { cluster, environment in
-                let program = try Binary.path(of: "limited-service")
+        @Test("Two instances of the web service share their users' limits", arguments: ["", "released-"])
+        func limitedService(prefix: String) throws {
+            try Self.run("limited-service", prefix) { cluster, environment in
+                let program = try Binary.path(of: prefix + "limited-service")
                 let ports = try FreePorts.take(2)
                 let instances = try ports.map { port in
                     let log = cluster.folder.file("service-\(port)")
@@ -74,10 +78,10 @@ extension SystemTests {
             }
         }
 
-        @Test("A fleet of two keeps a partner's quota, and does all its jobs")
-        func workerFleet() throws {
-            try Self.run("worker-fleet") { cluster, environment in
-                let program = try Binary.path(of: "worker-fleet")
+        @Test("A fleet of two keeps a partner's quota, and does all its jobs", arguments: ["", "released-"])
+        func workerFleet(prefix: String) throws {
+            try Self.run("worker-fleet", prefix) { cluster, environment in
+                let program = try Binary.path(of: prefix + "worker-fleet")
                 let start = MachineClock.now()
                 let fleet = try (0..<2).map { i in
                     let output = cluster.folder.file("fleet-\(i)")

@@ -105,7 +105,7 @@ extension SystemTests {
 
         /// The list of keys, the export, the history, the notices, a new backup and the archive.
         private func traces(_ shop: Shop, _ cluster: ClusterHarness, _ archive: Archive) throws -> [String] {
-            let copy: Binary.Result = try archive.run("copy", "--once")
+            let copy: Binary.Result = try archive.run("copy", "--once", "--acknowledge-after", "0")
             try #require(copy.code == 0, "\(copy)")
             let file: String = cluster.folder.file("backup-\(UUID())")
             let backup: Binary.Result = try Binary.run(

@@ -34,7 +34,6 @@ extension SystemTests {
                 let counted = try cluster.nodes.map { try $0.metric("millrace_owner_no_room_total") }.reduce(0, +)
                 #expect(Int(counted) == refusals.count)
                 #expect((0.88...1).contains(try node.metric("millrace_key_budget_used_ratio")))
-                #expect(try node.metric("millrace_owner_forgotten_total") == 0)
                 try expectShortage(of: "the callers' own limit of 1 per 1d", in: cluster)
                 try expectReasonForOwnLimits(at: node)
                 try expectReasonForRule(at: node)

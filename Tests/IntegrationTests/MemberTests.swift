@@ -183,7 +183,6 @@ extension SystemTests {
                 #expect(try cluster.nodes[0].client().ask("MR.ACQUIRE", "kept", "key", "5").integers?.first == 0)
 
                 let load = try MaintenanceLoad(at: cluster.nodes, of: cluster)
-                let old: [String?] = cluster.nodes.map(\.logFormat)
                 for node in cluster.nodes {
                     try load.step("node \(node.id) restarts\(program == nil ? "" : " with the new version")") {
                         #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
@@ -202,10 +201,9 @@ extension SystemTests {
                         .firstMatch(of: #/cluster=[0-9a-f]+/#)?.output
                 }
                 #expect(names[0] != nil && Set(names).count == 1, "each node says which cluster it has found")
-                // With all nodes new, the log switches its format.
                 let isUpgraded = eventually(within: 30) {
                     ((try? cluster.nodes[0].get("/v1/members"))?.json["members"] as? [[String: Any]])?.count == 3
-                        && cluster.nodes.allSatisfy { program == nil || !old.contains($0.logFormat) }
+                        && cluster.nodes.allSatisfy { $0.logFormat == ClusterHarness.newestFormat }
                 }
                 #expect(isUpgraded)
             }

@@ -13,10 +13,11 @@ extension SystemTests {
                 [
                     "d699631-killed", "d699631-snapshot-killed", "46e70e1-stopped", "46e70e1-snapshot-killed",
                     "0cf80fe-stopped", "0cf80fe-snapshot-killed", "3c58bd2-stopped", "3c58bd2-snapshot-killed",
-                    "bdaaa6d9-stopped", "bdaaa6d9-snapshot-killed",
+                    "bdaaa6d9-stopped", "bdaaa6d9-snapshot-killed", "5355d903-stopped", "5355d903-snapshot-killed",
                     "d699631-stopped", "d699631-snapshot-stopped", "46e70e1-snapshot-stopped",
                     "0cf80fe-snapshot-stopped", "3c58bd2-snapshot-stopped", "bdaaa6d9-snapshot-stopped",
-                ], first: 10))
+                    "5355d903-snapshot-stopped",
+                ], first: 12))
         func folders(archive: String) throws {
             // Otherwise the buckets would refill for the age of the archive.
             let arguments: [String] = hasAccounts(archive) ? ["--outage-refill", "never"] : []
@@ -27,7 +28,7 @@ extension SystemTests {
                     let hasSnapshot = eventually(within: 30) { late.logText.contains("adopted the leader's snapshot") }
                     #expect(hasSnapshot, "\(late.logTail)")
                 }
-                if archive.hasPrefix("d699631") { expectNewFormat(in: cluster) }
+                expectNewFormat(in: cluster)
                 for node in cluster.nodes { try expectRules(of: archive, at: node) }
                 try expectUsage(at: late)
                 if hasAccounts(archive) { try expectAccounts(at: late) }
@@ -37,7 +38,7 @@ extension SystemTests {
 
         @Test(
             "A release's backup begins a new cluster with all rules and all usage",
-            arguments: ["46e70e1", "0cf80fe", "3c58bd2", "bdaaa6d9"])
+            arguments: ["46e70e1", "0cf80fe", "3c58bd2", "bdaaa6d9", "5355d903"])
         func backup(release: String) throws {
             try ClusterHarness.run(nodes: 1, prepare: { restore(release, for: $0) }) { cluster in
                 try expectRules(of: release, at: cluster.nodes[0])
@@ -49,15 +50,31 @@ extension SystemTests {
 
         @Test(
             "A release's past months, planned ends, notices, refunds, moved rules and reservations are all there",
-            arguments: ["bdaaa6d9-months-killed", "bdaaa6d9-months-snapshot-stopped", "bdaaa6d9-months"])
-        func months(name: String) throws {
-            let (clock, isBackup) = (try FakeWallClock(), name.hasSuffix("months"))
-            func prepare(_ node: ClusterHarness.Node) {
-                node.environment = clock.environment
-                if isBackup { restore(name, for: node) } else { unpack(name, for: node) }
+            arguments: ["bdaaa6d9", "5355d903"], ["months-killed", "months-snapshot-stopped", "months"])
+        func months(release: String, kind: String) throws {
+            try open("\(release)-\(kind)", isBackup: kind == "months") { node, clock in
+                try OldMonths(node: node, clock: clock, isRestored: kind == "months").expectAll(of: release)
             }
-            try ClusterHarness.run(nodes: isBackup ? 1 : 3, with: ["--outage-refill", "never"], prepare: prepare) {
-                try OldMonths(node: $0.nodes[0], clock: clock, isRestored: isBackup).expectAll(of: "bdaaa6d9")
+        }
+
+        @Test(
+            "A release's journal, undone call, open stream and notices of credits are all there",
+            arguments: ["ledger-killed", "ledger-snapshot-stopped", "ledger"])
+        func ledger(kind: String) throws {
+            try open("5355d903-\(kind)", isBackup: kind == "ledger") { node, _ in
+                try OldLedger(node: node).expectAll(of: "5355d903")
+            }
+        }
+
+        @Test(
+            "Two of three nodes switch a release's log, and one of them needs the other's snapshot for that",
+            arguments: ["d699631-snapshot-killed", "bdaaa6d9-snapshot-killed"])
+        func oneNodeIsDead(archive: String) throws {
+            try ClusterHarness.run(
+                nodes: 3, with: ["--outage-refill", "never"], prepare: { unpack(archive, for: $0) }, leavingDead: 2
+            ) { cluster in
+                try expectRules(of: archive, at: cluster.nodes[2])
+                try expectUsage(at: cluster.nodes[2])
             }
         }
 
@@ -99,6 +116,20 @@ extension SystemTests {
         private func hasAccounts(_ name: String) -> Bool { !["d699631", "46e70e1"].contains(name.prefix(7)) }
         private func hasBills(_ name: String) -> Bool { hasAccounts(name) && !name.hasPrefix("0cf80fe") }
 
+        /// Opens files that were written on 15 June 2027, ten minutes later.
+        private func open(_ name: String, isBackup: Bool, _ body: (ClusterHarness.Node, FakeWallClock) throws -> Void)
+            throws
+        {
+            let clock = try FakeWallClock()
+            func prepare(_ node: ClusterHarness.Node) {
+                node.environment = clock.environment
+                if isBackup { restore(name, for: node) } else { unpack(name, for: node) }
+            }
+            try ClusterHarness.run(nodes: isBackup ? 1 : 3, with: ["--outage-refill", "never"], prepare: prepare) {
+                try body($0.nodes[0], clock)
+            }
+        }
+
         /// The first node unpacks the folders of all.
         private func unpack(_ name: String, for node: ClusterHarness.Node) {
             guard node.id == 1 else { return }
@@ -120,7 +151,7 @@ extension SystemTests {
 
         private func expectNewFormat(in cluster: ClusterHarness) {
             let isUpgraded = eventually(within: 30) {
-                cluster.nodes.allSatisfy { $0.logText.contains("new format of the log") }
+                cluster.nodes.allSatisfy { $0.logFormat == ClusterHarness.newestFormat }
             }
             #expect(isUpgraded)
         }

@@ -105,7 +105,7 @@ extension SystemTests {
                 let expected = try Self.alerts().subtracting([
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
                     "MillraceMixedVersions", "MillraceClusterClockAhead", "MillraceClusterClockOff",
-                    "MillraceNoRoomForIds", "MillraceJournalBehind",
+                    "MillraceNoRoomForIds", "MillraceJournalBehind", "MillraceReplicasDiffer",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {

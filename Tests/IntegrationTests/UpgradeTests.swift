@@ -37,16 +37,18 @@ extension SystemTests {
                     try BilledCaller.proceed(payers.filter { !$0.isHeld })
                 }
                 try check("old")
-                // Old nodes count these calls, and their callers repeat them in the new format. The others go on.
+                // Old nodes count these calls, and their callers repeat them at new ones. The others go on.
                 try BilledCaller.hold(payers.prefix(3)) {
-                    let old: [String?] = cluster.nodes.map(\.logFormat)
                     for node in cluster.nodes {
                         #expect(cluster.terminate(node) == .exited(0), "\(node.logTail)")
                         node.program = nil
                         try cluster.startAll()
                         try check("upgraded\(node.id)")
                     }
-                    #expect(eventually(within: 30) { cluster.nodes.allSatisfy { !old.contains($0.logFormat) } })
+                    #expect(
+                        eventually(within: 30) {
+                            cluster.nodes.allSatisfy { $0.logFormat == ClusterHarness.newestFormat }
+                        })
                 }
                 try check("switched")
                 // The old client goes on asking for a rule that has moved to the log.

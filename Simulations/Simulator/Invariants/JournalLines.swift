@@ -18,7 +18,8 @@ final class JournalLines: Invariant {
         let runtimes = cluster.living.map { cluster.nodes[$0].process! }
         guard let latest = runtimes.max(by: { $0.runtime.appliedIndex < $1.runtime.appliedIndex }),
             case .page(let rest) = latest.runtime.journal(after: driver.law.cursor, top: 1), rest.count == 0,
-            rest.next == driver.law.cursor, let state = try? ReplicatedState(snapshot: latest.runtime.stateBytes)
+            rest.next == driver.law.cursor, let bytes = latest.runtime.stateBytes,
+            let state = try? ReplicatedState(snapshot: bytes)
         else { return }
         for fault in differences(of: driver.law, from: state, cluster)
             + driver.calls.compactMap({ judge($0, driver.law) })

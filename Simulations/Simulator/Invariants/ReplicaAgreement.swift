@@ -32,8 +32,10 @@ final class ReplicaAgreement: Invariant {
         for node in cluster.living { applied[cluster.nodes[node].process!.runtime.appliedIndex, default: 0] += 1 }
         for node in cluster.living {
             let runtime = cluster.nodes[node].process!.runtime.appliedIndex
-            guard applied[runtime]! > 1 || states[runtime] != nil else { continue }
-            let digest = FNV1a.hash(cluster.nodes[node].process!.runtime.stateBytes)
+            guard applied[runtime]! > 1 || states[runtime] != nil,
+                let bytes = cluster.nodes[node].process!.runtime.stateBytes
+            else { continue }
+            let digest = FNV1a.hash(bytes)
             if let known = states[runtime], known != digest {
                 violated("node \(node + 1) has another state after entry \(runtime)", at: cluster.time)
             }

@@ -48,8 +48,6 @@ package final class SimulatedClient {
 
     package let index: Int
     package let weight: UInt32
-    /// If not, it keeps its reservations itself, as those of earlier releases do.
-    fileprivate let passesCalls: Bool
     package fileprivate(set) var process: Process?
     var clock: SimulatedClock
     /// The end of the current pause. Until then, the process gets no events, but its clock keeps running.
@@ -59,10 +57,9 @@ package final class SimulatedClient {
     package fileprivate(set) var decidedLocally = 0
     package fileprivate(set) var forwarded = 0
 
-    init(index: Int, weight: UInt32, passesCalls: Bool, clock: SimulatedClock) {
+    init(index: Int, weight: UInt32, clock: SimulatedClock) {
         self.index = index
         self.weight = weight
-        self.passesCalls = passesCalls
         self.clock = clock
     }
 
@@ -74,17 +71,15 @@ package final class SimulatedClient {
 extension SimulatedCluster {
     // MARK: Starting and stopping
 
-    /// Starts a client with a clock of its own; it connects to any node that is up. Returns its number. By default,
-    /// every other client passes calls to its node. With a journal all do: the others send no keys, so the first calls
-    /// of a key would have no lines.
+    /// Starts a client with a clock of its own; it connects to any node that is up. Returns its number.
     @discardableResult
-    package func addClient(weight: UInt32 = 1, passesCalls: Bool? = nil) -> Int {
+    package func addClient(weight: UInt32 = 1) -> Int {
         let i = clients.count
         let maximumDrift = options.conditions.drift
         let entity = 1_000 + i
         clients.append(
             SimulatedClient(
-                index: i, weight: weight, passesCalls: passesCalls ?? (i % 2 == 1 || options.conditions.hasJournal),
+                index: i, weight: weight,
                 clock: SimulatedClock(
                     start: draws.within(0...1_000_000_000_000_000, .clock, entity),
                     drift: draws.within(-maximumDrift...maximumDrift, .clock, entity))))
@@ -155,7 +150,7 @@ extension SimulatedCluster {
                     id: id, node: node, incarnation: there.incarnation, lastArrivalUp: cluster.time,
                     lastArrivalDown: cluster.time)
                 process.runtime.connected(
-                    entropy: cluster.draws.next(.process, 1_000 + i), takesCalls: cluster.clients[i].passesCalls)
+                    entropy: cluster.draws.next(.process, 1_000 + i))
                 let now = cluster.clients[i].clock.reading(at: cluster.time)
                 for slot in process.slotCache.takeAll() { process.runtime.giveBack(slot, now: now) }
                 cluster.deliver(to: node, of: process, i) { runtime, _ in runtime.clientConnected(id) }

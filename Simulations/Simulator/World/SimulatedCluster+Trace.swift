@@ -41,7 +41,7 @@ extension SimulatedCluster {
             trace.note("members", at: time, node: i, [("nodes", .text(nodes))])
         case .removed:
             trace.note("removed", at: time, node: i)
-        case .leaderChanged, .formed, .upgraded, .assigning, .unreadable:
+        case .leaderChanged, .formed, .upgraded, .assigning, .unreadable, .digested:
             break
         }
     }

@@ -39,6 +39,9 @@ package struct SimulatedDisk {
         if inFiles { files = SimulatedFiles() }
     }
 
+    /// A disk without files that has what a real node has written.
+    init(holding state: PersistedState) { durable = state }
+
     /// Whether a write is under way.
     package var isBusy: Bool { !pending.isEmpty }
 

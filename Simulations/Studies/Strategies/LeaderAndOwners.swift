@@ -166,7 +166,6 @@ package final class LeaderAndOwners: Coordinator {
             preconditionFailure("a node's state cannot be read: \(error)")
         }
         outside.version = RangeID.all.reduce(0) { $0 &+ outside.state.epoch(of: $1) }
-        outside.holder.enableFeatures(of: outside.state.format)
         outside.holder.restored(state: outside.state, now: now)
         if let news { use(news) }
     }

@@ -10,8 +10,8 @@ import MillraceSimulator
 /// A holder turns calls into operations, and outcomes into decisions. Every operation goes to the log, also a look.
 final class BareLog {
     private var state = ReplicatedState()
-    /// It has the role of a client, since that takes the least memory.
-    private var holder = Holder(.client(), seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
+    private var holder = Holder(
+        .node(ofCluster: 1), seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 2_000_000_000)
     private let store = TableStore(capacity: 16)
     /// In nanoseconds since 1970.
     private let start: Int64
@@ -26,7 +26,6 @@ final class BareLog {
         parameters.rho = 1
         apply(.genesis(Genesis(secretHigh: seed, secretLow: ~seed, cluster: 1, parameters: parameters)))
         apply(.upgrade(to: .newest))
-        (holder.namesKeys, holder.knowsCalls) = (true, true)
         holder.setDrift(parameters.drift)
         holder.stopBorrowing(store: store, now: clock)
         renewDirectory()
@@ -155,7 +154,7 @@ final class BareLog {
         let genesis: Genesis = state.genesis!
         holder.directory = RuleDirectory(
             rules: state.housedRules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
-            drift: genesis.parameters.drift, logCountsRates: true)
+            drift: genesis.parameters.drift)
     }
 
     @discardableResult

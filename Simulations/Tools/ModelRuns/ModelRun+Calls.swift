@@ -60,7 +60,7 @@ extension ModelRun: ScriptRun {
 
     /// Waits until the embedded client has a node and its rules, and returns them.
     func connectClient() -> RuleDirectory {
-        if cluster.clients.isEmpty { cluster.addClient(passesCalls: true) }
+        if cluster.clients.isEmpty { cluster.addClient() }
         cluster.checkConnection(ofClient: 0)
         let client: SimulatedClient = cluster.clients[0]
         _ = cluster.run(atMost: 5 * ModelRun.second) { cluster in

@@ -19,10 +19,10 @@ extension Mutant {
             "charges.skip-the-log",
             "An owner confirms a charge that the log does not cover, so the debt ends with the owner.",
             .expression(
-                "coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)",
+                "coveredEnd(of: bucket, for: group, log: log, axis: axis)",
                 becomes: """
                     group.purpose == .charge
-                        ? allowed : coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)
+                        ? allowed : coveredEnd(of: bucket, for: group, log: log, axis: axis)
                     """, in: grants)),
         Mutant(
             "charges.takeover-forgives",

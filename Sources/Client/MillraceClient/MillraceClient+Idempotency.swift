@@ -42,7 +42,7 @@ extension MillraceClient {
 
     /// Does the same as ``reserve(_:key:cost:priority:for:)``, but a repeat gets the first call's reservation.
     ///
-    /// That keeps its first time limit, and ends as soon as any of its handles is committed, cancelled or dropped.
+    /// That keeps its first time limit, and ends as soon as any of its handles is committed or cancelled.
     /// After a cancel, a repeat reserves anew. After any other end, it holds no tokens:
     /// ``Reservation/isOpen`` is false, and its commit throws. So give new work a new id.
     public func reserve(
@@ -128,16 +128,16 @@ extension MillraceClient {
     private static let pauses: [Duration] = [.milliseconds(100), .seconds(1)]
 
     /// Makes a call, and repeats it while its outcome is unknown, if it has an id. With `makesID`, a call without one
-    /// gets one if the cluster takes it.
+    /// gets one, unless the client has never had a node.
     func once<Answer>(
         by given: CallIdentity?, makesID: Bool, _ attempt: (CallIdentity?) async throws -> Attempt<Answer>
     ) async throws -> Answer {
-        let connection: ClientDriver.Connection = driver.connection.withLock { $0 }
-        guard given != nil || makesID && connection.takesIDs else { return try await attempt(nil).answer }
+        let connections: Int = driver.connections.withLock { $0 }
+        guard given != nil || makesID && connections > 0 else { return try await attempt(nil).answer }
         let id: CallIdentity = try given ?? CallIdentity()
         let first: Attempt<Answer> = try await attempt(id)
         // Over another connection, an earlier copy may have reached the log.
-        if given == nil, case .notTaken = first, driver.connection.withLock({ $0 }) == connection {
+        if given == nil, case .notTaken = first, driver.connections.withLock({ $0 }) == connections {
             return try await attempt(nil).answer
         }
         guard case .unknown = first else { return first.answer }

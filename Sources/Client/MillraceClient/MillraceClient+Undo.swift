@@ -96,8 +96,6 @@ extension MillraceClient.UndoResult {
         case .final: self = .kept(.final)
         case .tooLate: self = .kept(.tooLate)
         case nil where answer.decision.isConflict: throw MillraceClientError.reusedKey
-        case nil where answer.decision.cause == .notUpgraded:
-            throw MillraceClientError(.notAvailable, "some nodes are too old to undo a call: upgrade all nodes")
         case nil where answer.decision.cause == .overloaded:
             throw MillraceClientError(.notAvailable, "too many calls are waiting for the cluster: repeat the undo")
         case nil: self = .pending

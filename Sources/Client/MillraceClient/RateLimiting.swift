@@ -27,12 +27,6 @@ public protocol RateLimiting: Sendable {
         _ rule: String, key: String, cost: Int, priority: MillraceClient.Priority, within time: Duration
     ) async throws -> MillraceClient.Decision
 
-    /// Asks for tokens with normal priority. A stand-in need not implement it.
-    func tryAcquire(_ rule: String, key: String, cost: Int) async throws -> MillraceClient.Decision
-
-    /// Waits for its turn, with normal priority. A stand-in need not implement it.
-    func acquire(_ rule: String, key: String, cost: Int, within time: Duration) async throws -> MillraceClient.Decision
-
     /// Asks for tokens by the limits of a plan. A stand-in need not implement it.
     func tryAcquire(
         _ rule: String, key: String, plan: String?, cost: Int, priority: MillraceClient.Priority

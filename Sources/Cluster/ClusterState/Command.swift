@@ -49,22 +49,6 @@ public enum RuleChange: Hashable, Sendable {
 
     /// The most zones of one change. They fit into an entry.
     public static let maximumZones: Int = 64
-
-    /// The first format that has this kind of change.
-    var firstFormat: Format {
-        switch self {
-        case .put(let rule) where rule != rule.inFormat13: .ledger
-        case .put(let rule) where rule != rule.inFormat12: .rates
-        case .put(let rule) where rule.visitors != .standard || rule != rule.inFormat11: .calls
-        case .put(let rule) where rule.keySource != .address || rule.hasAccounts: .keys
-        case .put(let rule): rule.tries != nil ? .trials : rule.concurrency != nil ? .slots : .fixedMembers
-        case .delete, .rollBack: .fixedMembers
-        case .renewZones: .ledger
-        case .putDomain(let domain, let rules)
-        where domain.counting != .separateBuckets || rules.contains(where: \.hasAccounts): .keys
-        case .putDomain, .deleteDomain: .members
-        }
-    }
 }
 
 /// The assignment of one range to a new owner.
@@ -158,7 +142,8 @@ public struct ReleaseChunk: Hashable, Sendable {
     public var chunk: UInt32
     public var count: UInt32
     public var stamp: AxisTime
-    /// The `tat` of each key whose bound is not exact. A legacy tenure lists all buckets that are ahead of the stamp.
+    /// The `tat` of each key whose bound is not exact. A tenure from before log format 11 has listed all buckets that
+    /// were ahead of the stamp.
     public var tats: [Bound]
     /// Where forgotten buckets start, by tolerance class. Only in the last part; empty if none were forgotten.
     public var floors: [AxisTime]
@@ -194,7 +179,7 @@ public enum Command: Hashable, Sendable {
     case slots([SlotOperation], RequestID)
     /// A batch of operations on accounts from one node's callers and clients.
     case accounts(AccountBatch)
-    /// Switches on a format. All members know it.
+    /// Switches on a format.
     case upgrade(to: Format)
     /// Sets how many live keys fit into the memory of the smallest node.
     case budget(keys: Int)

@@ -65,6 +65,9 @@ public struct ReplicatedState: ~Copyable {
         accounts.semantics = Semantics(logFormat: Format.calls.rawValue)
     }
 
+    /// Whether the log has yet to switch to a format in which nodes serve. A new log does so with its first entries.
+    public var awaitsSwitch: Bool { format < .oldestServed }
+
     /// The last changes of the rules, newest first.
     public var ruleChanges: [PastRuleChange] { history.changes(rules: rules) }
 
@@ -119,23 +122,9 @@ public struct ReplicatedState: ~Copyable {
     /// How long a bound counts after the axis has reached it. The first format forgot bounds at once.
     private var margin: Int64 { format >= .members ? parameters.margin : 0 }
 
-    private var slotRemainder: SlotTable.Remainder {
-        format >= .offers ? .weightedTurns : format >= .turns ? .longestWaiting : .heaviest
-    }
-
     /// The latest time up to which any owner may have handed out slack.
     var latestAxis: AxisTime {
         RangeID.all.reduce(AxisTime.never) { max($0, ranges[$1].stamp, ranges[$1].horizon) }
-    }
-
-    /// Whether a rule cannot change before the log knows that time has passed. Then owners stamp it even if nobody asks
-    /// them for anything.
-    package var needsStamps: Bool {
-        guard format < .keys, rules.contains(where: { $0.previous.count >= VersionedRule.maximumPrevious }) else {
-            return false
-        }
-        let axis = latestAxis
-        return rules.contains { $0.isFull(axis: axis) }
     }
 
     // MARK: Applying
@@ -163,9 +152,8 @@ public struct ReplicatedState: ~Copyable {
             moveRules(known: housed)
             accounts.noteChange(ofRules: rules.filter { $0.version == index }.map(\.rule.name))
             guard slots.count > 0 else { return effects }
-            slots.remainder = slotRemainder
             let events = slots.rulesChanged(at: index) { [rules] in rules.slots($0) }
-            if format >= .offers { slots.makeOffers(of: events, proposedBy: request.incarnation) }
+            slots.makeOffers(of: events, proposedBy: request.incarnation)
             return effects + [.slots(events, nil)]
         case .rulesOfFormat3(let changes, let request):
             defer { followRules() }
@@ -205,11 +193,10 @@ public struct ReplicatedState: ~Copyable {
         case .slots(let operations, let request):
             // A snapshot in an earlier format would not have them.
             guard format >= .slots else { return [] }
-            slots.remainder = slotRemainder
             var events: [SlotEvent] = []
             for operation in operations {
                 let new = slots.apply(operation, at: index) { [rules] in rules.slots($0) }
-                if format >= .offers { slots.makeOffers(of: new, proposedBy: request.incarnation) }
+                slots.makeOffers(of: new, proposedBy: request.incarnation)
                 events += new
             }
             return [.slots(events, request)]

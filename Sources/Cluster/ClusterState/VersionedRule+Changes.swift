@@ -44,11 +44,6 @@ extension VersionedRule {
             + "have not refilled since: another change would refill them. Try again in \(wait)"
     }
 
-    /// Whether the next change has to wait until an earlier version has refilled.
-    func isFull(axis: AxisTime) -> Bool {
-        previous.count >= VersionedRule.maximumPrevious && previous.allSatisfy { $0.refilled > axis }
-    }
-
     /// Records when the earlier versions will have refilled, unless that is already known.
     mutating func noteRefilling(after axis: AxisTime) {
         for i in previous.indices where previous[i].refilled == Earlier.unknown {

@@ -8,8 +8,8 @@ public enum Counting: UInt8, Hashable, Sendable, CaseIterable {
     case windows = 1
     /// The same, but a month is one of the calendar, in UTC.
     case calendarMonths = 2
-    /// Token buckets, but a limit that a request brings counts apart from the file's. Earlier releases know no other
-    /// way. They stored such usage under a hash in another range, where the file's rule cannot find it.
+    /// Token buckets, but a limit that a request brings counts apart from the file's. The first releases knew no
+    /// other way, and stored such usage under a hash in another range, where the file's rule cannot find it.
     case separateBuckets = 0
 
     /// The way of a new domain whose file names none.

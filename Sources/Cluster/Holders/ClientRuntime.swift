@@ -37,12 +37,6 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private var slots = PendingSlotRequests()
     private var keyRequests = PendingKeyRequests()
     private var passed: PassedCalls
-    /// Whether the node of this connection takes whole calls.
-    private var passesCalls: Bool { holder.passesCalls }
-    /// Whether it speaks client protocol 5, and so knows the calls of log format 13.
-    private var knowsFormat13: Bool = false
-    /// The same for client protocol 6 and log format 14.
-    private var knowsFormat14: Bool = false
     /// When the last call was passed.
     private var lastPassedAt = ClockTime(ns: 0)
 
@@ -71,13 +65,8 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Handles a new connection to a node, which will send its rules.
     ///
     /// `entropy` is a random number for this connection. Get it from the operating system and not from a generator in
-    /// this process, since a copy of the process must get a different number. Nodes before client protocol 4 take no
-    /// calls, those before protocol 5 do not know log format 13, and those before protocol 6 not format 14.
-    public mutating func connected(
-        entropy: UInt64, takesCalls: Bool = true, knowsFormat13: Bool = true, knowsFormat14: Bool = true
-    ) {
-        (holder.passesCalls, self.knowsFormat13) = (takesCalls, takesCalls && knowsFormat13)
-        self.knowsFormat14 = self.knowsFormat13 && knowsFormat14
+    /// this process, since a copy of the process must get a different number.
+    public mutating func connected(entropy: UInt64) {
         isConnected = true
         reachableSince = nil
         self.entropy = entropy
@@ -88,7 +77,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Records that the connection is gone. Allowances stay valid, and requests wait for the next one.
     public mutating func disconnected() {
         passed.disconnected(now: lastPassedAt)
-        (isConnected, holder.passesCalls) = (false, false)
+        isConnected = false
         node = nil
         (goesAt, returnsUntil) = (nil, nil)
     }
@@ -121,7 +110,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             }
             outputs.keyAnswers.append((number, answer))
         case .keyBlocked(let request): holder.forget(after: request, store: store, now: now)
-        case .turn(let name, let turn): if passesCalls { holder.expect(turn, named: name) }
+        case .turn(let name, let turn): if isConnected { holder.expect(turn, named: name) }
         case .callReply(let number, var reply):
             if case .answered(var decision, let joint) = reply {
                 holder.noteTurn(ofPassedCall: number, in: &decision, now: now)
@@ -144,8 +133,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         }
         cluster = whole.cluster.id
         // A node that lags behind the last one sends older rules. Keep the newer ones.
-        // With the same version, they differ if one connection has had an older protocol.
-        if directory == nil || whole.version > version || whole.version == version && whole.rules != directory?.rules {
+        if directory == nil || whole.version > version {
             version = whole.version
             let drift = DriftBound(partsPerBillion: whole.cluster.rho)
             holder.setDrift(drift)
@@ -187,7 +175,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Takes requests that the table could not decide. `sink` comes back with their decisions.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
-        for request in requests where !passesCalls || !passed.holdBack(request, sink: sink) {
+        for request in requests where !isConnected || !passed.holdBack(request, sink: sink) {
             route(request, sink: sink, now: now)
         }
     }
@@ -203,10 +191,10 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     private mutating func route(
         _ request: PendingRequest, ifExpired remedy: NamedCall? = nil, sink: Int, now: ClockTime
     ) {
-        // These calls wait until the client has a node that takes calls.
+        // These calls wait until the client has a node.
         let waits: Bool =
-            request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil && !isConnected
-        guard passesCalls || waits, let call = holder.named(request) else {
+            request.joint?.permits.isEmpty == true && passed.isInUse || request.idempotencyKey != nil
+        guard isConnected || waits, let call = holder.named(request) else {
             return holder.submit(request, sink: sink, now: now)
         }
         holder.makeWay(for: request, store: store, now: now)
@@ -277,7 +265,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         } while holder.hasAccountWork
         if node != nil, let (first, operations) = holder.takeAccountOperations() {
             outputs.messages += ClientMessage.split(
-                passesCalls ? operations : operations.map(\.inFormat11), first: first)
+                operations, first: first)
         }
         for (_, report) in reports where node != nil {
             outputs.messages.append(.report(report))
@@ -287,14 +275,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         holder.tellWatchers(on: store)
         if node != nil {
             outputs.messages += slots.takeUnsent(now: now).map { .slotRequest(number: $0.number, $0.request) }
-            if !knowsFormat13 { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat12, with: .lacksFormat13) }
-            if !passesCalls { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat11, with: .notUpgraded) }
-            if !knowsFormat14 { outputs.keyAnswers += keyRequests.giveUp(unless: \.isOfFormat13, with: .lacksFormat14) }
-            outputs.messages += keyRequests.takeUnsent(withNotes: knowsFormat14)
-            if passesCalls {
-                outputs.messages += passed.takeUnsent(
-                    knowsFormat13: knowsFormat13, knowsFormat14: knowsFormat14, now: now)
-            }
+            outputs.messages += keyRequests.takeUnsent() + passed.takeUnsent()
         }
         outputs.decided += passed.decided.takeAll()
         var result = ClientOutputs()

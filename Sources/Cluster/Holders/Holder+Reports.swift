@@ -72,7 +72,7 @@ extension Holder {
         var report = Report(
             conversation: conversations[i].id, number: conversations[i].number,
             verdictsSeen: conversations[i].verdictsSeen, items: items)
-        if givesBack, !role.isClient, directory?.logCountsRates == true {
+        if givesBack, !role.isClient {
             report.addressee = conversations[i].processID.incarnation
         }
         return report
@@ -92,7 +92,7 @@ extension Holder {
             let ticket: UInt64 = tickets.add(waiting)
             conversations[i].waiting += 1
             let place = place(of: waiting.request, in: &items, now: now)
-            items[place].add(WaitingGroup(waiting, ticket: ticket, knowsCalls: knowsCalls))
+            items[place].add(WaitingGroup(waiting, ticket: ticket, toOwner: !role.isClient))
             guard var refund = waiting.step?.refund else { continue }
             refund.epoch = owners.epoch(of: waiting.request.bucket.range)
             items[place].refunds.append(refund)
@@ -207,15 +207,15 @@ extension Holder {
 }
 
 extension WaitingGroup {
-    /// A group of one. `knowsCalls` says whether its owner takes turns back.
-    fileprivate init(_ waiting: Holder.Waiting, ticket: UInt64, knowsCalls: Bool) {
+    /// A group of one. Only an owner takes a short turn back, and a client's node does not.
+    fileprivate init(_ waiting: Holder.Waiting, ticket: UInt64, toOwner: Bool) {
         let longest: Int64 =
             waiting.request.purpose == .charge ? waiting.request.bucket.terms.maximumDebt : Rule.maximumDelay
         self.init(
             firstTicket: ticket, count: 1, purpose: waiting.request.purpose, time: waiting.request.time ?? 0,
             maximumWait: waiting.request.bucket.mayWait ? min(max(0, waiting.request.maximumWait), longest) : 0,
             priority: waiting.request.bucket.priority)
-        (closed, mayRefund) = (waiting.request.closed, knowsCalls && waiting.request.keepsShortTurns)
+        (closed, mayRefund) = (waiting.request.closed, toOwner && waiting.request.keepsShortTurns)
     }
 }
 

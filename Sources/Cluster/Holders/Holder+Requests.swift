@@ -27,10 +27,6 @@ extension Holder {
             decide(waiting(&self), Decision(outcome: .limited, limit: request.bucket.burst))
             return nil
         }
-        guard request.purpose != .reset || namesKeys else {
-            decide(waiting(&self), .unavailable(.notUpgraded, limit: request.bucket.burst))
-            return nil
-        }
         if isIsolated(request.bucket.range, now: now) {
             decideAlone(waiting(&self), now: now)
             return nil
@@ -42,7 +38,8 @@ extension Holder {
 
     /// Puts a request into the queue for its owner, or for the log if its rule has moved there.
     mutating func route(_ waiting: Waiting, now: ClockTime) {
-        if namesKeys, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.keyBytes) {
+        if !role.isClient, let bucket = directory?.successor(of: waiting.request.bucket, key: waiting.request.keyBytes)
+        {
             waiting.request.move(to: bucket)
             guard waiting.request.time != nil else {
                 return decide(waiting, Decision(outcome: .limited, limit: bucket.burst))

@@ -79,7 +79,7 @@ extension Holder {
             let givenUp: GivenUpTurn? = takeTurn(named: admission.value)
             return keepTurn(named: admission.value, givenUp, counted: counted, now: now)
         }
-        guard knowsCalls, let key = identity(of: request.bucket, key: request.keyBytes)?.id else { return }
+        guard let key = identity(of: request.bucket, key: request.keyBytes)?.id else { return }
         let turn = GivenUpTurn(admission.value, for: request, of: key, from: bucket, quotas: counted?.undoing)
         keep(turn, for: waiting, now: now)
     }

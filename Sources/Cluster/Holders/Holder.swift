@@ -102,13 +102,6 @@ public struct Holder: ~Copyable {
     var nextLook = ClockTime(ns: .min)
     var owners = RangeOwners()
     var brackets = Brackets()
-    /// Whether owners keep one record for each key, and so need its ``KeyIdentity``. True from log format 11 on.
-    package var namesKeys = false
-    /// Whether the log has format 12 or later. Then it counts a call in one step and keeps reservations, and owners
-    /// know plans and take turns back.
-    package var knowsCalls: Bool = false
-    /// Whether this is an embedded client whose node takes whole calls.
-    var passesCalls: Bool = false
     var loans: Loans
     /// Whether the holder asks for allowances. It stops asking before it leaves.
     var borrows = true
@@ -185,10 +178,10 @@ public struct Holder: ~Copyable {
         self.isolationAfter = isolationAfter
     }
 
-    /// The identity of a bucket's key; nil if owners do not use it yet.
+    /// The identity of a bucket's key; nil in an embedded client, whose node finds it.
     package func identity(of bucket: borrowing RequestedBucket, key: borrowing KeyBytes) -> KeyIdentity? {
-        guard namesKeys, var identity = directory?.identity(of: bucket, key: key) else { return nil }
-        if knowsCalls, identity.rule != 0 { identity.plan = bucket.plan.number }
+        guard !role.isClient, var identity = directory?.identity(of: bucket, key: key) else { return nil }
+        if identity.rule != 0 { identity.plan = bucket.plan.number }
         return identity
     }
 

@@ -56,6 +56,8 @@ public struct NodeConfiguration: Sendable {
         public var requestTimeout: Int64 = 1_000_000_000
         /// A node that has not heard from an owner for this long is cut off from it.
         public var isolation: Int64 = 1_500_000_000
+        /// How long after a node's start the replicas compare their states.
+        public var comparisonDelay: Int64 = 10_000_000_000
 
         public init() {}
 

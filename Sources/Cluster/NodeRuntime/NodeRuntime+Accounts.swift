@@ -33,10 +33,6 @@ public struct AccountFigures: Equatable, Sendable {
     public var idsKeptFor: Int64?
     /// Whether calls with new ids find no room, or soon will.
     public var areIdsNearlyFull: Bool
-    /// While an earlier release's leader drops past windows: the latest end among them, in nanoseconds since 1970.
-    public var windowsMissingUntil: Int64?
-    /// How many past windows have gone early in the cluster's life.
-    public var droppedWindows: UInt64
     /// How many notices there have been in the cluster's life.
     public var notices: UInt64
     /// How many reservations have expired in the cluster's life.
@@ -60,7 +56,7 @@ extension NodeRuntime {
 
     /// The place behind the last notice that this node has; nil while it knows no cluster.
     public var endOfNotices: Notice.Cursor? {
-        state.genesis.map { Notice.Cursor(cluster: $0.cluster, count: state.accounts.noticeCount) }
+        servedGenesis.map { Notice.Cursor(cluster: $0.cluster, count: state.accounts.noticeCount) }
     }
 
     /// Up to `top` notices after a cursor, or from the oldest one that is kept. Only those of the rules that `isWanted`
@@ -68,11 +64,11 @@ extension NodeRuntime {
     ///
     /// It reads this node's replica, and costs nearly nothing if there is no news. So a reader can ask again and again.
     public func notices(
-        after cursor: Notice.Cursor?, top: Int, withCredits: Bool = true, ofRules isWanted: (String) -> Bool
+        after cursor: Notice.Cursor?, top: Int, ofRules isWanted: (String) -> Bool
     ) -> NoticePage? {
-        state.genesis.map {
+        servedGenesis.map {
             state.accounts.notices(
-                after: cursor, top: top, in: $0.cluster, withCredits: withCredits, isWanted: isWanted)
+                after: cursor, top: top, in: $0.cluster, isWanted: isWanted)
         }
     }
 
@@ -85,8 +81,7 @@ extension NodeRuntime {
             ids: budget.used.ids, budget: budget.room.places, places: budget.used.places,
             idsKeptFor: state.accounts.shortenedLifeOfIDs,
             areIdsNearlyFull: budget.isShortOfIDs,
-            windowsMissingUntil: state.accounts.windowsMissingUntil,
-            droppedWindows: state.accounts.droppedWindows, notices: state.accounts.noticeCount,
+            notices: state.accounts.noticeCount,
             expiredReservations: state.accounts.holds.expiredCount, refusedIds: accountBatcher.refusedIDs,
             refusedKeys: accountBatcher.refusedKeys,
             clockAhead: ownWallClock.map { max(0, (clock ?? state.accounts.clock).time - $0.wall) } ?? 0,
@@ -96,8 +91,8 @@ extension NodeRuntime {
     /// How many keys of a rule have a planned end, by the plan that follows it.
     public func plannedEnds(ofRule rule: String) -> [String?: Int] { state.accounts.plannedEnds(ofRule: rule) }
 
-    /// The time zones that keys have as their own; none while the log's format cannot renew them.
-    public var renewableZones: [TimeZoneRules] { state.format >= .ledger ? state.accounts.zonesOfKeys : [] }
+    /// The time zones that keys have as their own.
+    public var renewableZones: [TimeZoneRules] { state.accounts.zonesOfKeys }
 
     /// The number of keys for which this plan is stored.
     public func keyCount(onPlan plan: String, ofRule rule: String) -> Int {
@@ -177,11 +172,7 @@ extension NodeRuntime {
     }
 
     mutating func submit(_ asked: consuming AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime) {
-        guard state.format >= .ledger || !asked.needsLedger,
-            state.format >= .rates || state.format >= .keys && !asked.concernsRate
-        else {
-            return deliver(.answer(AccountAnswer(.notUpgraded)), to: caller, now: now)
-        }
+        guard !state.awaitsSwitch else { return deliver(.answer(AccountAnswer(.noRule)), to: caller, now: now) }
         var outcome: AccountOutcome?
         switch consume asked {
         case .request(var request):
@@ -207,7 +198,7 @@ extension NodeRuntime {
     private var accountContext: AccountBatcher.Context {
         AccountBatcher.Context(
             room: accountRoom, drift: state.parameters.drift,
-            isCurrent: raft.leader != nil && state.applied >= raft.commitIndex && state.format >= .keys)
+            isCurrent: raft.leader != nil && state.applied >= raft.commitIndex)
     }
 
     /// Passes the holder's operations on, and proposes the batches that are due. Returns whether there were any.
@@ -231,7 +222,7 @@ extension NodeRuntime {
         }
         let hasAsked: Bool = submitOwnOperations(now: now)
         var batches: [AccountBatch] = dueBatches(now: now, isTick: isTick)
-        for i in batches.indices where state.format >= .calls { batches[i].deadline = deadline(now: now) }
+        for i in batches.indices { batches[i].deadline = deadline(now: now) }
         // A batch that is not appended is lost. The batcher repeats it later.
         for i in batches.indices where raft.role != .leader || stamp(&batches[i], now: now) {
             _ = propose(.accounts(batches[i]))
@@ -240,11 +231,11 @@ extension NodeRuntime {
     }
 
     private mutating func dueBatches(now: ClockTime, isTick: Bool) -> [AccountBatch] {
+        guard !state.awaitsSwitch else { return [] }
         guard leftovers.remain(beside: state.accounts) else {
             return accountBatcher.flush(applied: state.applied, now: now, isTick: isTick)
         }
-        // The replica may not have come to the entry of their format yet.
-        return raft.leader != nil && state.format >= .calls ? leftovers.flush(now: now) : []
+        return raft.leader != nil ? leftovers.flush(now: now) : []
     }
 
     /// Passes the holder's operations to the batcher. Returns whether there were any.

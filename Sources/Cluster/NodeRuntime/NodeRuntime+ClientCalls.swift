@@ -18,14 +18,11 @@ struct ClientCalls {
 
 extension NodeRuntime {
     mutating func receive(_ call: NamedCall, number: UInt64, from client: ClientID, now: ClockTime) {
-        // Without the log, a reservation would be lost when its client moves.
-        guard holder.knowsCalls, let directory,
+        guard let directory,
             var request = call.request(in: directory, caller: configuration.incarnation ^ client.rawValue)
         else { return outputs.clientMessages.append((client, .callReply(number: number, .declined))) }
-        let isFull: Bool = clientCalls.counts[client, default: 0] >= ClientCalls.maximumPerClient
-        if isFull || call.needsFormat13 && state.format < .rates || call.needsFormat14 && state.format < .ledger {
-            let cause: Decision.Cause = isFull ? .overloaded : .notUpgraded
-            let reply: CallReply = .answered(.unavailable(cause, limit: request.bucket.burst), JointAnswer())
+        guard clientCalls.counts[client, default: 0] < ClientCalls.maximumPerClient else {
+            let reply: CallReply = .answered(.unavailable(.overloaded, limit: request.bucket.burst), JointAnswer())
             return outputs.clientMessages.append((client, .callReply(number: number, reply)))
         }
         clientCalls.lastNumber += 1

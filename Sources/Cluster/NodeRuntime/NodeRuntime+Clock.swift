@@ -39,9 +39,7 @@ extension NodeRuntime {
     public mutating func setClockToWall(now: ClockTime) -> UInt64 { proposeForClock(.setClock, now: now) }
 
     private mutating func proposeForClock(_ operation: AccountOperation, now: ClockTime) -> UInt64 {
-        guard state.format >= .calls else {
-            return refuse("some nodes run an earlier version, which cannot show or set the clock: upgrade them")
-        }
+        guard !state.awaitsSwitch else { return refuse(NodeRuntime.startingReason) }
         defer { nextChange += 1 }
         changes.append((nextChange, ticks + NodeRuntime.changeTimeout))
         submit(operation, for: .change(nextChange), now: now)
@@ -55,11 +53,9 @@ extension NodeRuntime {
             let reading = wallClocks.stamp(voters: raft.voters, drift: state.parameters.drift, now: now)
         else { return false }
         batch.clock = reading
-        if state.format >= .rates {
-            batch.clock.refill = refillWatch.reading(
-                as: configuration.node, in: raft.term, voters: raft.voters, after: state.accounts.clock.refill,
-                drift: state.parameters.drift, now: now)
-        }
+        batch.clock.refill = refillWatch.reading(
+            as: configuration.node, in: raft.term, voters: raft.voters, after: state.accounts.clock.refill,
+            drift: state.parameters.drift, now: now)
         return true
     }
 
@@ -88,13 +84,13 @@ extension NodeRuntime {
     mutating func keepClockRunning(now: ClockTime) {
         if state.awaitsBatch { accountBatcher.needsBatch = true }
         var clock: ClusterClock = state.accounts.clock
-        guard state.format >= .calls, ticks % 8 == 0,
+        guard ticks % 8 == 0,
             let reading = wallClocks.reading(voters: raft.voters, drift: state.parameters.drift, now: now)
         else { return }
         clock.advance(by: reading)
         if state.accounts.hasWork(at: clock.time) { accountBatcher.needsBatch = true }
         guard now - lastBatch.at >= 1_000_000_000 else { return }
-        if state.format >= .ledger, clockTime > 0, clock.time - clockTime >= 600_000_000_000 {
+        if clockTime > 0, clock.time - clockTime >= 600_000_000_000 {
             accountBatcher.needsBatch = true
         }
         if clock.isOff || state.accounts.clock.isOff || state.accounts.holds.count > 0

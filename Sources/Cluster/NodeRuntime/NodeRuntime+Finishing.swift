@@ -67,7 +67,7 @@ extension NodeRuntime {
         noteChanges()
         if isTick {
             noteProgress()
-            compactIfDue()
+            encodeIfDue()
         }
         answerAccountClients()
         holder.tellWatchers(on: store)
@@ -146,7 +146,7 @@ extension NodeRuntime {
             state.skip(to: entry.index)
             return
         }
-        appliedBytes += entry.payload.count
+        images.applied(bytes: entry.payload.count)
         let command: Command
         do { command = try Command(decoding: entry.payload) } catch {
             // A newer version has committed this entry. Without it, this replica will differ from the others.
@@ -175,9 +175,11 @@ extension NodeRuntime {
                 outputs.events.append(.membersChanged(state.members.all))
                 updatePeers()
             case .upgraded(let format):
-                enableFeatures(of: format)
-                if format >= .rates { renewDirectory() }
+                switched()
                 outputs.events.append(.upgraded(format))
+            case .done(let request, _) where request.number == ComparisonSchedule.requestNumber:
+                comparisons.applied(at: ticks)
+                if !state.awaitsSwitch { images.compare(state.image()) }
             case .done(let request, let refusal) where request.incarnation == configuration.incarnation:
                 proposeAnnounced(by: request.number)
                 guard changes.contains(where: { $0.number == request.number }) else { continue }
@@ -207,23 +209,24 @@ extension NodeRuntime {
         holder.restored(state: state, now: now)
         slotBatcher.restored(state.slots, now: now)
         refillWatch.saw(state.accounts.clock.refill, drift: state.parameters.drift, now: now)
-        enableFeatures(of: state.format)
+        raft.holdsSnapshotState = state.awaitsSwitch
         updatePeers()
         renewDirectory()
         for (caller, outcome) in accountBatcher.restored(state.accounts) { deliver(outcome, to: caller, now: now) }
     }
 
-    private mutating func enableFeatures(of format: Format) {
-        raft.mayChangeMembers = format >= .members
-        holder.enableFeatures(of: format)
+    /// Serves in the log's new format. A snapshot spares the next process the entries of the earlier one.
+    private mutating func switched() {
+        raft.holdsSnapshotState = state.awaitsSwitch
+        if RangeID.all.contains(where: { state.epoch(of: $0) > 0 }) { images.wantSnapshot() }
+        renewDirectory()
     }
 
     mutating func renewDirectory() {
-        guard let genesis = state.genesis else { return }
+        guard let genesis = servedGenesis else { return }
         let new = RuleDirectory(
             rules: state.housedRules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)),
-            drift: genesis.parameters.drift, index: DomainIndex(state.domains),
-            logCountsRates: state.format >= .rates)
+            drift: genesis.parameters.drift, index: DomainIndex(state.domains))
         slotBatcher.drift = genesis.parameters.drift
         slotBatcher.giveBackSpares()
         holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
@@ -236,7 +239,7 @@ extension NodeRuntime {
     }
 
     mutating func sendRules(to clients: [ClientID]?) {
-        guard let genesis = state.genesis else { return }
+        guard let genesis = servedGenesis else { return }
         let processID = NodeProcessID(node: configuration.node, incarnation: configuration.incarnation)
         let parts = ClientRules.parts(of: state.housedRules, genesis: genesis, version: state.applied, node: processID)
         if let clients {
@@ -309,6 +312,8 @@ extension NodeRuntime {
     }
 
     mutating func propose(_ command: Command) -> ProposalOutcome {
+        // Before the switch, a node is starting. Its parts repeat what they propose, as they do without a leader.
+        guard command.firstFormat <= state.format else { return .refused(.noLeader) }
         if let index = pendingIndex(of: command) { return .appended(index: index, term: raft.term) }
         let outcome = raft.propose(command.encoded(as: state.format))
         if case .appended = outcome { appended(command, by: configuration.node) }
@@ -395,7 +400,6 @@ extension NodeRuntime {
 
     /// How long this node's replica has had work but made no progress, in nanoseconds.
     var stalledTime: Int64 { Int64(ticks - progress.tick) * configuration.timing.tick }
-
 }
 
 extension Command {

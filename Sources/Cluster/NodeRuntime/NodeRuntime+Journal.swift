@@ -7,7 +7,7 @@ public import MillraceLimiterCore
 
 extension NodeRuntime {
     /// The place behind the last line that this node has; nil while it knows no cluster.
-    public var endOfJournal: JournalPage.Cursor? { state.genesis.map { state.accounts.journal.end(in: $0.cluster) } }
+    public var endOfJournal: JournalPage.Cursor? { servedGenesis.map { state.accounts.journal.end(in: $0.cluster) } }
 
     public var journalFigures: JournalFigures {
         state.accounts.journal.figures(
@@ -17,13 +17,13 @@ extension NodeRuntime {
     /// Up to `top` lines after a cursor, or from the oldest one that is not acknowledged. It costs nearly nothing if
     /// there is no news, so a reader can ask again and again.
     public func journal(after cursor: JournalPage.Cursor?, top: Int) -> JournalAnswer {
-        state.genesis.map { state.accounts.journal.page(after: cursor, top: top, in: $0.cluster) }
+        servedGenesis.map { state.accounts.journal.page(after: cursor, top: top, in: $0.cluster) }
             ?? .unavailable(.starting)
     }
 
     /// Frees the lines up to a cursor. The answer in ``Outputs/journalAnswers`` will have the same number.
     public mutating func acknowledgeJournal(through cursor: JournalPage.Cursor, number: UInt64, now: ClockTime) {
-        guard let cluster = state.genesis?.cluster else {
+        guard let cluster = servedGenesis?.cluster else {
             return outputs.journalAnswers.append((number, .unavailable(.starting)))
         }
         guard let last = state.accounts.journal.number(before: cursor, in: cluster) else {

@@ -60,7 +60,6 @@ extension NodeRuntime {
         keyRequests.nextNumber += 1
         keyRequests.open[own] = open
         keyRequests.bytes += request.textBytes
-        guard state.format >= .keys else { return continueKeyRequest(own, after: .done(nil), now: now) }
         if request.query != nil { return submit(.readClock, for: .keyRequest(own), now: now) }
         // The replica must know all loans from which the refunded call may have been served.
         if case .refund = request.items[0].action { return submit(.readClock, for: .keyRequest(own), now: now) }
@@ -90,13 +89,6 @@ extension NodeRuntime {
         if let fault = request.fault { return .refused(fault) }
         guard Rule.isName(request.rule) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
-        guard state.format >= .keys || request.isReadOnly else {
-            return .unavailable(
-                "not all nodes run this version yet, and the older ones cannot change keys: upgrade them")
-        }
-        guard state.format >= .ledger || request.isOfFormat13 else { return .lacksFormat14 }
-        guard state.format >= .rates || request.isOfFormat12 else { return .lacksFormat13 }
-        guard state.format >= .calls || request.isOfFormat11 else { return .notUpgraded }
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
         }

@@ -20,6 +20,7 @@ extension NodeRuntime {
         hearFollowers()
         keepClockRunning(now: now)
         var hasProposed = leadMembers()
+        hasProposed = leadComparison() || hasProposed
         if state.slots.count > 0 { slotBatcher.lead(processes: assigner.processes, table: state.slots, now: now) }
         if !plan.assignments.isEmpty {
             _ = propose(.assign(plan.assignments))
@@ -33,7 +34,7 @@ extension NodeRuntime {
                 send(.handOver(range: handOver.range, epoch: handOver.epoch), to: handOver.to)
             }
         }
-        for processID in plan.mayStop where state.format >= .keys {
+        for processID in plan.mayStop {
             if processID == owner.processID {
                 mayStop = true
             } else {
@@ -42,10 +43,18 @@ extension NodeRuntime {
         }
         // Keep the leadership until then: the ranges need a leader to get new owners, and those need it for their
         // covers.
-        if isDraining, mayStop || state.format < .keys, assigner.hasEligibleNode, isEverythingElsewhere {
+        if isDraining, mayStop, assigner.hasEligibleNode, isEverythingElsewhere {
             raft.transferLeadership()
         }
         return hasProposed
+    }
+
+    /// Names an entry at which all replicas compare their states, if one is due. Returns whether it was.
+    private mutating func leadComparison() -> Bool {
+        guard ticks % 50 == 0, comparisons.isDue(among: assigner.processes ?? [], at: ticks) else { return false }
+        let request = RequestID(incarnation: configuration.incarnation, number: ComparisonSchedule.requestNumber)
+        _ = propose(.rules([], request))
+        return true
     }
 
     private mutating func hearFollowers() {
@@ -69,10 +78,8 @@ extension NodeRuntime {
         var status = NodeStatus(
             incarnation: configuration.incarnation, applied: state.applied, served: owner.held, isDraining: isDraining,
             address: configuration.address)
-        // A leader of an older version could not read these.
-        if state.format >= .misses { status.misses = missRate.perSecond }
-        if state.format >= .keys { status.maximumKeys = UInt32(configuration.maximumKeys) }
-        status.isMeasuring = outage != nil
+        (status.misses, status.maximumKeys) = (missRate.perSecond, UInt32(configuration.maximumKeys))
+        status.isMeasuring = outage != nil || state.awaitsSwitch
         return status
     }
 
@@ -81,8 +88,7 @@ extension NodeRuntime {
         switch message.body {
         case .heartbeat:
             var status = ownStatus
-            if state.format >= .keys { status.wallClock = wallClock(at: now) }
-            if state.format >= .calls { status.wallLeap = leapWatch.leap }
+            (status.wallClock, status.wallLeap) = (wallClock(at: now), leapWatch.leap)
             status.refill = refillWatch.estimates(drift: state.parameters.drift, now: now)
             raft.heartbeatContext = status.encoded()
         case .heartbeatResponse(_, let context):

@@ -38,16 +38,12 @@ struct PlainLists {
 }
 
 extension NodeRuntime {
-    /// False while the cluster is known to have an earlier format.
-    package var takesPlainCommands: Bool { state.format >= .calls || holder.directory == nil }
-
     /// Takes commands that are executed in one step. Their answer will have the same sink and number.
     package mutating func submit(_ commands: [PlainCommand], sink: Int, number: UInt64, now: ClockTime) {
         precondition(commands.count <= PlainCommands.maximumCount, "\(commands.count) commands fit into no entry")
         let list = PlainLists.List(commands: commands, sink: sink, number: number, since: now, due: now)
         plainLists.commandCount += commands.count
         guard holder.directory != nil else { return end(list, .unavailable(.starting)) }
-        guard takesPlainCommands else { return end(list, .unavailable(.notUpgraded)) }
         guard !plainLists.isFailing || raft.leader != nil else { return end(list, .unavailable(.isolated)) }
         guard plainLists.commandCount <= PlainLists.maximumCommands else { return end(list, .unavailable(.overloaded)) }
         plainLists.unsent.append(list)

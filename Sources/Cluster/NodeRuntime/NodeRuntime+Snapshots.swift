@@ -2,7 +2,7 @@ public import MillraceClusterState
 import MillraceLimiterCore
 import Raft
 
-// Snapshots: when this node makes one, and how it takes the leader's.
+// Copies of the state: how this node makes snapshots and digests of them, and how it takes the leader's snapshot.
 
 /// The bytes of an ``Outputs/image``. Making them takes seconds for millions of keys.
 public struct EncodedImage: Sendable {
@@ -18,9 +18,6 @@ public struct EncodedImage: Sendable {
 }
 
 extension NodeRuntime {
-    /// In bytes.
-    private static var smallSnapshot: Int { 4 << 20 }
-
     /// By how many bytes the log may be longer for the bounds of fast limits: up to four times their size in a
     /// snapshot. They expire within seconds, so frequent snapshots would mostly write them in vain.
     private var roomForShortLived: Int {
@@ -28,30 +25,33 @@ extension NodeRuntime {
         return min(96 * bounds, 3 * configuration.compactAfterBytes)
     }
 
-    mutating func compactIfDue() {
-        // A large snapshot costs more than the entries that it would replace. Each node waits for another amount, so
-        // that a majority is seldom busy at once.
-        let divisor: Int = 16 - Int(configuration.node.rawValue % 5)
-        let isWorthIt: Bool = appliedBytes >= (snapshotBytes - NodeRuntime.smallSnapshot) * 3 / divisor
-        let excess: Int = appliedBytes - configuration.compactAfterBytes
-        let isLong: Bool =
-            state.applied >= raft.snapshotIndex + configuration.compactAfterEntries
-            || (excess >= 0 && excess >= roomForShortLived)
+    /// Hands the driver the next copy of the state to encode, if one is due.
+    mutating func encodeIfDue() {
+        guard !state.awaitsSwitch, images.encoding == nil else { return }
+        if let image = images.beginComparison() {
+            outputs.image = image
+            return
+        }
         // The next process needs the last releases as entries: see ``Handover``.
-        guard !isEncoding, isLong && isWorthIt && !isDraining || raft.needsSnapshot else { return }
-        appliedBytes = 0
-        isEncoding = true
+        let isDue: Bool =
+            !isDraining
+            && images.isSnapshotDue(
+                after: state.applied - min(state.applied, raft.snapshotIndex), room: roomForShortLived)
+        guard isDue || raft.needsSnapshot else { return }
+        images.beginSnapshot()
         outputs.image = state.image()
     }
 
-    /// Compacts the log.
+    /// Compacts the log, or reports the state's digest.
     public mutating func encoded(_ image: EncodedImage) {
-        isEncoding = false
+        guard images.endEncoding() == .snapshot else {
+            return outputs.events.append(.digested(StateDigest(entry: image.index, checksum: image.checksum)))
+        }
         // Expected: a newer snapshot may have come from the leader.
         guard let snapshot = raft.compact(through: image.index, state: image.bytes, checksum: image.checksum) else {
             return
         }
-        (outputs.snapshot, snapshotBytes) = (snapshot, image.bytes.count)
+        (outputs.snapshot, images.snapshotBytes) = (snapshot, image.bytes.count)
         outputs.events.append(.compacted(snapshot.index, bytes: snapshot.data.count))
     }
 
@@ -59,7 +59,7 @@ extension NodeRuntime {
         do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
             return outputs.events.append(.unreadable("the leader's snapshot at entry \(snapshot.index): \(error)"))
         }
-        (appliedBytes, snapshotBytes) = (0, snapshot.data.count)
+        images.restart(fromSnapshotOf: snapshot.data.count)
         adopted(now: now)
         outputs.events.append(.adoptedSnapshot(snapshot.index))
     }

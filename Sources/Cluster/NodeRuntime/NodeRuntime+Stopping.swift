@@ -42,8 +42,8 @@ extension NodeRuntime {
     /// leadership.
     public var hasDrained: Bool {
         guard let drainsSince, owner.held == 0, raft.role != .leader || !assigner.hasEligibleNode else { return false }
-        // Others that stop with it need a majority for their ranges. Leaders of earlier releases do not say when.
-        guard mayStop || raft.leader == nil || isRemoved || state.format < .keys else { return false }
+        // Others that stop with it need a majority for their ranges.
+        guard mayStop || raft.leader == nil || isRemoved || state.awaitsSwitch else { return false }
         // Under heavy load, some settlement is always on its way.
         let isLate = ticks >= drainsSince + configuration.timing.ticks(configuration.timing.detection)
         return isLate || holder.hasReturnedAll && !lender.awaitsReturns && accountBatcher.pendingCount == 0

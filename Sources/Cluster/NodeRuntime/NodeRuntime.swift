@@ -44,9 +44,11 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     public private(set) var membersAtStart = ClusterMembers()
     /// The number of this node's cluster; nil until it belongs to one.
     public var cluster: UInt64? { state.genesis?.cluster ?? clusterOnDisk }
+    /// Nil until the cluster exists, and its log has a format in which nodes serve.
+    var servedGenesis: Genesis? { state.awaitsSwitch ? nil : state.genesis }
     /// The cluster that the committed entries on the disk name. It is needed before they are applied.
     private var clusterOnDisk: UInt64?
-    /// The rules in force; nil until the cluster exists.
+    /// The rules in force; nil until the cluster exists, and its log has a format in which nodes serve.
     public var directory: RuleDirectory? { holder.directory }
 
     var outputs = Outputs()
@@ -82,11 +84,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     var owesStamps = false
     /// The state of things when the driver was last told to store the axes.
     var axesSaved: (changes: UInt64, applied: LogIndex, refill: RefillClock.Estimate?, at: ClockTime, hasFailed: Bool)
-    var appliedBytes = 0
-    /// The size of the newest snapshot.
-    var snapshotBytes = 0
-    /// Whether a copy of the state is being encoded.
-    var isEncoding = false
+    var images: StateImages
+    var comparisons: ComparisonSchedule
     var lastRole = Role.follower
     var lastLeader: NodeID?
     var leaderChangedAt: UInt64 = 0
@@ -106,6 +105,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// The reason why this node's log is wrong; nil if no fault is known.
     private(set) var damage: String?
 
+    static var startingReason: String { "the cluster is starting: a majority of the nodes must be up; try again" }
+
     /// How long a rule change waits for its commit, in ticks.
     static var changeTimeout: UInt64 { 500 }
 
@@ -118,6 +119,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         axesSaved = (0, 0, nil, now, false)
         idling = Idling(configuration.timing)
         missRate = MissRate(configuration.timing)
+        images = StateImages(configuration)
+        comparisons = ComparisonSchedule(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)
         let isNew = restored.snapshot == nil && restored.entries.isEmpty
         // The log names the voters, unless it comes from a version whose members never changed.
@@ -143,12 +146,12 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         // Batches of covers and rule changes are both numbered. The batches count from 1.
         nextChange = 1 << 62
         state = ReplicatedState()
-        raft.mayChangeMembers = false
+        raft.holdsSnapshotState = true
         if let snapshot = restored.snapshot {
             do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
                 throw RestoreFailure("the snapshot at entry \(snapshot.index) cannot be read: \(error)")
             }
-            snapshotBytes = snapshot.data.count
+            images.restart(fromSnapshotOf: snapshot.data.count)
             adopted(now: now)
         }
         membersAtStart = state.members
@@ -218,6 +221,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
         }
         var proposal: Command?
         if case .forward(let payload) = message.body {
+            // Expected: the sender has not applied the switch yet, or this node has not. The sender tries again.
+            guard Command.isServed(payload), !state.awaitsSwitch || raft.role != .leader else { return }
             // Check this now: once the entry is committed, every node must be able to read it.
             do { proposal = try Command(decoding: payload) } catch {
                 throw PeerViolation(.malformed, "node \(peer) proposes an entry that cannot be read: \(error)")
@@ -282,9 +287,6 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// `spare` is a new random id, under which the node may keep a slot. Without it, the caller neither leaves a slot
     /// for others nor gets a kept one.
     public mutating func submit(_ request: SlotRequest, number: UInt64, spare: SlotID? = nil, now: ClockTime) {
-        guard state.format >= .slots || holder.directory == nil else {
-            return slotBatcher.refuse(number, .notUpgraded)
-        }
         slotDecisions.asked(request, number: number, directory: holder.directory)
         slotBatcher.submit(
             request, number: number, spare: isDraining ? nil : spare, directory: holder.directory, table: state.slots,
@@ -348,8 +350,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Waits until this node knows everything that was committed before this call (thesis 6.4). The ``Completion`` will
     /// have the returned number. Nothing is written.
     public mutating func read() -> UInt64 {
-        // Nodes of version 0.1 do not know reads. An empty change has the same effect.
-        guard state.format >= .members else { return change(rules: []) }
+        guard !state.awaitsSwitch else { return refuse(NodeRuntime.startingReason) }
         switch raft.read() {
         case .waiting(let id):
             defer { nextChange += 1 }
@@ -376,6 +377,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     mutating func propose(_ command: (RequestID) -> Command) -> UInt64 {
         let number = nextChange
         let command = command(RequestID(incarnation: configuration.incarnation, number: number))
+        guard !state.awaitsSwitch else { return refuse(NodeRuntime.startingReason) }
         guard command.firstFormat <= state.format else {
             return refuse(
                 "not all nodes run this version yet, and the older ones do not know such changes: upgrade them first")

@@ -38,6 +38,8 @@ public enum NodeEvent: Equatable, Sendable {
     case assigning([Assignment])
     case compacted(LogIndex, bytes: Int)
     case adoptedSnapshot(LogIndex)
+    /// This node's state at an entry that the leader has named. The driver compares it with those of the other nodes.
+    case digested(StateDigest)
     /// A committed entry could not be read: this version is older than the cluster's data.
     case unreadable(String)
 }

@@ -25,7 +25,7 @@ struct PendingProposals: Sendable {
                 self = .accounts(RequestID(incarnation: batch.proposer.incarnation, number: batch.number))
             case .release(let part): self = .release(part.range, epoch: part.epoch, chunk: part.chunk)
             case .assign(let assignments): self = .assign(assignments)
-            case .genesis, .rules, .rulesOfFormat3, .members, .upgrade, .budget, .outage: return nil
+            default: return nil
             }
         }
     }

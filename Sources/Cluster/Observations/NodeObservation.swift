@@ -56,7 +56,6 @@ public enum WatchMessage: Equatable, Sendable {
     case observation(NodeObservation)
     /// The sender's clock or disk has a problem. The others remember it, because the sender may not survive it.
     case trouble(TimelineEntry)
-    /// Nodes of version 0.1 cannot read it.
     case summary(NodeSummary)
 }
 

@@ -5,12 +5,6 @@ public import MillraceLimiterCore
 // How a node's holder follows the log, which says who owns which range. An embedded client knows only its node.
 
 extension Holder {
-    /// Turns on the features that all owners understand once the log has this format.
-    package mutating func enableFeatures(of format: Format) {
-        namesKeys = format >= .keys
-        knowsCalls = format >= .calls
-    }
-
     /// Handles applied entries: requests follow their ranges to new owners, and conversations with dead processes end.
     public mutating func applied(_ effects: [Effect], state: borrowing ReplicatedState, now: ClockTime) {
         var moved: UInt64 = 0

@@ -9,7 +9,7 @@ package struct KeyBudget: Sendable {
     /// This range's part of the buckets that the log counts. They take the room of quiet keys.
     private let keysInLog: Int
 
-    /// Nodes before log format 12 keep one key in each such unit of memory.
+    /// The unit in which the log counts the memory for keys, in bytes.
     package static let unit: Int = ClusterParameters.bytesPerKey
     /// The snapshot of more keys would be too large to be sent.
     package static let maximumKeys: Int = 30_000_000
@@ -51,7 +51,7 @@ package struct KeyBudget: Sendable {
         self.keysInLog = keysInLog
         let units: Int = state.maximumKeys / RangeID.count
         (bytes, places) =
-            state.format >= .calls ? (units * KeyBudget.unit, KeyBudget.maximumKeys / RangeID.count) : (1 << 48, units)
+            (units * KeyBudget.unit, KeyBudget.maximumKeys / RangeID.count)
     }
 
     /// How many quiet keys fit into all ranges.

@@ -22,6 +22,7 @@ package struct AccountImage: Sendable {
 
     /// It lets the customers' pages go at once, so it can be called only once.
     package mutating func encode(into writer: inout ByteWriter) {
+        precondition(!books.now.semantics.lacksLedger, "only the present formats are written")
         let keys = KeyImage(of: books.store.keys)
         books.store.keys = KeyStore()
         let (now, clock): (Moment, ClusterClock) = (books.now, books.now.clock)
@@ -31,7 +32,6 @@ package struct AccountImage: Sendable {
         history.encode(into: &writer)
         proposers.encode(into: &writer)
 
-        guard !now.semantics.lacksCalls else { return }
         writer.write(clock.offset)
         writer.write(now.steps.era)
         writer.write(each: now.steps.last) { writer, step in
@@ -47,7 +47,6 @@ package struct AccountImage: Sendable {
         books.store.loans.encode(into: &writer)
         books.store.waitingCalls.encode(into: &writer)
 
-        guard !now.semantics.leavesRatesToOwners else { return }
         clock.refill.encode(into: &writer)
         books.holds.past.encode(into: &writer)
         books.rules.homes.encode(into: &writer)
@@ -56,10 +55,9 @@ package struct AccountImage: Sendable {
         books.store.kept.encode(into: &writer, at: clock)
         retention.encode(into: &writer)
         books.store.planEnds.encode(into: &writer)
-        books.notices.encode(into: &writer, now.semantics)
+        books.notices.encode(into: &writer)
         books.store.encodeSharesAndErasures(into: &writer, at: now)
 
-        guard !now.semantics.lacksLedger else { return }
         writer.write(varying: clock.retentionLimit)
         writer.write(clock.birth)
         books.rules.pastPeriods.encode(into: &writer)

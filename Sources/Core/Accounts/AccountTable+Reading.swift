@@ -156,11 +156,11 @@ extension AccountTable {
     package var pastChanges: [PastKeyChange] { history.all.reversed() }
 
     package func notices(
-        after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, withCredits: Bool = true, isWanted: (String) -> Bool
+        after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, isWanted: (String) -> Bool
     )
         -> NoticePage
     {
-        books.notices.page(after: cursor, top: top, in: cluster, withCredits: withCredits, isWanted: isWanted)
+        books.notices.page(after: cursor, top: top, in: cluster, isWanted: isWanted)
     }
 
     // MARK: Figures
@@ -175,10 +175,4 @@ extension AccountTable {
     package var noticeCount: UInt64 { books.notices.count }
     /// See ``RememberedCalls/shortenedLife(at:)``.
     package var shortenedLifeOfIDs: Int64? { calls.ids.shortenedLife(at: clock) }
-    /// How many windows earlier releases have dropped for lack of memory.
-    package var droppedWindows: UInt64 { retention.dropped.count }
-    /// For a day after that, the latest end of one that went.
-    package var windowsMissingUntil: Int64? {
-        clock.time < retention.dropped.warnsUntil ? retention.dropped.lastEnd : nil
-    }
 }

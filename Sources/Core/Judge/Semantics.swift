@@ -1,7 +1,7 @@
 /// The ways in which entries of an earlier log format differ from today's. All are off for today's entries.
 ///
-/// Every replica judges each entry, also those of an old log, and also beside nodes of an earlier release. So a mend
-/// that changes a stored result gets a switch here, and the old way stays behind it.
+/// Every replica judges each entry, also those of an old log. So a mend that changes a stored result gets a switch
+/// here, and the old way stays behind it.
 package struct Semantics: Equatable, Sendable {
     // MARK: Time and windows
 

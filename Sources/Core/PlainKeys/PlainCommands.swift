@@ -25,9 +25,6 @@ package enum PlainAnswer: Equatable, Sendable {
 
 /// Takes plain commands to the log. It can be called on any thread.
 package protocol PlainCommandHandler: Sendable {
-    /// False while the cluster's log has an earlier format, which lacks them.
-    var takesPlainCommands: Bool { get }
-
     /// Each list gets one answer with its number. A list may overtake an earlier one that has no answer yet.
     func submit(_ lists: [(number: UInt64, commands: [PlainCommand])], to sink: any PlainAnswerSink)
 }

@@ -84,14 +84,6 @@ public struct SlotTable: Sendable {
         let client: UInt64
     }
 
-    /// Who gets the slots that remain when all shares are rounded down. It depends on the format of the log.
-    public enum Remainder: Sendable {
-        case heaviest
-        case longestWaiting
-        /// Clients take turns, so that their grants follow their weights.
-        case weightedTurns
-    }
-
     /// The slots of one key.
     private struct Pool: Sendable {
         /// The clients with waiting callers.
@@ -187,7 +179,6 @@ public struct SlotTable: Sendable {
     /// The processes with waiting claims or with offers, and how many each has.
     private var waitingOrigins: [UInt64: Int] = [:]
     private var countsByRule: [String: Int] = [:]
-    public var remainder = Remainder.weightedTurns
 
     public init() {}
 
@@ -329,7 +320,7 @@ public struct SlotTable: Sendable {
     private mutating func fill(_ id: BucketID, rule: String, at index: UInt64, slots: (String) -> Int?) -> [SlotEvent] {
         var events: [SlotEvent] = []
         let slots = slots(rule) ?? 0
-        while usage(of: id).held < slots, let next = takeTurn(in: id, of: slots) {
+        while usage(of: id).held < slots, let next = pools[id]?.takeTurn(of: slots) {
             let grant = Grant(slot: pools[id]!.lowestFree, generation: index &* SlotTable.callersPerGrant, since: index)
             let claim = entries[next]!.claim
             entries[next]!.grant = grant
@@ -342,36 +333,6 @@ public struct SlotTable: Sendable {
             events.append(.granted(next))
         }
         return events
-    }
-
-    private mutating func takeTurn(in id: BucketID, of slots: Int) -> SlotID? {
-        if remainder == .weightedTurns { return pools[id]?.takeTurn(of: slots) }
-        return pools[id].flatMap { next(in: $0, of: slots) }
-    }
-
-    /// The choice in earlier formats: the next caller of the client that is furthest below its share.
-    private func next(in pool: Pool, of slots: Int) -> SlotID? {
-        var best: (claim: Waiting, held: Int)?
-        var weights = 0
-        for client in pool.clients {
-            guard let first = client.waiting.first else { continue }
-            weights += first.weight
-            let held = client.held + 1
-            if let best {
-                // Compares held / weight.
-                let (mine, other) = (held * best.claim.weight, best.held * first.weight)
-                guard mine < other || mine == other && first.arrival < best.claim.arrival else { continue }
-            }
-            best = (first, held)
-        }
-        guard remainder == .longestWaiting, let best, best.held * weights > slots * best.claim.weight else {
-            return best?.claim.id
-        }
-        // Only fractions of shares are left. By weight, a client whose share is below one slot would starve.
-        return pool.clients.compactMap { client -> Waiting? in
-            guard let first = client.waiting.first, client.held * weights < slots * first.weight else { return nil }
-            return first
-        }.min { $0.arrival < $1.arrival }?.id
     }
 
     /// Handles changed rules: there may be more slots now, or none.

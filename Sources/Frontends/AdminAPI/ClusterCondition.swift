@@ -7,6 +7,8 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         case degraded
         /// The loss of one more node would stop the cluster.
         case atRisk
+        /// Nodes have different states after the same entry of the log.
+        case diverged
         /// There is no majority or no leader.
         case down
     }
@@ -24,9 +26,9 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
     /// From this part of the journal's outbox on, there is a warning, and an alert.
     static let halfFull: Double = 0.5
 
-    /// What a node without a log says, in all releases.
+    /// What a node without a log says.
     private static let emptyFolder: String = "the data folder is empty"
-    /// What a node without a log says while it has seen no sign of a cluster, in all releases.
+    /// What a node without a log says while it has seen no sign of a cluster.
     private static let signsOfForming: [String] = [
         "the cluster is being formed", "A new cluster waits for", "a new cluster forms only when",
     ]
@@ -82,6 +84,9 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             if up.count < total {
                 problems.append("If the others are running, node \(status.node) is cut off from them: ask one of them.")
             }
+        } else if status.comparison?.different.isEmpty == false {
+            (state, title) = (.diverged, "Nodes disagree")
+            summary = "\(count), but their states differ. So bills can differ from node to node."
         } else if spare <= 0, total > 1 {
             (state, title) = (.atRisk, "One failure from stopping")
             summary = "\(count). The cluster works, but stops if \(up.count < total ? "another" : "a") node fails."
@@ -128,8 +133,23 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         return total == 1 ? "The only node is up" : total == 2 ? "Both nodes are up" : "All \(total) nodes are up"
     }
 
+    /// Names the nodes whose states differ, and the repair; nil if none does.
+    private static func problem(with comparison: ClusterStatus.Comparison) -> String? {
+        guard !comparison.different.isEmpty else { return nil }
+        let (nodes, entry): (String, String) = (
+            subject(comparison.different, "has", "have"), "entry \(comparison.entry)"
+        )
+        guard !comparison.equal.isEmpty else {
+            return "\(nodes) different states after \(entry), and no majority says which is right. Start the other "
+                + "nodes, and keep all data folders (docs/deploy/runbook.md#millracereplicasdiffer)."
+        }
+        let which: String = comparison.different.count == 1 ? "it" : "one of them at a time"
+        return "\(nodes) another state than the majority after \(entry). Stop \(which), move its data folder away, and "
+            + "start it with an empty one."
+    }
+
     private static func problems(of status: ClusterStatus) -> [String] {
-        var problems: [String] = []
+        var problems: [String] = status.comparison.flatMap(problem(with:)).map { [$0] } ?? []
         let gone: [ClusterStatus.Member] = status.members.filter { !$0.reachable }
         let dead: [Int] = gone.filter { $0.state != .expected }.map(\.id)
         if !dead.isEmpty {
@@ -165,11 +185,6 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
             problems.append(
                 "Idempotency keys are forgotten after only \(minutes) minutes, so a later repeat counts again. "
                     + "Give the nodes more memory for keys, or lower 'rememberIdsFor'.")
-        }
-        if let time = status.windowsMissingUntil {
-            problems.append(
-                "Past usage is dropped early, so exports may lack windows that ended up to \(time). "
-                    + "Give the nodes more memory for keys, or lower 'keepWindows'.")
         }
         if let journal = status.journal, journal.outboxUsed >= halfFull {
             problems.append(

@@ -9,7 +9,7 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
         public var reachable: Bool
         /// The version of its program; nil if it is not known.
         public var version: String?
-        /// Whether it votes, joins or leaves. Nodes of version 0.1 do not say.
+        /// Whether it votes, joins or leaves.
         public var state: MemberList.State?
         /// Why it cannot decide for every key; nil if it can, or if it does not say.
         public var problem: String?
@@ -58,6 +58,20 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
         }
     }
 
+    /// What the nodes have found when they last compared their states.
+    public struct Comparison: Codable, Equatable, Sendable {
+        /// The entry of the log after which they did.
+        public var entry: UInt64
+        /// The nodes whose state most of them share; none if no state has a majority.
+        public var equal: [Int]
+        /// The nodes that have another state.
+        public var different: [Int]
+
+        public init(entry: UInt64, equal: [Int], different: [Int]) {
+            (self.entry, self.equal, self.different) = (entry, equal, different)
+        }
+    }
+
     /// The number of the node that answers.
     public var node: Int
     /// The leader, if one is known.
@@ -66,6 +80,10 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var members: [Member] = []
     public var ranges: [Range] = []
     public var commitIndex: UInt64 = 0
+    /// The format of the log's new entries; nil before the cluster is formed, and from a node of 0.5.0.
+    public var logFormat: Int?
+    /// Nil until two nodes have compared their states.
+    public var comparison: Comparison?
     /// The latest time in the log, in milliseconds.
     public var clusterTimeMs: Int64 = 0
     /// A random number that identifies this process.
@@ -78,11 +96,9 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     public var idsKeptForMinutes: Int64?
     /// True while calls with new idempotency keys find no room, or soon will.
     public var idsNearlyFull: Bool?
-    /// While a lack of memory makes kept windows go early: the latest end of one that went; otherwise nil.
-    public var windowsMissingUntil: String?
     /// Nil unless a rule has a journal, or lines still wait.
     public var journal: Journal?
-    /// The health of the whole cluster. Nodes of version 0.1 do not say.
+    /// The health of the whole cluster; nil while the node is stopping.
     public var condition: ClusterCondition?
 
     public init(node: Int, incarnation: UInt64, version: String, health: String) {

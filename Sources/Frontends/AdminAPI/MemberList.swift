@@ -19,7 +19,7 @@ public struct MemberList: Codable, Equatable, Sendable {
         public var state: State
         /// How many log entries it is behind. Only the leader knows this.
         public var behind: UInt64?
-        /// Whether the node that answers has a working connection to it. Nodes of version 0.1 do not say.
+        /// Whether the node that answers has a working connection to it.
         public var reachable: Bool?
         /// The version of its program; nil if it is not known.
         public var version: String?

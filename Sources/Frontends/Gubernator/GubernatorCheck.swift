@@ -14,18 +14,19 @@ struct GubernatorCheck: Sendable {
     let key: [UInt8]
     private let request: GubernatorRequest
     private let directory: RuleDirectory
-    private var bucket: RequestedBucket
+    private let bucket: RequestedBucket
     private var step: Step
 
     /// Throws if the request's limit is not valid.
     init(_ request: GubernatorRequest, key: [UInt8], in directory: RuleDirectory) throws(LimitError) {
+        var bucket: RequestedBucket
         switch request.algorithm {
         case .tokenBucket: bucket = directory.bucket(window: try request.window(), key: key.span.bytes)
         case .leakyBucket: bucket = directory.bucket(limit: try request.rate(), key: key.span.bytes)
         default: throw LimitError("Invalid rate limit algorithm '\(request.algorithm.rawValue)'")
         }
         bucket.listsLimits = true
-        (self.request, self.key, self.directory) = (request, key, directory)
+        (self.request, self.key, self.directory, self.bucket) = (request, key, directory, bucket)
         step = request.behavior.contains(.resetRemaining) ? .reset : .take
     }
 
@@ -71,12 +72,6 @@ struct GubernatorCheck: Sendable {
             guard bucket.isAccount, decision.resetAfter > 0 else { return nil }
             // Gubernator ignores the hits if there was a window to forget.
             return GubernatorAnswer(isOverLimit: false, limit: request.limit, remaining: request.limit)
-        case .take where decision.cause == .notUpgraded && bucket.isAccount:
-            // Earlier releases know no windows, and count all requests in token buckets.
-            do { bucket = directory.bucket(limit: try request.rate(), key: key.span.bytes) } catch {
-                return .failure(error.description)
-            }
-            return nil
         case .take:
             guard drainsBucket, decision.outcome == .limited, decision.remaining > 0 else {
                 return answer(decision, wallTime: wallTime)

@@ -4,15 +4,13 @@ package struct AwaitedDecision {
     enum Form: UInt8 {
         /// The five integers of `CL.THROTTLE`.
         case throttle
-        /// The replies to `INCREX`, `GET`, `TTL` and `PTTL`.
-        case increment, value, secondsLeft, millisecondsLeft
+        /// The two of `INCREX`.
+        case increment
     }
 
     var form: Form = .throttle
     /// A decision that admits all of it does not say how much that was.
     var cost: Int64 = 0
-    /// The version of the protocol when the command came. A later `HELLO` does not change its reply.
-    var version: ProtocolVersion = .resp2
     /// Where ``UndecidedRequests`` counts it; nil unless it asks an account.
     var lane: UInt8?
     /// What ``UndecidedRequests`` knows it by; nil unless it asks for tokens.

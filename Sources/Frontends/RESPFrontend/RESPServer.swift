@@ -42,7 +42,7 @@ public final class RESPServer: Service {
         self.options = options
         self.group = group
         self.logger = logger
-        state = ServerState(options.topology) { handler.takesPlainCommands }
+        state = ServerState(options.topology)
         mailboxes = group.makeIterator().map { ConnectionMailbox(eventLoop: $0, path: path, runtime: handler) }
         gate = Gate(
             options: options, path: path, totals: totals, state: state, mailboxes: mailboxes, slots: handler,

@@ -8,8 +8,6 @@ package struct ReplyQueue {
     package enum Reply {
         /// The runtime has not decided yet.
         case waiting(AwaitedDecision)
-        /// The session's ``Deletion`` is not complete yet.
-        case deleting
         /// The log has not executed these plain commands yet. It stands for all their replies.
         case counting
         /// The log has not decided yet.
@@ -111,7 +109,7 @@ package struct ReplyQueue {
         while count > 0 {
             let at = index(of: head)
             switch ring[at] {
-            case .waiting, .deleting, .counting, .waitingForSlot, .notDue: return
+            case .waiting, .counting, .waitingForSlot, .notDue: return
             case .throttle(let reply): output.throttle(reply)
             case .increment(let value, let added): output.increment(value: value, added: added)
             case .bytes(let bytes), .granted(_, let bytes):

@@ -5,12 +5,9 @@ package final class ServerState: Sendable {
     let sentinel: Mutex<SentinelView>
     let scripts = Mutex(ScriptCache())
     let unsupported = Mutex(UnsupportedRequests())
-    /// False while some nodes run a release without them.
-    let takesPlainCommands: @Sendable () -> Bool
 
-    package init(_ topology: Topology, takesPlainCommands: @escaping @Sendable () -> Bool = { true }) {
+    package init(_ topology: Topology) {
         sentinel = Mutex(SentinelView(topology))
-        self.takesPlainCommands = takesPlainCommands
     }
 
     /// See ``SentinelView/update(_:now:)``.

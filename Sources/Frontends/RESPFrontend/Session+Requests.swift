@@ -176,8 +176,7 @@ extension Session {
         var bucket: RequestedBucket = bucket
         bucket.listsLimits = form != .throttle
         bucket.isBrief = !bucket.isWatched && (form == .throttle || form == .increment)
-        var awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
-        awaited.version = output.version
+        let awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
         let place = replies.append(.waiting(awaited))
         var call = Call(
             taking: cost, from: bucket, key: KeyBytes(copying: key), number: UInt64(number) << 32 | UInt64(place))

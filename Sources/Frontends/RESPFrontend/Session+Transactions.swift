@@ -34,12 +34,11 @@ extension Session {
     }
 
     private mutating func begin(_ ended: Transaction) {
-        let isOneStep: Bool = ended.isOneStep && state.takesPlainCommands()
-        guard !isOneStep || ended.keyCount ?? 0 <= Transaction.maximumKeys else {
+        guard !ended.isOneStep || ended.keyCount ?? 0 <= Transaction.maximumKeys else {
             return refuse(
                 .badArguments, "EXECABORT a transaction may name \(Transaction.maximumKeys) keys at most; split it")
         }
-        isInOneStep = isOneStep
+        isInOneStep = ended.isOneStep
         reply { $0.array(count: ended.count) }
         unexecuted = ended.commands[...]
         while isInOneStep, !unexecuted.isEmpty { continueTransaction() }

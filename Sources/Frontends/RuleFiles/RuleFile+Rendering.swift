@@ -31,7 +31,7 @@ extension RuleFile {
         fields.append("\"exact\":\(rule.exact)")
         fields.append("\"shadow\":\(rule.shadow)")
         if let tries = rule.tries { fields.append("\"tries\":\(quoted(tries))") }
-        // Programs of earlier releases refuse these fields, so they appear only where they are needed.
+        // These fields appear only where they are set.
         let key: [String] = keyFields(of: rule).map { "\"\($0.name)\":\($0.value)" }
         if !key.isEmpty { fields.append("\"key\":{\(key.joined(separator: ","))}") }
         let methods: [String] = rule.visitors.methods.map(quoted)

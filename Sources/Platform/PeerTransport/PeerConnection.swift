@@ -264,9 +264,7 @@ final class PeerConnection: ChannelInboundHandler {
         case (.awaitingHello, .hello):
             try greeted(frame.body)
         case (.awaitingClientHello, .clientHello):
-            try clientGreeted(frame.body, at: .clients)
-        case (.awaitingHello, .clientHello) where transport.acceptsClientsAtPeersPort:
-            try clientGreeted(frame.body, at: .peers)
+            try clientGreeted(frame.body)
         case (.awaitingHello, .greeting):
             let failure = ProtectionFailure.listenerHasNoSecret
             transport.unprotected(self, failure)
@@ -323,11 +321,11 @@ final class PeerConnection: ChannelInboundHandler {
     }
 
     /// Accepts or refuses an embedded client that has sent its hello.
-    private func clientGreeted(_ body: ArraySlice<UInt8>, at port: PeerTransport.Audience) throws(ProtocolViolation) {
+    private func clientGreeted(_ body: ArraySlice<UInt8>) throws(ProtocolViolation) {
         let reading = try ClientHello.read(body)
         if let refusal = transport.refusal(ofClient: reading) { return transport.refuseClient(self, refusal) }
         guard case .hello(let hello) = reading else { return end() }
-        guard let client = transport.clientArrived(self, hello, at: port) else {
+        guard let client = transport.clientArrived(self, hello) else {
             return transport.refuseClient(self, transport.refusalOfTooManyClients)
         }
         timeout?.cancel()
@@ -338,7 +336,7 @@ final class PeerConnection: ChannelInboundHandler {
         write(
             .clientWelcome,
             ClientWelcome(
-                node: transport.handshake.node, incarnation: transport.handshake.incarnation, version: hello.version
+                node: transport.handshake.node, incarnation: transport.handshake.incarnation
             ).encoded())
         // The write may have shown that the client is gone.
         guard isOpen else { return }

@@ -133,7 +133,8 @@ extension PeerTransport {
         peer.pair.adopt(identity)
         peer.connected(through: connection, hello, at: loop.now)
         routes.connected(peer.id, at: loop.now)
-        complaints = complaints.filter { $0.key.node != peer.id }
+        // A peer of an earlier release gets this far each time.
+        complaints = complaints.filter { $0.key.node != peer.id || $0.key.cause == .refusedByUs(.otherVersion) }
         logger.info(
             "connected to node \(peer.id)",
             metadata: ["remote": "\(connection.remoteAddress)", "dialler": "\(identity.dialler)"])

@@ -6,7 +6,7 @@ extension PeerTransport {
     func heard(_ peer: Peer) { routes.heard(peer.id, at: loop.now) }
 
     func received(_ pulse: Pulse, from peer: Peer) {
-        if peer.hasIntroducedItself == nil { received(introduction: nil, from: peer) }
+        guard admits(peer) else { return }
         routes.received(pulse, from: peer.id)
         reviewRoutes()
         guard let cluster = peer.hello?.cluster, cluster != pulse.cluster else { return }
@@ -15,6 +15,7 @@ extension PeerTransport {
     }
 
     func deliver(_ message: ArraySlice<UInt8>, from peer: Peer) throws(ProtocolViolation) {
+        guard admits(peer) else { return }
         peer.statistics.messagesReceived += 1
         do { try delegate?.received(message, from: peer.id) } catch { throw ProtocolViolation("\(error)") }
     }
@@ -23,7 +24,11 @@ extension PeerTransport {
     /// message for another node must come directly from its origin, so it is relayed at most once.
     func relay(_ body: ArraySlice<UInt8>, from sender: Peer) throws(ProtocolViolation) {
         let relay = try RelayHeader(body)
-        if relay.origin == Self.introducer { return received(introduction: relay.message, from: sender) }
+        if relay.origin == Self.introducer {
+            _ = received(introduction: relay.message, from: sender)
+            return
+        }
+        guard admits(sender) else { return }
         let me = configuration.node
         guard relay.origin != me else {
             throw ProtocolViolation("node \(sender.id) relays a message that claims to be from node \(relay.origin)")

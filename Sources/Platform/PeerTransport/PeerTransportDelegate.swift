@@ -23,7 +23,8 @@ public protocol PeerTransportDelegate: AnyObject {
     func peerConnected(_ peer: NodeID)
 
     /// `peer` has introduced itself (``PeerTransport/introduce(with:)``). Nil if a new connection began without that.
-    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?)
+    /// Returns why this node cannot work with the peer's release, which ends the connection; nil if it can.
+    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) -> String?
 
     /// The direct connection to `peer` is gone. If a new connection replaces it, ``peerConnected(_:)`` follows at once,
     /// because messages may have been lost in between.
@@ -48,7 +49,7 @@ public protocol PeerTransportDelegate: AnyObject {
 }
 
 extension PeerTransportDelegate {
-    public func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {}
+    public func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) -> String? { nil }
     public func processEnded(of peer: NodeID) {}
     public func clientConnected(_ client: UInt64) {}
     public func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {

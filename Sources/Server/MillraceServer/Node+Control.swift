@@ -32,16 +32,16 @@ extension Node: NodeControl {
     public func keyChanges() async -> [PastKeyChange] { await driver.keyChanges() }
 
     public func notices(
-        from start: ReaderStart, top: Int, withCredits: Bool, ofRules isWanted: @escaping @Sendable (String) -> Bool
+        from start: ReaderStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool
     )
         async -> NoticePage?
     {
         try? await driver.withRuntime { runtime, _ in
             switch start {
-            case .oldest: runtime.notices(after: nil, top: top, withCredits: withCredits, ofRules: isWanted)
+            case .oldest: runtime.notices(after: nil, top: top, ofRules: isWanted)
             case .now: runtime.endOfNotices.map(NoticePage.init(next:))
             case .after(let cursor):
-                runtime.notices(after: cursor, top: top, withCredits: withCredits, ofRules: isWanted)
+                runtime.notices(after: cursor, top: top, ofRules: isWanted)
             }
         }
     }
@@ -85,7 +85,12 @@ extension Node: NodeControl {
         status.term = view.raft.term
         status.idsKeptForMinutes = accounts.idsKeptFor.map { $0 / 60_000_000_000 }
         status.idsNearlyFull = accounts.areIdsNearlyFull ? true : nil
-        status.windowsMissingUntil = accounts.windowsMissingUntil.map(TimeText.render)
+        status.logFormat = view.cluster == nil ? nil : Int(view.format.rawValue)
+        status.comparison = driver.comparison.map { found in
+            ClusterStatus.Comparison(
+                entry: found.entry, equal: found.equal.map { Int($0.rawValue) },
+                different: found.different.map { Int($0.rawValue) })
+        }
         if journal.isInUse || journal.waiting > 0 {
             status.journal = ClusterStatus.Journal(
                 waitingLines: Int(clamping: journal.waiting), oldestAgeSeconds: journal.oldestAge / 1_000_000_000,

@@ -46,7 +46,7 @@ extension Node {
         guard wanted.all.isEmpty || wanted[node] != nil else { return .leaving }
         // During joint consensus, a new voter is in only one of the two configurations.
         let votes = now.voters.contains { $0.id == node && (!now.isJoint || now.outgoing.contains($0)) }
-        // During an upgrade, the log cannot say that a disk is new. Only the node itself and the leader know it.
+        // The log may not say yet that a disk is new. Only the node itself and the leader know it.
         let counts = node == view.raft.id ? view.raft.isVoter : view.raft.peers.first { $0.id == node }?.isVoter ?? true
         if counts, now.isUnknown || (votes && !now.learners.contains(node)) { return .voter }
         return isReached ? .joining : .expected

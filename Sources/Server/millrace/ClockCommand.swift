@@ -79,10 +79,7 @@ struct ClockCommand: AsyncParsableCommand {
     }
 
     private static func read(at target: Target) async throws -> Data {
-        guard let answer = try await HTTPClient(target.http).answerIfKnown("/v1/clock") else {
-            throw StartFailure(.failed, "the node runs a release that cannot show or set its clock: upgrade all nodes")
-        }
-        return answer.body
+        try await HTTPClient(target.http).get("GET", "/v1/clock")
     }
 }
 

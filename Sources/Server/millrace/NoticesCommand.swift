@@ -57,9 +57,6 @@ struct NoticesCommand: AsyncParsableCommand {
         if let rule { path += "&rule=" + rule }
         if let cursor { path += "&after=" + KeyCommand.encoded(cursor.utf8) }
         let answer: HTTPClient.Answer = try await client.sendPatiently("GET", path, forEver: waitMs > 0)
-        if answer.says("unknown-path") {
-            throw StartFailure(.failed, "the node at \(answer.node) is too old for notices: upgrade it")
-        }
         guard answer.status == 200 else { throw client.failure(answer) }
         guard let list = try? JSONDecoder().decode(NoticeList.self, from: answer.body) else {
             throw KeyCommand.notANode(target)

@@ -34,9 +34,15 @@ struct StatusCommand: AsyncParsableCommand {
         }
     }
 
-    /// A node of version 0.1 does not judge the cluster, and does not say which members vote.
+    /// A node that is stopping does not judge the cluster.
     private static func condition(_ status: ClusterStatus) -> ClusterCondition {
         status.condition ?? ClusterCondition(of: status, voters: [status.members.map(\.id)])
+    }
+
+    private static func text(_ comparison: ClusterStatus.Comparison) -> String {
+        let groups: [String] = zip(["equal", "different"], [comparison.equal, comparison.different])
+            .filter { !$1.isEmpty }.map { "\($0) at \($1.map(String.init).joined(separator: ", "))" }
+        return "states after entry \(comparison.entry): \(groups.joined(separator: "; "))"
     }
 
     static func text(_ status: ClusterStatus) -> String {
@@ -54,8 +60,9 @@ struct StatusCommand: AsyncParsableCommand {
         let head: [String] =
             ["\(condition.title). \(condition.summary)"] + condition.problems.map { "  " + $0 } + [
                 "", "asked node \(status.node): \(status.health == "ok" ? "ok" : "not ready")",
-                "leader \(leader), term \(status.term), commit index \(status.commitIndex)", "",
-            ]
+                "leader \(leader), term \(status.term), commit index \(status.commitIndex)"
+                    + (status.logFormat.map { ", log format \($0)" } ?? ""),
+            ] + (status.comparison.map { [text($0)] } ?? []) + [""]
         var lines: [String] = head.map(\.visible)
         lines += TextTable(rows: [["NODE", "ADDRESS", "STATE", "ROLE", "VERSION", "RANGES"]] + rows).lines
         let ownerless = status.ranges.count { $0.owner == nil }

@@ -108,13 +108,13 @@ extension SystemTests {
             var ids: [IdempotencyKey?] = []
             _ = try await client.once(by: nil, makesID: true) { id in
                 ids.append(id?.key)
-                if moves { client.driver.connection.withLock { $0.number += 1 } }
+                if moves { client.driver.connections.withLock { $0 += 1 } }
                 return script[min(ids.count, script.count) - 1]
             }
             return ids
         }
         #expect(try await ids(.unknown(0)) == [nil])
-        client.driver.connection.withLock { $0.takesIDs = true }
+        client.driver.connections.withLock { $0 = 1 }
         let repeated: [IdempotencyKey?] = try await ids(.unknown(0), .notTaken(0), .answered(0))
         #expect(repeated.count == 3 && Set(repeated).count == 1 && repeated[0] != nil)
         #expect(try await ids(.notTaken(0), .unknown(0)).map { $0 != nil } == [true, false])

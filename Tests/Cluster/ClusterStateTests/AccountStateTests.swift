@@ -13,7 +13,7 @@ struct AccountStateTests {
 
         init() throws {
             apply(.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())))
-            apply(.upgrade(to: .calls))
+            apply(.upgrade(to: .newest))
             try put(startDay: 1)
         }
 

@@ -19,6 +19,7 @@ struct BackupTests {
             range: RangeID(5), epoch: 3, stamp: AxisTime(ns: 10), horizon: AxisTime(ns: 500),
             bounds: [Bound(id: BucketID(high: 4, low: 5), time: AxisTime(ns: 900))])
         _ = state.apply(.covers([cover], RequestID(incarnation: 9, number: 1)), at: 4)
+        _ = state.snapshotAfterSwitch()
         return state
     }
 

@@ -76,24 +76,22 @@ struct ClusterMembersTests {
         }
     }
 
-    @Test("Only a newer format is switched on, and snapshots are written in the one that is in use")
+    @Test("Only a newer format is switched on, and nodes serve from format 14 on")
     func formats() throws {
         var state = ReplicatedState()
-        #expect(state.snapshot()[0] == 6)
-        #expect(state.apply(.upgrade(to: .members), at: 1) == [.upgraded(.members)])
-        #expect(state.apply(.upgrade(to: .members), at: 2) == [])
+        #expect(state.apply(.upgrade(to: .rates), at: 1) == [.upgraded(.rates)])
+        #expect(state.apply(.upgrade(to: .rates), at: 2) == [])
         #expect(state.apply(.upgrade(to: .fixedMembers), at: 3) == [])
-        #expect(state.snapshot()[0] == 7)
-        #expect(try ReplicatedState(snapshot: state.snapshot()).format == .members)
+        #expect(state.awaitsSwitch == true)
+        _ = state.apply(.upgrade(to: .ledger), at: 4)
+        #expect(state.snapshot()[0] == 16 && state.awaitsSwitch == false)
+        #expect(try ReplicatedState(snapshot: state.snapshot()).format == .ledger)
     }
 
-    @Test("An entry is written in the old format as long as that is in use, unless only a newer one has it")
+    @Test("No entry is written in an earlier format, and only the first two may come before the switch")
     func entryFormats() {
-        #expect(Command.assign([]).encoded(as: .fixedMembers)[0] == 4)
-        #expect(Command.assign([]).encoded(as: .members)[0] == 5)
-        #expect(Command.upgrade(to: .members).encoded(as: .fixedMembers)[0] == 5)
-        #expect(throws: DecodingFailure("a log entry of kind 7 in format 4, which does not have it")) {
-            try Command(decoding: [4, 7, 5])
-        }
+        #expect(Command.upgrade(to: .ledger).encoded(as: .fixedMembers)[0] == 14)
+        #expect([Command.upgrade(to: .ledger), CommandWriter.genesis].allSatisfy { $0.firstFormat == .fixedMembers })
+        #expect(Command.assign([]).firstFormat == .ledger)
     }
 }

@@ -50,6 +50,7 @@ struct CommandCodingTests {
             }
             guard let command = try? Command(decoding: bytes) else { continue }
             taken += 1
+            if case .rulesOfFormat3 = command { continue }
             if try Command(decoding: command.encoded()) != command { Issue.record("\(bytes)") }
         }
         #expect(taken > FuzzRun.share(of: 500))
@@ -139,11 +140,11 @@ struct CommandCodingTests {
             Command.release(
                 ReleaseChunk(
                     range: RangeID(1), epoch: 1, chunk: (0, of: 1), stamp: AxisTime(ns: 1), tats: [], floors: floors)
-            ).encoded(as: .keys)
+            ).encoded()
         }
-        #expect(failure(Array(chunk(floors).dropLast())).hasPrefix("8 bytes expected"))
+        #expect(failure(Array(chunk(floors).dropLast(2))).hasPrefix("8 bytes expected"))
         let never = withUnsafeBytes(of: AxisTime.never.ns.littleEndian) { Array($0) }
-        #expect(failure(Array(chunk(floors).dropLast(8)) + never).hasSuffix("is invalid"))
+        #expect(failure(Array(chunk(floors).dropLast(9)) + never + [0]).hasSuffix("is invalid"))
         // If all floors are unset, there must be none in the entry.
         #expect(chunk(Array(repeating: .never, count: BucketID.classes)) == chunk([]))
         var bucket = Command.release(

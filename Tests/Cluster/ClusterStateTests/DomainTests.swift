@@ -58,7 +58,7 @@ struct DomainTests {
         _ = change(&state, Self.put("web", "path"), at: 3)
         _ = change(&state, Self.put("web", "verb"), .deleteDomain("mail"), at: 4)
         let after = (state.domains, state.rules.map(\.rule))
-        var copy = try ReplicatedState(snapshot: state.snapshot())
+        var copy = try ReplicatedState(snapshot: state.snapshotAfterSwitch())
         #expect(copy.snapshot() == state.snapshot())
         #expect(change(&copy, .rollBack(to: 2, prefix: ""), at: 5) == nil)
         #expect(copy.domains == before.0 && copy.rules.map(\.rule) == before.1)
@@ -76,12 +76,6 @@ struct DomainTests {
         #expect(change(&state, Self.put("web", "path"), .delete("nothing"), at: 2) != nil)
         #expect(names(state) == ["envoy.web.user"])
         #expect(state.domains[0].ruleNames == ["envoy.web.user"])
-    }
-
-    @Test("Earlier releases know only domains in token buckets", arguments: Counting.allCases)
-    func formats(counting: Counting) {
-        let change: RuleChange = .putDomain(Domain(name: "web", descriptors: [], counting: counting), rules: [])
-        #expect(change.firstFormat == (counting == .separateBuckets ? .members : .keys))
     }
 
     @Test("There are at most so many domains")
@@ -127,7 +121,8 @@ struct DomainTests {
             .init(version: 3, origin: known, before: open, after: closed),
             .init(version: 2, origin: known, before: nil, after: open),
         ]
-        let (changes, restored) = (state.domainChanges, try ReplicatedState(snapshot: state.snapshot()).domainChanges)
+        let restored = try ReplicatedState(snapshot: state.snapshotAfterSwitch()).domainChanges
+        let changes = state.domainChanges
         #expect(changes == expected && restored == expected)
     }
 }

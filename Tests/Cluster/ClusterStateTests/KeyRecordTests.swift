@@ -17,7 +17,7 @@ struct KeyRecordTests {
         var bound: Int64 { state.bound(of: id, in: range).ns / second }
         var stamp: Int64 { state.stamp(of: range).ns / second }
 
-        init(_ format: Format = .keys) {
+        init(_ format: Format = .newest) {
             var parameters = ClusterParameters()
             parameters.boundsPerRange = 16
             append(.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: parameters)))
@@ -90,9 +90,9 @@ struct KeyRecordTests {
     }
 
     @Test func onlyLegacyTenuresLeaveTheWideSlackBehind() {
-        let log = Log(.misses)
+        let log = Log(.slots)
         log.cover([], first: 0, at: 10)
-        log.append(.upgrade(to: .keys))
+        log.append(.upgrade(to: .newest))
         log.cover([], first: 0, at: 20)
         log.assign()
         log.cover([], first: 0, at: 30)
@@ -149,24 +149,20 @@ struct KeyRecordTests {
         #expect(log.state.owner(of: Self.range) == nil)
     }
 
-    @Test(arguments: [false, true]) func anOldSnapshotMeasuresAsItsEntriesDo(isMoving: Bool) throws {
-        let (log, copy) = (Log(.misses), Log())
+    @Test(arguments: [false, true]) func anOldLogMeasuresOnTheAxisOfItsLastCover(isMoving: Bool) throws {
+        let log = Log(.slots)
         log.cover([], first: 0)
         if isMoving { log.assign() }
-        copy.state = try ReplicatedState(snapshot: log.state.snapshot())
-        for replica in [log, copy] {
-            replica.append(.upgrade(to: .keys))
-            replica.measure(90, by: 2, isCertain: true)
-            #expect(replica.stamp == (isMoving ? 1 : 90))
-        }
-        #expect(log.state.snapshot() == copy.state.snapshot())
+        log.append(.upgrade(to: .newest))
+        log.measure(90, by: 2, isCertain: true)
+        #expect(log.stamp == (isMoving ? 1 : 90))
     }
 
     @Test func aRuleThatWasLockedChangesAnyNumberOfTimesAfterTheUpgrade() throws {
-        let log = Log(.misses)
+        let log = Log(.slots)
         let accepted = try (1...40).count { try log.put(burst: $0) }
         #expect(accepted == 1 + VersionedRule.maximumPrevious)
-        log.append(.upgrade(to: .keys))
+        log.append(.upgrade(to: .newest))
         #expect(try (41...140).allSatisfy { try log.put(burst: $0) })
         let previous = try ReplicatedState(snapshot: log.state.snapshot()).rules[0].previous
         // All legacy versions are still known, since their records are carried over at first use.

@@ -37,7 +37,7 @@ struct MoveStateTests {
         @discardableResult
         func apply(_ command: Command) -> [Effect] {
             #expect((try? Command(decoding: command.encoded())) == command)
-            state = try! ReplicatedState(snapshot: state.snapshot())
+            if !state.awaitsSwitch { state = try! ReplicatedState(snapshot: state.snapshot()) }
             return state.apply(command, at: state.applied + 1)
         }
 

@@ -202,7 +202,7 @@ struct RangeStoryTests {
         log.assign(replacing: 0, to: 1)
         let floors = (0..<BucketID.classes).map { AxisTime(ns: Int64($0)) }
         log.release(epoch: 11, 1, of: 2, stamp: 100, [bound(Self.id, 1_000)], floors: floors)
-        var copy = try ReplicatedState(snapshot: log.state.snapshot())
+        var copy = try ReplicatedState(snapshot: log.state.snapshotAfterSwitch())
         #expect(copy.releasedParts(of: Self.range) == [1])
         let last = Command.release(
             ReleaseChunk(

@@ -55,9 +55,9 @@ struct RuleHistoryTests {
             PastRuleChange(version: 3, name: "a", origin: Self.origin("bob"), before: a1, after: a2),
             PastRuleChange(version: 2, name: "a", origin: Self.origin("ann"), before: nil, after: a1),
         ]
-        let state = state()
+        var state = state()
         #expect(state.ruleChanges == expected)
-        let copy = try ReplicatedState(snapshot: state.snapshot())
+        let copy = try ReplicatedState(snapshot: state.snapshotAfterSwitch())
         #expect(copy.ruleChanges == expected)
         #expect(copy.snapshot() == state.snapshot())
     }

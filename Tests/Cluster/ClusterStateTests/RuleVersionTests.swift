@@ -24,7 +24,7 @@ struct RuleVersionTests {
         ] {
             var changed = rule()
             change(&changed)
-            let after = before.changed(to: changed, version: 9, axis: axis, format: .misses)
+            let after = before.changed(to: changed, version: 9, axis: axis, format: .slots)
             #expect(after == VersionedRule(rule: changed, version: 5))
         }
     }
@@ -39,7 +39,7 @@ struct RuleVersionTests {
             try Rule(name: "api", limit: limit(10)).overriding([override]),
         ] {
             #expect(
-                before.changed(to: changed, version: 9, axis: axis, format: .misses)
+                before.changed(to: changed, version: 9, axis: axis, format: .slots)
                     == VersionedRule(rule: changed, version: 9, previous: [earlier]))
         }
     }
@@ -54,22 +54,22 @@ struct RuleVersionTests {
 
     @Test("Earlier versions are remembered, newest first, and going back makes a new version too")
     func history() {
-        let versioned = swinging(in: .misses)
+        let versioned = swinging(in: .slots)
         #expect(versioned.version == 6)
         #expect(versioned.previous.map(\.version) == [5, 4, 3, 2, 1])
         #expect(versioned.previous.map(\.limit.burst) == [10, 20, 10, 20, 10])
         // The memory survives a change that keeps the version.
         var shadowed = rule(burst: 20)
         shadowed.shadow = true
-        let after = versioned.changed(to: shadowed, version: 7, axis: refilled, format: .misses)
+        let after = versioned.changed(to: shadowed, version: 7, axis: refilled, format: .slots)
         #expect(after.previous == versioned.previous)
     }
 
     @Test("A version is forgotten with the first change after its buckets have refilled")
     func forgotten() {
-        let versioned = swinging(in: .misses)
+        let versioned = swinging(in: .slots)
         func next(_ axis: AxisTime) -> [UInt64] {
-            versioned.changed(to: rule(burst: 5), version: 7, axis: axis, format: .misses).previous.map(\.version)
+            versioned.changed(to: rule(burst: 5), version: 7, axis: axis, format: .slots).previous.map(\.version)
         }
         #expect(next(refilled - 1) == [6, 5, 4, 3, 2, 1])
         // Twenty tokens take twice as long.
@@ -83,10 +83,7 @@ struct RuleVersionTests {
         var state = ReplicatedState()
         for index in 1...6 { _ = change(&state, [.put(rule(burst: Int64(index)))], at: LogIndex(index)) }
         _ = change(&state, [.put(rule("b")), .delete("api")], at: 7)
-        // A node that starts from a snapshot in between comes to the same state.
-        var restored = try ReplicatedState(snapshot: state.snapshot())
-        #expect(state.apply(.upgrade(to: .misses), at: 8) == restored.apply(.upgrade(to: .misses), at: 8))
-        #expect(state.snapshot() == restored.snapshot())
+        _ = state.apply(.upgrade(to: .slots), at: 8)
         _ = change(&state, [.put(rule(burst: 9))], at: 9)
         #expect(state.rules[0].previous.map(\.version) == [6, 5, 4, 3])
         #expect(state.rules[0].previous.allSatisfy { $0.refilled != VersionedRule.Earlier.unknown })
@@ -95,18 +92,15 @@ struct RuleVersionTests {
     @Test("A rule can change 32 times before its buckets have refilled; the next change says when it is possible")
     func maximumPrevious() throws {
         var state = ReplicatedState()
-        _ = state.apply(.upgrade(to: .misses), at: 1)
+        _ = state.apply(.upgrade(to: .slots), at: 1)
         _ = state.apply(.assign([Assignment(range: RangeID(7), replaces: 0, node: NodeID(1), incarnation: 1)]), at: 2)
         cover(&state, axis: 1, at: 3)
         let first: LogIndex = 10
         let last = first + LogIndex(VersionedRule.maximumPrevious)
         for index in first...last {
-            #expect(state.needsStamps == false)
             #expect(change(&state, [.put(rule(burst: Int64(index)))], at: index) == [.rulesChanged, done(index)])
         }
-        #expect(state.needsStamps == true)
         #expect(state.rules[0].previous.count == VersionedRule.maximumPrevious)
-        state = try ReplicatedState(snapshot: state.snapshot())
         let refusal =
             "the limits of rule 'api' have changed 32 times, and its buckets have not refilled since: another change would "
             + "refill them. Try again in 121 minutes"
@@ -115,7 +109,6 @@ struct RuleVersionTests {
         let both: [RuleChange] = [.delete("api"), .put(rule(burst: 1))]
         #expect(change(&state, both, at: last + 2) == [done(last + 2, refusal)])
         cover(&state, axis: 7_211, at: last + 3)
-        #expect(state.needsStamps == false)
         #expect(change(&state, both, at: last + 4) == [.rulesChanged, done(last + 4)])
         #expect(state.rules[0].previous.map(\.version) == Array((first + 1...last).reversed()))
     }
@@ -157,7 +150,7 @@ struct RuleVersionTests {
         _ = change(&state, [.delete("a"), .delete("b")], at: 2)
         #expect(state.rules.isEmpty)
         // A node that starts from a snapshot remembers them too.
-        state = try ReplicatedState(snapshot: state.snapshot())
+        state = try ReplicatedState(snapshot: state.snapshotAfterSwitch())
         #expect(change(&state, [.put(rule("a")), .put(rule("b", burst: 2))], at: 3) == [.rulesChanged, done(3)])
         #expect(state.rules.map(\.version) == [1, 3])
         #expect(state.rules.map { $0.previous.map(\.version) } == [[], [1]])

@@ -17,7 +17,8 @@ struct SnapshotTests {
 
     private func snapshot(seed: UInt64, entries: LogIndex) -> [UInt8] {
         var writer = CommandWriter(seed: seed)
-        return play(&writer, entries: entries).snapshot()
+        var state = play(&writer, entries: entries)
+        return state.snapshotAfterSwitch()
     }
 
     @Test(
@@ -28,7 +29,7 @@ struct SnapshotTests {
             let length = LogIndex(20 + 30 * (seed % 10))
             var writer = CommandWriter(seed: UInt64(seed))
             var original = play(&writer, entries: length)
-            let bytes = original.snapshot()
+            let bytes = original.snapshotAfterSwitch()
             var copy = try ReplicatedState(snapshot: bytes)
             #expect(copy.snapshot() == bytes, "seed \(seed)")
             for index in (length + 1)...(length + 150) {

@@ -50,17 +50,6 @@ import Testing
         #expect(state.rules.map(\.rule) == [new] && state.rules[0].previous.map(\.version) == [2])
     }
 
-    @Test("Nodes of an older version would not understand trials, so they have a format of their own")
-    func format() throws {
-        let request = RequestID(incarnation: 1, number: 1)
-        let trial = Command.rules([.put(try rule("next", tries: "api"))], request)
-        #expect(trial.firstFormat == .trials && Command.rules([.put(try rule("api"))], request).firstFormat < .slots)
-        var bytes = trial.encoded(as: .fixedMembers)
-        #expect(try Command(decoding: bytes) == trial)
-        bytes[0] = Format.slots.rawValue
-        #expect(throws: (any Error).self) { try Command(decoding: bytes) }
-    }
-
     @Test("Slots have no shadow mode and no trials, but stored rules of that kind block nothing")
     func slots() throws {
         func refusal(_ changes: RuleChange..., to rules: Rule...) -> String {

@@ -36,12 +36,12 @@ struct ClientAccountTests {
             }
         }
 
-        func connect(knowsAccounts: Bool = true) throws {
+        func connect() throws {
             runtime.connected(entropy: 1)
             let rules = ClientRules(
                 node: NodeProcessID(node: NodeID(1), incarnation: 5),
                 cluster: ClientRules.Cluster(id: 1, secretHigh: 2, secretLow: 3, rho: 500_000), version: 9, part: 0,
-                parts: 1, rules: [VersionedRule(rule: knowsAccounts ? rule : rule.withoutAccounts, version: 1)])
+                parts: 1, rules: [VersionedRule(rule: rule, version: 1)])
             try runtime.receive(.rules(rules), now: now)
         }
 
@@ -108,14 +108,5 @@ struct ClientAccountTests {
         #expect(!client.isNodeSilent)
         client.pass(200 * millisecond)
         #expect(client.isNodeSilent && client.decisions.isEmpty && client.keyAnswers.isEmpty)
-    }
-
-    @Test func aNewerProtocolBringsTheWholeRulesOfTheSameVersion() throws {
-        let client = try Client()
-        try client.connect(knowsAccounts: false)
-        #expect(!client.bucket.isAccount)
-        client.disconnect()
-        try client.connect()
-        #expect(client.bucket.isAccount)
     }
 }

@@ -97,17 +97,6 @@ struct ClientCorrectionTests {
         #expect(client.runtime.waitingCount == 0)
     }
 
-    @Test func aNodeOfProtocol5GetsWhatItGotBefore() throws {
-        try client.connect(knowsFormat14: false)
-        try acquire()
-        let last: PendingRequest = try lastRequest()
-        #expect(last.attempt == nil && last.note == nil && last.idempotencyKey == IdempotencyKey("a"))
-        client.pass(2 * second)
-        client.submit(try identified(Call(reserving: [client.permit("api")], id: 7, life: second).billingProgress()))
-        #expect(client.outcomes == [.unavailable, .unavailable] && kinds == [.acquire])
-        #expect(client.runtime.waitingCount == 0)
-    }
-
     @Test func progressReplacesEarlierProgress() throws {
         client.submit(try identified(Call(reserving: [client.permit("api")], id: 7, life: second).billingProgress()))
         #expect(try lastRequest().billsProgress)
@@ -134,15 +123,5 @@ struct ClientCorrectionTests {
         #expect(try lastRequest().joint?.permits.map(\.cost) == rest && kinds.dropFirst() == [.charge, .charge])
         try admit()
         #expect(client.runtime.waitingCount == 0)
-    }
-
-    @Test func aClientOfProtocol5IsNotToldWhatWasBilled() {
-        var joint = JointAnswer(end: .notOpen)
-        joint.earlierEnd = .expired
-        let plain: ClientMessage = .callReply(number: 1, .answered(Decision(outcome: .allowed, limit: 0), joint))
-        joint.billed = [3]
-        #expect(
-            ClientMessage.callReply(number: 1, .answered(Decision(outcome: .allowed, limit: 0), joint)).inProtocol5
-                == plain)
     }
 }

@@ -86,13 +86,4 @@ struct CustomerTests {
         script.cluster.run(for: 450 * millisecond)
         #expect(script.cluster.nodes[0].process!.runtime.accountFigures.plans == 0)
     }
-
-    @Test func aLogOfFormat12RefusesTheNewChangesUntilItsUpgrade() throws {
-        let script = Script([try shop()], format: .calls)
-        let actions: [KeyRequest.Action] = [.until(.windowEnd, then: nil), .newWindow, .refund(1), .credit(-1), .erase]
-        #expect(actions.allSatisfy { change($0, in: script) == .lacksFormat13 })
-        script.take(7)
-        script.upgrade()
-        #expect(change(.refund(9), in: script) == .refunded(7, isReplayed: false))
-    }
 }

@@ -32,7 +32,7 @@ import Testing
     func reservations() throws {
         let rule = try Rule(name: "llm", limit: limit(1_000, per: 86_400 * second, burst: 1_000))
         let cluster = cluster(seed: 21, clients: 0, [rule])
-        cluster.addClient(passesCalls: true)
+        cluster.addClient()
         cluster.run(for: second / 5)
         for (cost, actual, time): (Int64, Int64, Int64) in [(450, 10, 300), (100, 100, 900), (890, 90, 50)] {
             cluster.gather(
@@ -52,7 +52,8 @@ import Testing
         }
         cluster.run(for: 200 * millisecond)
         let decision = try #require(cluster.decide(1, rule: "llm", key: "k", cost: 100, wait: 2 * second))
-        #expect(decision.isAllowed && decision.dueIn > 700 * millisecond, "\(decision)")
+        // The rest of the first one is back. Of the second, about 40 tokens have not drained.
+        #expect(decision.isAllowed && decision.dueIn > 300 * millisecond, "\(decision)")
         cluster.load(0, rule: "llm", key: "k", perSecond: 200, cost: 10, until: cluster.time + second)
         cluster.run(for: 2 * second)
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")

@@ -37,7 +37,9 @@ import Testing
         let term = cluster.nodes[cluster.leader!].process!.vitals.term
         let cover = Cover(
             range: RangeID(0), epoch: 1, stamp: AxisTime(ns: .max), horizon: AxisTime(ns: .max), bounds: [])
-        for payload in [[1, 2, 3], Command.covers([cover], RequestID(incarnation: 1, number: 1)).encoded()] {
+        for payload in [
+            [Format.newest.rawValue, 2, 3], Command.covers([cover], RequestID(incarnation: 1, number: 1)).encoded(),
+        ] {
             let message = Message(from: NodeID(other), to: leader, term: term, body: .forward(payload: payload))
             #expect(refusal(cluster, message, from: other)?.code == .malformed)
         }

@@ -8,57 +8,48 @@ import Testing
 
 @testable import MillraceNodeRuntime
 
-/// The log switches to the newest format only if every node that gets it can read it.
+/// A leader switches an earlier log before it does anything else.
 struct FormatSwitchTests {
     private let voters = (1...3).map { Member(id: NodeID($0)) }
 
-    @Test func itSwitchesWhenAllVotersKnowTheFormat() throws {
-        #expect(try format(of: Membership(voters: voters), [2: .newest, 3: .newest]) == .newest)
+    @Test(arguments: [[2, 3], [2]] as [[UInt32]]) func aMajorityIsEnough(followers: [UInt32]) throws {
+        #expect(try format(of: Membership(voters: voters), followers) == .newest)
     }
 
-    @Test func itWaitsForASilentVoter() throws {
-        #expect(try format(of: Membership(voters: voters), [2: .newest]) == .fixedMembers)
+    @Test func aChangeOfMembersThatWasUnderWayIsNoObstacle() throws {
+        let joining = Membership(voters: voters, learners: [NodeID(4)])
+        let leaving = Membership(voters: voters, outgoing: voters + [Member(id: NodeID(4))])
+        #expect(try [joining, leaving].map { try format(of: $0, [2, 3]) } == [.newest, .newest])
     }
 
-    @Test func itWaitsForAVoterWithAnOlderFormat() throws {
-        #expect(try format(of: Membership(voters: voters), [2: .newest, 3: .trials]) == .fixedMembers)
-    }
-
-    @Test func itWaitsWhileThereIsALearner() throws {
-        let members = Membership(voters: voters, learners: [NodeID(4)])
-        #expect(try format(of: members, [2: .newest, 3: .newest, 4: .trials]) == .fixedMembers)
-    }
-
-    @Test func itWaitsWhileAVoterIsLeaving() throws {
-        let members = Membership(voters: voters, outgoing: voters + [Member(id: NodeID(4))])
-        #expect(try format(of: members, [2: .newest, 3: .newest, 4: .trials]) == .fixedMembers)
+    @Test func beforeTheSwitchItServesNothingAndProposesNothingElse() throws {
+        var ticksBefore = 0
+        _ = try format(of: Membership(voters: voters), [2, 3]) { node in
+            guard node.state.awaitsSwitch else { return }
+            ticksBefore += 1
+            _ = node.change(rules: [])
+            let proposed: [Command] = node.raft.entries(from: 3, maximumBytes: .max).compactMap {
+                try? Command(decoding: $0.payload)
+            }
+            let isStarting: Bool = node.directory == nil && node.image() == nil && node.endOfJournal == nil
+            #expect(isStarting && proposed.allSatisfy { $0 == .upgrade(to: .ledger) })
+        }
+        #expect(ticksBefore > 20)
     }
 
     @Test func aNodeThatIsAddedDuringTheSwitchReplacesNobody() throws {
         let new = ClusterMember(node: NodeID(4), address: Address(host: "host-4", port: 1))
         var listed: [NodeID] = []
-        _ = try format(of: Membership(voters: voters), [2: .newest, 3: .newest]) { node in
+        _ = try format(of: Membership(voters: voters), [2, 3]) { node in
             listed = node.state.members.all.map(\.node)
             if !listed.contains(new.node) { _ = node.change(members: [.add(new)]) }
         }
         #expect(listed == (1...4).map { NodeID($0) })
     }
 
-    @Test(arguments: [Format.offers, .newest])
-    func aNodeReportsMissesOnlyIfEveryLeaderCanReadThem(format: Format) throws {
-        var reported: UInt32 = 0
-        let terms = try limit(1, burst: 1)
-        let bucket = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: terms)
-        _ = try self.format(of: Membership(voters: voters), [2: .newest, 3: format]) { node in
-            node.submit([PendingRequest(bucket: bucket, key: [], cost: 0, number: 0)], sink: 0, now: ClockTime(ns: 0))
-            reported = node.ownStatus.misses
-        }
-        #expect(reported == (format == .newest ? 100 : 0))
-    }
-
-    /// The format after node 1 has led an old log for a while. Only `followers` answer, each with its newest format.
+    /// The format after node 1 has led an old log for a while. Only `followers` answer.
     private func format(
-        of members: Membership, _ followers: [UInt32: Format],
+        of members: Membership, _ followers: [UInt32],
         atEachTick: (inout NodeRuntime<TableStore>) -> Void = { _ in }
     ) throws -> Format {
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
@@ -79,8 +70,8 @@ struct FormatSwitchTests {
             let outputs = node.finish(now: now)
             for write in outputs.writes { node.written(write.number, now: now) }
             for sent in outputs.messages {
-                guard case .raft(let message) = sent.message, let format = followers[sent.to.rawValue],
-                    let body = answer(to: message, knowing: format)
+                guard case .raft(let message) = sent.message, followers.contains(sent.to.rawValue),
+                    let body = answer(to: message)
                 else { continue }
                 try node.receive(
                     .raft(Message(from: sent.to, to: NodeID(1), term: message.term, body: body)), from: sent.to,
@@ -92,15 +83,14 @@ struct FormatSwitchTests {
         return node.state.format
     }
 
-    private func answer(to message: Message, knowing format: Format) -> Message.Body? {
+    private func answer(to message: Message) -> Message.Body? {
         switch message.body {
         case .vote: return .voteResponse(granted: true)
         case .append(let previous, _, _, let entries): return .appendResponse(match: previous + UInt64(entries.count))
         case .heartbeat(let commit, let sequence):
-            var status = NodeStatus(
+            let status = NodeStatus(
                 incarnation: 1, applied: commit, served: 0, isDraining: false,
                 address: Address(host: "host-\(message.to)", port: 1))
-            status.newestFormat = format
             return .heartbeatResponse(sequence: sequence, context: status.encoded())
         default: return nil
         }

@@ -116,28 +116,4 @@ struct MoveTests {
         // The call comes before the reset or after it.
         #expect((99...100).contains(script.takeAll()))
     }
-
-    // MARK: Upgrades
-
-    @Test func theUpgradeMovesARateBesideItsQuota() throws {
-        let script = Script([try slow.with(quotas: [Quota(tokens: 500, per: .calendar(.month))])], format: .calls)
-        script.take(60, id: "a")
-        script.decide(Call(reserving: [script.permit(10)], id: 7, life: 60 * second))
-        script.upgrade()
-        #expect(script.home() == .rule)
-        #expect(script.take(60, id: "a").isReplayed)
-        // Only the quota gets the rest of a reservation from before the upgrade.
-        script.decide(Call(ending: 7, actual: 4))
-        #expect(script.used() == [70, 64])
-        #expect(script.takeAll() == 30)
-    }
-
-    @Test(arguments: [Format.fixedMembers, .misses, .keys, .calls])
-    func usageFromAnEarlierFormatMovesToo(format: Format) {
-        let script = Script([slow], format: format)
-        script.take(60)
-        script.upgrade()
-        #expect(script.take(10, id: "a").outcome == .allowed)
-        #expect(script.takeAll() == 30)
-    }
 }

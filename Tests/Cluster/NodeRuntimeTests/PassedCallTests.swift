@@ -16,12 +16,12 @@ struct PassedCallTests {
         private(set) var hasAsked: Bool = false
         private(set) var outcomes: [Decision.Outcome] = []
 
-        init(takesCalls: Bool = true) throws { try connect(takesCalls: takesCalls) }
+        init() throws { try connect() }
 
-        func connect(takesCalls: Bool = true, knowsFormat13: Bool = true, knowsFormat14: Bool = true) throws {
+        func connect() throws {
             runtime.disconnected()
             runtime.connected(
-                entropy: 1, takesCalls: takesCalls, knowsFormat13: knowsFormat13, knowsFormat14: knowsFormat14)
+                entropy: 1)
             let rate: Limit = try limit(1, burst: 10)
             let rules: [Rule] = [
                 try Rule(name: "api", limit: rate), try Rule(name: "lax", limit: rate, onIsolation: .allow),
@@ -81,10 +81,9 @@ struct PassedCallTests {
     }
 
     @Test func itsOwnHolderDecidesWhatTheNodeCannot() throws {
-        let (old, declined) = (try Client(takesCalls: false), try Client())
-        old.reserve()
+        let declined = try Client()
         declined.reserve()
-        #expect(old.calls.isEmpty && old.hasAsked && !declined.hasAsked)
+        #expect(!declined.hasAsked)
         try declined.reply(.declined)
         #expect(declined.hasAsked && declined.outcomes.isEmpty)
     }
@@ -109,7 +108,6 @@ struct PassedCallTests {
         client.submit(Call(ending: 7, actual: 1))
         try client.reply(.answered(.unavailable(.timeout, limit: 0), JointAnswer()))
         client.pass(2 * second)
-        try client.connect(takesCalls: false)
         #expect(client.ends == [1, 1])
         try client.connect()
         client.runtime.leave(now: client.now)
@@ -137,15 +135,6 @@ struct PassedCallTests {
         #expect(client.hasAsked)
     }
 
-    @Test func aNodeWithProtocol4GetsNoCallThatItCannotTake() throws {
-        let client = try Client()
-        try client.connect(knowsFormat13: false)
-        let permits: [JointCall.Permit] = [client.permit("api"), client.permit("lax")]
-        client.submit(Call(charging: permits))
-        client.submit(Call(reserving: permits, id: 7, life: second))
-        #expect(client.calls.isEmpty && !client.hasAsked && client.outcomes == [.unavailable, .unavailable])
-    }
-
     @Test func aChargeWithoutAReplyIsNeverAllowed() throws {
         let client = try Client()
         client.submit(Call(charging: [client.permit("lax"), client.permit("lax")]))
@@ -155,7 +144,7 @@ struct PassedCallTests {
     }
 
     /// The rate and the quota have the same figures, so only the node can say which has refused.
-    @Test func aReplyNamesTheRefusingLimitFromProtocol5On() throws {
+    @Test func aReplyNamesTheRefusingLimit() throws {
         let limits: [LimitStanding] = [.rate, .quota].map {
             .init(kind: $0, limit: 3, used: 3, resetAfter: 5, window: 6)
         }
@@ -165,7 +154,6 @@ struct PassedCallTests {
                 plan: (nil, false), limits: limits, blockedUntil: nil, tokens: 0, view: nil, refusingLimit: limit)
             return .callReply(number: 1, .answered(refusal, JointAnswer(decisions: [refusal])))
         }
-        #expect(reply(naming: 1).inProtocol4 == reply(naming: nil))
         guard
             case .callReply(_, .answered(let read, _)) = try ClientCodec.decode(
                 ClientCodec.encode(reply(naming: 1))[...])
@@ -206,7 +194,7 @@ struct PassedCallTests {
         )
         #expect(try [told, given].map { try ClientCodec.decode(ClientCodec.encode($0)[...]) } == [told, given])
         #expect(((try? given.validateFromClient()) != nil) == (takenAt == .never))
-        #expect(told.inFormat11 == nil && (try? told.validateFromClient()) == nil)
+        #expect((try? told.validateFromClient()) == nil)
     }
 
     @Test func changedMessagesAreRefusedOrKeepTheirMeaning() throws {

@@ -46,21 +46,12 @@ struct RefusalTests {
         #expect(script.decide(Call(taking: [script.permit(9), script.permit(11, rule: "s")])).retryAfter == -1)
     }
 
-    @Test func aClientOfProtocol5GetsTheEndOfTheWindow() throws {
-        let refusal = Decision(outcome: .limited, limit: 8, retryAfter: Decision.untilCredits, resetAfter: day)
-        let known = Decision(outcome: .limited, limit: 8, retryAfter: day, resetAfter: day)
-        let replies: [ClientMessage] = [refusal, known].map {
-            .callReply(number: 1, .answered($0, JointAnswer(decisions: [$0])))
-        }
-        #expect(replies[0].inProtocol5 == replies[1])
-
+    @Test func anAnswerTellsAClientOfReservedTokens() throws {
         var answer = AccountAnswer()
         answer.windows.append(.init(limit: 9, used: 9, previousUsed: 0, end: day, length: day, unit: nil))
-        let plain: ClientMessage = .accountAnswers([NumberedAnswer(number: 1, answer: answer)])
         answer.held = [.init(tokens: 5, firstEnd: second)]
         let told: ClientMessage = .accountAnswers([NumberedAnswer(number: 1, answer: answer)])
         #expect(try ClientCodec.decode(ClientCodec.encode(told)[...]) == told)
-        #expect(told.inProtocol5 == plain)
     }
 
     @Test func aPermitThatFitsIsRefusedWithItsCall() throws {

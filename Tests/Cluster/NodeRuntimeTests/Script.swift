@@ -12,53 +12,17 @@ import Testing
 final class Script {
     let cluster: SimulatedCluster
 
-    /// The log keeps an earlier format until ``upgrade()``, because one node is down and might not know a later one.
-    init(
-        seed: UInt64 = 1, _ rules: [Rule], format: Format = .newest, refills: OutageRefill = .always,
-        keyMemory: Int? = nil
-    ) {
+    init(seed: UInt64 = 1, _ rules: [Rule], refills: OutageRefill = .always, keyMemory: Int? = nil) {
         var options = SimulatedCluster.Options()
         (options.outageRefill, options.keyMemory) = (refills, keyMemory ?? options.keyMemory)
         cluster = SimulatedCluster(seed: seed, options: options)
-        if format < .newest {
-            for i in 0..<3 { cluster.crash(i, parts: 0) }
-            for i in 0..<3 { cluster.replaceDisk(i, with: Script.earlierDisk(with: cluster.genesis)) }
-            for i in 0..<2 { cluster.start(i) }
-            cluster.form()
-            if format > .fixedMembers {
-                cluster.act(cluster.leader!) { runtime, _ in _ = runtime.propose(Command.upgrade(to: format)) }
-            }
-            cluster.run(for: second)
-        }
         cluster.form()
         cluster.change(cluster.leader!, rules.map { .put($0) })
         cluster.scriptAnswers = ScriptAnswers()
-        #expect(self.format == format)
     }
-
-    /// A disk with the log that release 0.1 begins.
-    private static func earlierDisk(with genesis: Genesis) -> SimulatedDisk {
-        let members = Membership(voters: (1...3).map { Member(id: NodeID($0)) })
-        let log: [Entry] = [
-            Entry(index: 1, term: 1, kind: .members, payload: members.encoded),
-            Entry(index: 2, term: 1, payload: Command.genesis(genesis).encoded(as: .fixedMembers)),
-        ]
-        var disk = SimulatedDisk(inFiles: false)
-        _ = disk.enqueue(Write(number: 1, hardState: HardState(term: 1, commit: 2), entries: log), at: 0, taking: 0)
-        _ = disk.complete(1)
-        return disk
-    }
-
-    var format: Format { cluster.nodes[cluster.leader!].process!.runtime.state.format }
 
     func home(of rule: String = "r") -> MoveCause? {
         cluster.nodes[cluster.leader!].process!.runtime.home(ofRule: rule)
-    }
-
-    func upgrade() {
-        cluster.startAll()
-        cluster.run(for: second)
-        #expect(format == .newest)
     }
 
     /// The owner of the key, and a living node that is not.

@@ -9,7 +9,7 @@ struct AssignerTests {
     /// Node 1 of three. It leads and has formed the cluster. All nodes answer at every tick.
     private struct Leader: ~Copyable {
         var assigner = Assigner(node: NodeID(1), detectionTicks: 8, minimumMisses: 1_000)
-        var state = ReplicatedState()
+        var state = ReplicatedState.newest()
         var index: LogIndex = 1
         /// The status of each node; nil for those that are silent.
         var statuses: [NodeID: NodeStatus] = [:]

@@ -11,7 +11,7 @@ struct CoverBatchTests {
     /// An owner of all ranges whose first covers are applied.
     private final class World {
         var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
-        private(set) var state = ReplicatedState()
+        private(set) var state = ReplicatedState.newest()
         private var index: LogIndex = 0
         private var reports: UInt64 = 0
         var now = ClockTime(ns: 1_000)
@@ -43,10 +43,13 @@ struct CoverBatchTests {
             let id = BucketID(high: key, low: 30)
             let group = WaitingGroup(firstTicket: 1, count: count, time: limit.emissionInterval, maximumWait: 0)
             reports += 1
+            var item = ReportItem(
+                range: RangeID(range), id: BucketID(high: key, low: 31), terms: terms, waiting: [group])
+            item.key = KeyIdentity(id: id, rule: 0, version: 0)
             _ = owner.receive(
                 Report(
                     conversation: 5, number: reports, verdictsSeen: .max / 2,
-                    items: [ReportItem(range: RangeID(range), id: id, terms: terms, waiting: [group])]),
+                    items: [item]),
                 from: NodeID(2), state: state, now: now)
         }
     }
@@ -181,27 +184,12 @@ struct CoverBatchTests {
         #expect(more.isEmpty)
     }
 
-    @Test("Idle ranges write nothing, unless a rule cannot change before the log knows that time has passed")
-    func idle() throws {
+    @Test func idleRangesWriteNothing() {
         let world = World()
-        func coversAfter(seconds: Int64) -> Int {
+        for seconds in [1, 61, 7_200] as [Int64] {
             world.now = world.now + seconds * 1_000_000_000
-            let proposals = world.flush(isTick: true)
-            for command in proposals { world.apply(command) }
-            return covers(proposals).count
+            #expect(world.flush(isTick: true).isEmpty)
         }
-        world.apply(.upgrade(to: .misses))
-        for change in 0...Int64(VersionedRule.maximumPrevious) {
-            #expect(coversAfter(seconds: 61) == 0)
-            let rule = try Rule(name: "r", limit: Limit(tokens: 1, per: 1_000_000_000, burst: 10 + change))
-            world.apply(.rules([.put(rule)], RequestID(incarnation: 1, number: 0)))
-        }
-        #expect(coversAfter(seconds: 1) == RangeID.count)
-        #expect(coversAfter(seconds: 59) == 0)
-        #expect(coversAfter(seconds: 2) == RangeID.count)
-        // After two hours, the first version has refilled.
-        #expect(coversAfter(seconds: 7_200) == RangeID.count)
-        #expect(coversAfter(seconds: 61) == 0)
     }
 
     @Test("A range whose cover is in flight needs no second one, unless the first is of another tenure")

@@ -20,14 +20,16 @@ struct KeyRecordOwnerTests {
         private var number: UInt64 = 0
         private(set) var admitted: Int64 = 0
 
-        init(_ format: Format) throws {
+        /// `earlier` makes the entries of a log of format 10, before its switch.
+        init(after earlier: (RequestedBucket) -> [Command] = { _ in [] }) throws {
             let directory = RuleDirectory(rules: [], hash: KeyedHash(secret: (1, 2)), drift: .standard)
             let name = Array("k".utf8)
             bucket = directory.bucket(
                 limit: try Limit(tokens: 1, per: 100 * second, burst: 1_000), key: name.span.bytes)
             key = directory.identity(of: bucket, key: name.span.bytes)
             commit([.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters()))])
-            commit([.upgrade(to: format)])
+            for command in [.upgrade(to: .slots)] + earlier(bucket) { _ = state.apply(command, at: state.applied + 1) }
+            commit([.upgrade(to: .newest)])
             assign()
         }
 
@@ -125,7 +127,7 @@ struct KeyRecordOwnerTests {
     }
 
     @Test func aBoundIsNotUsedWhileItsLoweringIsOnItsWay() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         for _ in 0..<3 { bench.spend(40) }
         bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
         #expect(bench.admitted == 120 && bench.covered > 120)
@@ -143,7 +145,7 @@ struct KeyRecordOwnerTests {
     }
 
     @Test func aLostBatchIsRepeatedAsSoonAsTheNextOneIsApplied() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         for _ in 0..<3 { bench.spend(40) }
         bench.commit(bench.nextBounds().filter { _ in bench.covered <= 120 })
         #expect(!bench.nextBounds().isEmpty)
@@ -156,13 +158,13 @@ struct KeyRecordOwnerTests {
     }
 
     @Test func theBoundOfAQuietSlowKeyIsExact() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         for _ in 0..<3 { bench.spend(1) }
         #expect(bench.state.bound(of: bench.key.id, in: bench.bucket.range).ns % (100 * Self.second) < 20_000_000)
     }
 
     @Test func requestsThatArriveTogetherNeedOneRound() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         for _ in 0..<50 { bench.ask(1) }
         bench.commit(bench.proposals())
         _ = bench.proposals()
@@ -170,7 +172,7 @@ struct KeyRecordOwnerTests {
     }
 
     @Test func theBoundOfRequestsThatTimedOutFallsAgain() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         bench.spend(1)
         bench.ask(30)
         let late = bench.proposals()
@@ -186,28 +188,33 @@ struct KeyRecordOwnerTests {
         return BucketTerms(emissionInterval: time, tolerance: time, unit: 1, isExact: false)
     }
 
+    private static let roomFor90Records = Command.budget(
+        keys: 90 * KeyBudget.busyBytes / KeyBudget.unit * RangeID.count)
+
     @Test func aFloodOfLimitsLeavesRoomForRules() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         bench.commit([.budget(keys: 650 * RangeID.count)])
-        #expect(bench.admitted(of: 0..<700) { once(every: 1_000 + $0) } == 640)
+        // All but 16 of these keys also take 384 bytes for their limits. The last 64th is only for rules.
+        #expect(bench.admitted(of: 0..<700) { once(every: 1_000 + $0) } == 464)
         #expect(bench.admitted(of: 700..<705, rule: 9) { _ in once(every: 1_000) } == 5)
     }
 
     @Test func keysOfAnEarlierOwnerKeepTheirPlacesInAFlood() throws {
-        let bench = try Bench(.keys)
-        bench.commit([.budget(keys: 90 * RangeID.count)])
+        let bench = try Bench()
+        bench.commit([Self.roomFor90Records])
         #expect(bench.admitted(of: 0..<40, rule: 9) { _ in once(every: 1_000) } == 40)
         bench.assign()
         for _ in 0..<200 { bench.commit(bench.proposals(after: 100)) }
-        // These keys need no bounds, so the log does not count them.
-        let fast = BucketTerms(try Limit(tokens: 1_000, per: Self.second, burst: 1_000))
-        #expect(bench.admitted(of: 100..<200, rule: 7) { _ in fast } == 45)
-        #expect(bench.admitted(of: 0..<41, rule: 9, last: 8) { _ in once(every: 1_000) } == 1)
+        // These keys need no bounds, so the log does not count them. They get eight ninths of what 40 bounds leave.
+        let fast = BucketTerms(try Limit(tokens: 1_000, per: Self.second, burst: 100))
+        #expect(bench.admitted(of: 100..<200, rule: 7) { _ in fast } == 72)
+        #expect(bench.admitted(of: 40..<41, rule: 8) { _ in once(every: 1_000) } == 1)
+        #expect(bench.admitted(of: 0..<40, rule: 9) { _ in once(every: 1_000) } == 0)
     }
 
     @Test func aChangeOfRateMakesNoRoomAndTakesNone() throws {
-        let bench = try Bench(.keys)
-        bench.commit([.budget(keys: 90 * RangeID.count)])
+        let bench = try Bench()
+        bench.commit([Self.roomFor90Records])
         #expect(bench.admitted(of: 0..<100, rule: 9) { _ in once(every: 1_000) } == 80)
         #expect(bench.admitted(of: 100..<200, rule: 9) { _ in once(every: 2_000) } == 0)
         // Keys are converted, and one of another rule comes while their bounds are on their way.
@@ -215,8 +222,8 @@ struct KeyRecordOwnerTests {
     }
 
     @Test func keysThatHaveRefilledMakeRoomAlthoughNobodyAsks() throws {
-        let bench = try Bench(.keys)
-        bench.commit([.budget(keys: 90 * RangeID.count)])
+        let bench = try Bench()
+        bench.commit([Self.roomFor90Records])
         #expect(bench.admitted(of: 0..<100) { _ in once(every: 6) } == 80)
         for _ in 0..<250 { bench.commit(bench.proposals(after: 100)) }
         #expect(bench.admitted(of: 100..<200) { _ in once(every: 6) } == 80)
@@ -224,7 +231,7 @@ struct KeyRecordOwnerTests {
 
     @Test(arguments: Tier.sample([(100, 100), (8_200, 0)] as [(UInt64, Int)]))
     func onlyASmallTableListsQuietKeysInItsRelease(keys: UInt64, listed: Int) throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         for first in stride(from: 0, to: keys, by: 4_000) {
             _ = bench.admitted(of: first..<min(keys, first + 4_000)) { _ in once(every: 1_000) }
         }
@@ -235,7 +242,7 @@ struct KeyRecordOwnerTests {
     }
 
     @Test func aReleaseCostsNoMarginIfTheBoundIsExact() throws {
-        let bench = try Bench(.keys)
+        let bench = try Bench()
         bench.spend(1)
         bench.spend(1)
         #expect(bench.state.bound(of: bench.key.id, in: bench.bucket.range).ns == 200 * Self.second)
@@ -245,37 +252,42 @@ struct KeyRecordOwnerTests {
         #expect(start.ns == 200 * Self.second)
     }
 
+    /// The entries of an owner of the second release that has admitted 300 tokens of a bucket, and stopped in order.
+    private func legacyUsage(of bucket: RequestedBucket) -> [Command] {
+        let tat = Bound(id: bucket.id, time: AxisTime(ns: 30_000 * Self.second) - ClusterParameters().margin)
+        let release = ReleaseChunk(
+            range: bucket.range, epoch: 3, chunk: (0, of: 1), stamp: AxisTime(ns: 0), tats: [tat], floors: [])
+        return [legacyAssignment(of: bucket), .release(release)]
+    }
+
+    private func legacyAssignment(of bucket: RequestedBucket) -> Command {
+        .assign([Assignment(range: bucket.range, replaces: 0, node: NodeID(2), incarnation: 8)])
+    }
+
     @Test func anUpgradeKeepsTheUsageAndCostsNothing() throws {
-        let bench = try Bench(.misses)
-        bench.spend(300)
-        bench.commit([.upgrade(to: .keys)])
-        bench.commit(bench.proposals(after: 10))
-        #expect(bench.state.owner(of: bench.bucket.range) == nil)
-        bench.assign()
+        let bench = try Bench(after: legacyUsage)
         #expect(bench.used == 300)
         bench.spend(1)
         #expect(bench.covered == 301)
     }
 
     @Test func otherNumbersDoNotHideTheUsageFromBeforeAnUpgrade() throws {
-        let bench = try Bench(.misses)
-        bench.spend(300)
-        bench.commit([.upgrade(to: .keys)])
-        bench.commit(bench.proposals(after: 10))
-        bench.assign()
+        let bench = try Bench(after: legacyUsage)
         let usual = bench.bucket
         let other = try Limit(tokens: 1, per: 50 * Self.second, burst: 5_000)
         bench.bucket = RequestedBucket(id: BucketID(high: 5, low: usual.id.low), range: usual.range, limit: other)
         bench.spend(1)
         bench.bucket = usual
         bench.spend(1)
-        #expect(bench.admitted == 302 && bench.used == 301)
+        #expect(bench.admitted == 2 && bench.used == 301)
     }
 
     @Test func aLegacyTenureThatCrashedMayHaveUsedATenthOfTheBurst() throws {
-        let bench = try Bench(.misses)
-        bench.commit([.upgrade(to: .keys)])
-        bench.assign()
+        let bench = try Bench { bucket in
+            let zero = AxisTime(ns: 0)
+            let cover = Cover(range: bucket.range, epoch: 3, stamp: zero, horizon: zero + Self.second, bounds: [])
+            return [legacyAssignment(of: bucket), .covers([cover], RequestID(incarnation: 8, number: 1))]
+        }
         #expect(bench.used == 100)
     }
 }

@@ -136,7 +136,7 @@ struct LenderTests {
         #expect(node.held == 40)
     }
 
-    @Test func anEarlierVersionIsAskedForByItsTerms() throws {
+    @Test func aRequestUnderAnEarlierVersionCountsUnderThePresentOne() throws {
         let node = try Node()
         let earlier = RuleDirectory(
             rules: [VersionedRule(rule: node.directory.rules[0].rule, version: 5)], hash: node.directory.hash,
@@ -145,29 +145,7 @@ struct LenderTests {
         item.id = earlier.bucket(rule: Array("r".utf8).span.bytes, key: Array("k".utf8).span.bytes)!.id
         #expect(node.report(1, [item])?.verdicts.verdicts.isEmpty == true)
         let forwarded = node.holder.reportsDue(store: node.store, now: ClockTime(ns: 100_000_000))
-        #expect(forwarded.first?.report.items.first?.id == item.id)
-        #expect(forwarded.first?.report.items.first?.terms == item.terms)
-    }
-
-    @Test func anEarlierVersionCarriesOverWhatWasUsedBeforeIt() throws {
-        let node = try Node()
-        let rule = node.directory.rules[0].rule
-        func directory(_ versions: UInt64...) -> RuleDirectory {
-            let previous = versions.dropFirst().map { VersionedRule(rule: rule, version: $0).current }
-            return RuleDirectory(
-                rules: [VersionedRule(rule: rule, version: versions[0], previous: previous)], hash: node.directory.hash,
-                drift: node.directory.drift)
-        }
-        func id(_ version: UInt64) -> BucketID? {
-            directory(version).bucket(rule: Array("r".utf8).span.bytes, key: Array("k".utf8).span.bytes)?.id
-        }
-        node.holder.directory = directory(Node.version, 5, 3)
-        var item = node.item([group(1, 3)], version: 5)
-        item.id = try #require(id(5))
-        _ = node.report(1, [item])
-        let forwarded = node.holder.reportsDue(store: node.store, now: ClockTime(ns: 100_000_000))
-        let first = try #require(id(3))
-        #expect(forwarded.first?.report.items.first?.predecessors.map(\.id) == [first])
+        #expect(forwarded.isEmpty && node.held == 37)
     }
 
     /// Otherwise the owner would keep lending a flood what is now reserved for critical requests.

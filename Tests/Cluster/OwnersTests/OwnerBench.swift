@@ -22,10 +22,12 @@ final class OwnerBench {
         return BucketTerms(emissionInterval: time, tolerance: burst * time, unit: 1, isExact: false)
     }
 
-    init(seconds: Double, burst: Int64, format: Format = .newest) {
+    /// `earlier` are the entries before the log's switch.
+    init(seconds: Double, burst: Int64, after earlier: [Command] = []) {
         terms = OwnerBench.terms(seconds: seconds, burst: burst)
         commit(.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())))
-        commit(.upgrade(to: format))
+        earlier.forEach(commit)
+        commit(.upgrade(to: .newest))
         assign()
         wait(seconds: 3)
     }

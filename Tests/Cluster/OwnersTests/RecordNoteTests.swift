@@ -25,7 +25,7 @@ struct RecordNoteTests {
         init(sweeps: Bool = true) {
             self.sweeps = sweeps
             apply(.genesis(Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())))
-            apply(.upgrade(to: .keys))
+            apply(.upgrade(to: .newest))
             assign()
         }
 

@@ -14,7 +14,7 @@ struct ReleaseTests {
     private func releasesProposed(after story: (inout Owner, inout ReplicatedState) -> Void) -> Int {
         let range = ReleaseTests.range
         var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
-        var state = ReplicatedState()
+        var state = ReplicatedState.newest()
         let now = ClockTime(ns: 1_000)
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
         owner.applied(state.apply(.genesis(genesis), at: 1), state: state, now: now)
@@ -35,7 +35,7 @@ struct ReleaseTests {
     @Test("A release waits while those in flight have too many buckets", .long, arguments: [65_535, 65_536])
     func pacing(buckets: Int) {
         var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
-        var state = ReplicatedState()
+        var state = ReplicatedState.newest()
         let (first, second, now) = (RangeID(1), RangeID(2), ClockTime(ns: 1_000))
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
         owner.applied(state.apply(.genesis(genesis), at: 1), state: state, now: now)

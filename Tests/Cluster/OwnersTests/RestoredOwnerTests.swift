@@ -13,7 +13,7 @@ struct RestoredOwnerTests {
     /// An owner whose first cover is in flight, and the log's state before that cover. The cover has a bound.
     private final class World {
         var owner = Owner(processID: NodeProcessID(node: NodeID(1), incarnation: 7))
-        var state = ReplicatedState()
+        var state = ReplicatedState.newest()
         var index: LogIndex = 0
         var now = ClockTime(ns: 1_000)
 
@@ -33,7 +33,7 @@ struct RestoredOwnerTests {
         var coversInFlight: Int { owner.coversInFlight }
         var waiting: Int { owner.waitingGroups }
 
-        func flush() -> [Command] { owner.flush(state: state, now: now, isTick: false).proposals }
+        func flush(isTick: Bool = false) -> [Command] { owner.flush(state: state, now: now, isTick: isTick).proposals }
 
         /// The entries that others applied while this node only got the snapshot.
         func adopt(_ commands: [Command]) throws {
@@ -106,7 +106,8 @@ struct RestoredOwnerTests {
         let terms = BucketTerms(
             emissionInterval: limit.emissionInterval, tolerance: limit.tolerance, unit: limit.unit, isExact: true)
         let group = WaitingGroup(firstTicket: 1, count: 1, time: limit.emissionInterval, maximumWait: 0)
-        let item = ReportItem(range: Self.range, id: Self.id, terms: terms, waiting: [group])
+        var item = ReportItem(range: Self.range, id: BucketID(high: 2, low: 30), terms: terms, waiting: [group])
+        item.key = KeyIdentity(id: Self.id, rule: 0, version: 0)
         let answer = world.owner.receive(
             Report(conversation: 5, number: 1, verdictsSeen: 0, items: [item]), from: NodeID(2), state: world.state,
             now: world.now)
@@ -114,7 +115,7 @@ struct RestoredOwnerTests {
         let lost = world.flush()
         try world.adopt([])
         #expect(world.waiting == 1)
-        let again = world.flush()
+        let again = world.flush(isTick: true)
         guard case .covers(let covers, _) = again.first, case .covers(let before, _) = lost.first else {
             Issue.record("no covers in \(again)")
             return

@@ -201,8 +201,7 @@ struct KeptWindowTests {
         }
         #expect(firsts == [2, 3, 4, 5, 5, 5])
         #expect(log.rows().map(\.used) == [5, 6] && log.page().names == ["k"])
-        let figures = (log.ledger.table.windowsMissingUntil, log.ledger.table.droppedWindows)
-        #expect(log.page(.since(date(1, 3))).missingUntil == date(1, 5) && figures == (date(1, 5), 5))
+        #expect(log.page(.since(date(1, 3))).missingUntil == date(1, 5))
     }
 
     @Test func aKeptWindowTakesAtMost32Bytes() throws {

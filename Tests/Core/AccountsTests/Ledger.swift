@@ -67,7 +67,7 @@ struct Ledger: ~Copyable {
     mutating func apply(_ batch: AccountBatch) -> [AccountOutcome]? {
         var (batch, writer) = (batch, ByteWriter())
         (batch.clock, passed) = (ClockReading(wall: wall, passed: passed), 0)
-        if !batch.operations.allSatisfy(\.isOfFormat11) { batch.deadline = Period.latestTime }
+        if format != 11 { batch.deadline = Period.latestTime }
         writer.write(batch)
         var reader = ByteReader(writer.bytes)
         let decoded = try? reader.readAccountBatch()
@@ -126,9 +126,12 @@ struct Ledger: ~Copyable {
         return writer.bytes
     }
 
-    /// Goes on from a snapshot.
-    mutating func restart() throws {
-        var reader = ByteReader(bytes)
+    /// Whether its format has snapshots. Those of earlier formats are only read.
+    var writesSnapshots: Bool { format ?? 14 >= 14 }
+
+    /// Goes on from a snapshot, by default from its own.
+    mutating func restart(from snapshot: [UInt8]? = nil) throws {
+        var reader = ByteReader(snapshot ?? bytes)
         table = AccountTable()
         if let format { table.semantics = Semantics(logFormat: UInt8(format)) }
         try table.read(from: &reader)

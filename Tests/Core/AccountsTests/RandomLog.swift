@@ -41,13 +41,15 @@ struct RandomLog: ~Copyable {
             apply((0...random.below(3)).flatMap { operations(call: UInt32($0 + 1)) })
             if format >= 14 { readJournal() }
             guard step % 20 == 0 else { continue }
-            absorb(ledger.bytes)
+            if ledger.writesSnapshots { absorb(ledger.bytes) }
             if format >= 12 { absorbExports() }
-            if restarts { try ledger.restart() }
+            if restarts, ledger.writesSnapshots { try ledger.restart() }
         }
         var copy: SipState = digest
         return copy.finish64()
     }
+
+    mutating func restart(from snapshot: [UInt8]) throws { try ledger.restart(from: snapshot) }
 
     mutating func upgrade(to format: Int) {
         self.format = format
@@ -279,7 +281,9 @@ struct RandomLog: ~Copyable {
         let tokens: Int64 = answer.lent > 0 ? answer.lent / random.pick([1, 2, 100]) : answer.counted
         let returned = AccountReturn(tokens, of: request.account, request.limits, countedBy: answer)
         if answer.lent > 0 {
-            return [format >= 12 ? .putBack(returned) : AccountOperation.putBack(returned).inFormat11]
+            var plain: AccountReturn = returned
+            if format < 12 { (plain.earlier, plain.paid, plain.counters) = (AccountReturn.Earlier(), 0, []) }
+            return [.putBack(plain)]
         }
         var part = Reserved.Part(account: request.account, rule: request.limits.rule ?? 0, cost: request.cost)
         let bucket: BucketID = request.terms == nil ? BucketID(high: 1, low: 1) : request.account

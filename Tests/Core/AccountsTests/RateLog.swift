@@ -52,7 +52,7 @@ final class RateLog {
     func apply(_ operations: [AccountOperation]) -> [AccountOutcome] {
         let batch = AccountBatch(
             proposer: Ledger.process, number: ledger.index + 1, after: ledger.index, operations: operations)
-        let isChecked: Bool = batch.number % snapshotInterval == 0
+        let isChecked: Bool = ledger.writesSnapshots && batch.number % snapshotInterval == 0
         do { if isChecked { try replica.restart() } } catch { Issue.record(error) }
         let (outcomes, others) = (ledger.apply(batch)!, replica.apply(batch)!)
         let haveSameBytes: Bool = isChecked ? ledger.bytes == replica.bytes : true

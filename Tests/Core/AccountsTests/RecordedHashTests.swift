@@ -1,38 +1,40 @@
+import Foundation
 import TestSupport
 import Testing
 
-/// Every replica judges each entry, also while nodes of two releases share a log. So the entries of a released format
-/// must keep their outcomes and their snapshots to the byte. The program of bdaaa6d9 has given the
-/// hashes of formats 11 to 13. Those of a format that is not released yet change only with a mend.
+/// Every replica judges each entry, also those of an old log. So the entries of a released format must keep their
+/// outcomes, and leave the same snapshot after the switch, to the byte. The program of 5355d903 has given these hashes.
 struct RecordedHashTests {
     private static let recorded: [Int: [UInt64]] = [
         11: [
-            0x6d2a_049f_3086_b6ff, 0xb2e5_3157_3c01_6100, 0xa146_0543_549c_b8d9, 0x16b3_437b_f1d5_2ead,
-            0x2910_561d_7826_acaa, 0xf31f_5c8b_2b6c_20eb,
+            0xf2cf_c786_0551_ce99, 0xcc60_59ab_fec1_17ea, 0x0775_6b9f_4d28_ab7b, 0x0a49_950b_b5cb_fe57,
+            0x241c_fa66_b935_882f, 0x06fd_4086_c4f4_fc55,
         ],
         12: [
-            0x647c_4a40_6c89_071a, 0x0405_8c80_6abf_db09, 0xe0de_1a8a_ccbf_d654, 0x66ed_8b9a_ccfa_bd77,
-            0xc120_a4e6_e3c2_d677, 0x6f07_9f93_908d_f9b0,
+            0x8e6d_311b_01b5_48c8, 0x09d4_a364_16c8_40a6, 0x6894_a829_e75d_dd78, 0xb7bb_cd40_9e32_4ec2,
+            0xaac5_33e3_9d00_6108, 0xd905_e436_a14b_7e4f,
         ],
         13: [
-            0x9d62_7b61_af35_b8dc, 0x3be4_6ba7_13a1_b7f5, 0x73f4_ca37_2524_de23, 0x2823_ccc5_5933_1211,
-            0x0c7e_c8ed_4b4c_05a6, 0xcaa3_82b6_118a_9978,
+            0xdf85_e7b0_bfbf_c1fe, 0x5d35_a25c_a22f_c468, 0xf064_c17a_6e0b_d02d, 0xdb79_f0be_4d01_182a,
+            0xe61e_e7c9_8850_d036, 0x4110_25d4_c309_e084,
         ],
         14: [
-            0x6651_c629_47dd_989a, 0x3870_09da_d6b5_42f1, 0x6a55_0dc6_8d8f_3ac8, 0xab0e_3274_f983_f54e,
-            0x3aaf_befe_a942_b0e3, 0xae02_9b44_10e8_9bfb,
+            0xd44a_520a_c081_8950, 0x7c6f_b6b7_29e1_b289, 0xc62d_0b5e_ed04_8792, 0xdb84_0995_5b27_13ce,
+            0x04ac_24cc_59ca_092a, 0x1403_8c5b_1816_4f36,
         ],
     ]
 
-    /// One hash for each group of eight seeds. A run begins in the format before, and has an upgrade on its way.
+    /// One hash for each group of eight seeds. Some runs begin in the format before, and all end in format 14.
     private func hash(ofGroup group: Int, format: Int, restarts: Bool) throws -> UInt64 {
         try (0..<8).reduce(0) { sum, member in
             let upgrades: Bool = format > 11 && member % 4 == 0
             var log = try RandomLog(
                 seed: UInt64(format << 16 | group << 3 | member), format: format - (upgrades ? 1 : 0))
-            _ = try log.run(batches: 60, restarts: restarts && !upgrades)
+            _ = try log.run(batches: 60, restarts: restarts)
             if upgrades { log.upgrade(to: format) }
-            return try sum ^ log.run(batches: 240, restarts: restarts)
+            _ = try log.run(batches: 220, restarts: restarts)
+            if format < 14 { log.upgrade(to: 14) }
+            return try sum ^ log.run(batches: 20, restarts: restarts)
         }
     }
 
@@ -41,12 +43,23 @@ struct RecordedHashTests {
         #expect(try hash(ofGroup: 0, format: format, restarts: false) == Self.recorded[format]![0])
     }
 
-    /// Snapshots of format 11 lack the loans, so a restart changes later answers there.
     @Test(.slow, arguments: [11, 12, 13, 14])
     func theyKeepItInMoreRunsAndThroughSnapshots(format: Int) throws {
-        let hashes: [UInt64] = try (0..<6).map {
-            try hash(ofGroup: $0, format: format, restarts: format > 11 && $0 == 0)
+        let hashes: [UInt64] = try (0..<6).map { try hash(ofGroup: $0, format: format, restarts: $0 == 0) }
+        #expect(hashes == Self.recorded[format], "\(format): \(hashes.map { String($0, radix: 16) })")
+    }
+
+    /// Each line has a format, a seed, the hash, and what that run's table was after 100 batches.
+    @Test func snapshotsOfEarlierFormatsKeepTheirMeaning() throws {
+        let lines: [Substring] = try Repository.text(of: "Tests/Fixtures/accounts.txt").split(separator: "\n")
+        #expect(lines.count == 18)
+        for words in lines.map({ $0.split(separator: " ").map(String.init) }) {
+            var log = try RandomLog(seed: UInt64(words[1])!, format: Int(words[0])!)
+            _ = try log.run(batches: 100, restarts: false)
+            try log.restart(from: Array(Data(base64Encoded: words[3])!))
+            _ = try log.run(batches: 20, restarts: false)
+            log.upgrade(to: 14)
+            #expect(try String(log.run(batches: 20, restarts: false), radix: 16) == words[2], "seed \(words[1])")
         }
-        #expect(hashes == Self.recorded[format], "\(hashes.map { String($0, radix: 16) })")
     }
 }

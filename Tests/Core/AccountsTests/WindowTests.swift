@@ -129,7 +129,6 @@ struct WindowTests {
         writer.write(answer)
         var reader = ByteReader(writer.bytes)
         #expect(try reader.readAccountAnswer() == answer)
-        #expect(answer.inFormat11.borrowed == (borrowed > 0 ? .max : 0) && answer.inFormat11.counters.isEmpty)
     }
 
     @Test func aJumpOfTheClocksWaitsForTheAllowances() {

@@ -168,10 +168,4 @@ struct PlanTests {
             }
         }
     }
-
-    @Test func earlierClientsGetALimitThatAllowsEveryCost() throws {
-        #expect(try full().withoutAccounts == plain.keyed(by: .header("K")))
-        let old: Rule = try Rule(name: "a", limit: .unlimited).with(quotas: [monthly]).withoutAccounts
-        #expect(!old.hasAccounts && old.limit.burst == 100 && old.limit.unit == 1)
-    }
 }

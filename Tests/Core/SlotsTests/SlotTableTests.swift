@@ -283,20 +283,6 @@ import Testing
         }
     }
 
-    @Test(
-        "Earlier formats give the remainder to the longest wait, or to the heaviest client", arguments: [true, false])
-    func smallShare(rotates: Bool) {
-        var log = Log()
-        log.table.remainder = rotates ? .longestWaiting : .heaviest
-        for i in 1...6 as ClosedRange<UInt64> {
-            _ = i == 3 || i == 4 ? log.take(i, client: 2) : log.take(i, client: 1, weight: 3)
-        }
-        // The shares are 1.5 and 0.5.
-        #expect(log.apply(.giveBack(id(1))) == [.ended(id(1)), .granted(id(rotates ? 3 : 5))])
-        #expect(log.apply(.giveBack(id(2))) == [.ended(id(2)), .granted(id(rotates ? 5 : 6))])
-        #expect(log.table.leads.isEmpty, "their snapshots have no room for leads")
-    }
-
     @Test("An offer to a dead process is free again unless it was accepted, also after a snapshot")
     func offers() throws {
         var log = Log()

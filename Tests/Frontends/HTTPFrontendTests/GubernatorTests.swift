@@ -93,20 +93,6 @@ import Testing
         }
     }
 
-    @Test("Until all nodes are upgraded, TOKEN_BUCKET is a token bucket, and a reset is an error")
-    func notUpgraded() async throws {
-        try await Bench.run { bench in
-            bench.handler.downgrade()
-            #expect(try await ask(bench, request("a", hits: 12, more: #","burst":14"#))[0].remaining == "2")
-            bench.clock.advance(1_000_000_000)
-            let answers = try await ask(
-                bench, request("a", hits: 4, more: #","burst":14,"behavior":32"#),
-                request("a", hits: -1, more: #","burst":14"#), request("a", hits: 1, more: #","behavior":8"#))
-            #expect(answers.map(\.status) == ["OVER_LIMIT", "UNDER_LIMIT", "OVER_LIMIT"])
-            #expect(answers.map(\.remaining) == ["0", "1", "0"] && answers[2].error.hasSuffix("upgrade all nodes"))
-        }
-    }
-
     @Test("Extreme numbers are decided or refused", arguments: [0, 1])
     func extremes(algorithm: Int64) async throws {
         try await Bench.run { bench in

@@ -55,18 +55,16 @@ import Testing
         }
     }
 
-    /// The Python client and the command of version 0.4 send `waitMs` and no `User-Agent`.
-    @Test func onlyReleasedReadersPassOverNoticesOfCredits() async throws {
+    @Test func everyReaderGetsNoticesOfCredits() async throws {
         try await Bench.run { (bench) async throws in
             for key in ["low", "full"] { add(key, to: bench) }
             bench.control.state.withLock { ($0.notices[0].percent, $0.notices[0].credits) = (0, 0) }
-            for (query, fields) in [("", []), ("waitMs=0", ["User-Agent: curl/8.5.0"])] {
+            for (query, fields) in [("", []), ("waitMs=0", []), ("waitMs=0", ["User-Agent: curl/8.5.0"])] {
                 let body: String = try await bench.call("GET", "/v1/notices?" + query, headers: fields).body
                 let notices: [NoticeList.Entry] = try JSONDecoder().decode(NoticeList.self, from: Data(body.utf8))
                     .notices
                 #expect(notices.map(\.credits) == [0, nil] && notices.map(\.percent) == [nil, 80])
             }
-            #expect(try await list("waitMs=0&top=1", bench).notices.map(\.key) == ["full"])
         }
     }
 

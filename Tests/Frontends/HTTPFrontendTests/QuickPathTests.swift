@@ -295,6 +295,7 @@ extension Client {
             do { for try await var part in inbound { received.writeBuffer(&part) } } catch is IOError {}
             try? await sending
             return String(buffer: received).replacing(#/Date: [^\r]*/#, with: "Date: now")
+                .replacing(#/"resetsAt":"[^"]*"/#, with: #""resetsAt":"soon""#)
         }
     }
 }

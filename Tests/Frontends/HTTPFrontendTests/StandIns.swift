@@ -200,7 +200,7 @@ final class ScriptedControl: NodeControl {
     }
 
     func notices(
-        from start: ReaderStart, top: Int, withCredits: Bool, ofRules isWanted: @escaping @Sendable (String) -> Bool
+        from start: ReaderStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool
     ) async
         -> NoticePage?
     {
@@ -215,7 +215,6 @@ final class ScriptedControl: NodeControl {
                 }
             let places: [Int] = state.notices.indices.filter {
                 $0 >= max(first, state.droppedNotices) && isWanted(state.notices[$0].rule)
-                    && (withCredits || state.notices[$0].credits == nil)
             }
             var page = NoticePage(next: cursor(places.count > top ? places[top] : state.notices.count))
             page.notices = places.prefix(top).map {

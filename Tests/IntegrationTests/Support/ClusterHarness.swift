@@ -4,6 +4,8 @@ import TestSupport
 
 /// Real `millrace serve` processes on this machine. Each has its own folder and ports.
 final class ClusterHarness {
+    /// The format in which this program writes its log.
+    static let newestFormat = 14
     final class Node {
         let id: Int
         let host: String
@@ -73,10 +75,8 @@ final class ClusterHarness {
         /// The node's whole log output.
         var logText: String { Binary.text(of: log) }
 
-        /// The name of the last format to which the node has seen the cluster's log switch.
-        var logFormat: String? {
-            logText.matches(of: #/ format=(\w+).*new format of the log/#).last.map { String($0.1) }
-        }
+        /// The format of the cluster's log, as the node sees it; nil if it does not say.
+        var logFormat: Int? { (try? get("/v1/cluster"))?.json["logFormat"] as? Int }
 
         /// The end of the node's log output, for the message of a failing test.
         var logTail: String { logText.split(separator: "\n").suffix(25).joined(separator: "\n") }
@@ -108,7 +108,7 @@ final class ClusterHarness {
     /// starts, and `beforeStart` each founder when those before it are running.
     static func run<Result>(
         nodes count: Int, spares: Int = 0, in network: TestNetwork? = nil, with arguments: [String] = [],
-        prepare: (Node) -> Void = { _ in }, beforeStart: (Node) -> Void = { _ in },
+        prepare: (Node) -> Void = { _ in }, beforeStart: (Node) -> Void = { _ in }, leavingDead dead: Int? = nil,
         _ body: (ClusterHarness) throws -> Result
     ) throws -> Result {
         let cluster = try ClusterHarness(nodes: count, spares: spares, in: network)
@@ -117,7 +117,7 @@ final class ClusterHarness {
             node.extraArguments = arguments
             prepare(node)
         }
-        for node in cluster.nodes where node.isFounder {
+        for node in cluster.nodes where node.isFounder && node.id != dead {
             beforeStart(node)
             try cluster.start(node)
         }

@@ -24,9 +24,9 @@ struct ClientPortTests {
         return (node, peers, try #require(try await node.on { $0.transport.boundClientAddress }))
     }
 
-    @Test("a client is welcome there, and with TLS it is told where to go at the other port")
+    @Test("a client is welcome there, and it is told where to go at the other port")
     func ports() async throws {
-        let (node, peers, clients) = try await node { $0.prepareClientConnection = { _ in } }
+        let (node, peers, clients) = try await node()
         let client = try await RawPeer.dial(clients)
         try await client.write(Self.clientHello)
         try await client.until { $0.frames.map(\.kind) == [.clientWelcome] }
@@ -40,24 +40,17 @@ struct ClientPortTests {
         try await node.stop()
     }
 
-    @Test("without a secret and TLS, the peers' port takes clients that have a valid token")
-    func clientsAtPeersPort() async throws {
-        let (node, peers, clients) = try await node()
-        var welcome: [RawPeer] = []
-        for (address, version) in [(peers, 1), (peers, 2), (clients, 1)] as [(Address, UInt16)] {
-            let client = try await RawPeer.dial(address)
-            try await client.write(frame(.clientHello, ClientHello(name: "c", token: "t", version: version).encoded()))
-            try await client.until { $0.frames.map(\.kind) == [.clientWelcome] }
-            welcome.append(client)
-        }
-        let areFirst = try await node.on { node in
-            node.transport.clientIDs.map { node.transport.isOfFirstRelease(client: $0) }
-        }
-        #expect(areFirst == [true, false, false])
-        let stranger = try await RawPeer.dial(peers)
-        try await stranger.write(frame(.clientHello, ClientHello(name: "c", token: "wrong").encoded()))
-        #expect(try await stranger.refusal()?.reason == .unauthorised)
-        for raw in welcome { try await raw.close() }
+    @Test(
+        "a client of another protocol is told what to do",
+        arguments: [(1, "build the program again"), (5, "build the program again"), (7, "upgrade the nodes")])
+    func otherProtocol(version: UInt8, remedy: String) async throws {
+        let (node, _, clients) = try await node()
+        var hello: [UInt8] = ClientHello(name: "c", token: "t").encoded()
+        hello[Hello.magic.count] = version
+        let client = try await RawPeer.dial(clients)
+        try await client.write(frame(.clientHello, hello))
+        let refusal = try await client.refusal()
+        #expect(refusal?.reason == .otherVersion && refusal?.text.contains(remedy) == true)
         try await node.stop()
     }
 

@@ -67,8 +67,8 @@ struct HandshakeTests {
         #expect(try refusal(hello(2, to: 1, cluster: 0xEA57)) == nil)
         #expect(try refusal(hello(2, to: 1, cluster: 0xEA57), dialled: 2) == nil)
         let cases: [([UInt8], UInt32?, Refusal.Reason, String)] = [
-            (hello(2, to: 1, cluster: 0xEA57, version: 9), nil, .otherVersion, "run releases of Millrace"),
-            (hello(2, to: 1, cluster: 0xEA57, version: 2), nil, .otherVersion, "run releases of Millrace"),
+            (hello(2, to: 1, cluster: 0xEA57, version: 9), nil, .otherVersion, "stop all nodes"),
+            (hello(2, to: 1, cluster: 0xEA57, version: 2), nil, .otherVersion, "stop all nodes"),
             (hello(2, to: 1, cluster: 0xBAD), nil, .otherCluster, "correct the addresses if two"),
             (hello(1, to: 3, cluster: 0xEA57, incarnation: 10), nil, .wrongNode, "leads back to node 1 itself"),
             (hello(1, to: 3, cluster: 0xEA57, incarnation: 11), nil, .duplicateNode, "two processes run as node 1"),

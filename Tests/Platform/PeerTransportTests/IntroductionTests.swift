@@ -1,5 +1,7 @@
 import MillraceBasics
 import MillracePeerTransport
+import MillraceWire
+import NIOCore
 import TestSupport
 import Testing
 
@@ -26,5 +28,21 @@ struct IntroductionTests {
         #expect(try await listener.on { $0.introductions } == ["starting", "serving", "-"])
         #expect(try await listener.on { !$0.transport.hasIntroducedItself(NodeID(2)) && $0.received.isEmpty })
         try await stopAll([listener, older])
+    }
+
+    @Test("a peer whose introduction is refused loses its connection, and none of its messages counts")
+    func refused() async throws {
+        let listener = TestNode(1)
+        let address: Address = try await listener.start()
+        try await listener.on { $0.transport.setPeers([NodeID(2): nil]) }
+        let old = try await RawPeer.dial(address)
+        var frames = ByteBuffer()
+        frames.append(relayFrom: NodeID(0), to: NodeID(1), Array("too old".utf8))
+        let hello = Hello(cluster: 0, node: NodeID(2), target: NodeID(1), incarnation: 5, attempt: 1)
+        try await old.write(
+            frame(.hello, hello.encoded()) + frame(.probe, []) + Array(buffer: frames) + frame(.message, [1]))
+        #expect(try await old.refusal() == Refusal(.otherVersion, "stop all nodes"))
+        #expect(try await listener.on { $0.received.isEmpty })
+        try await listener.stop()
     }
 }

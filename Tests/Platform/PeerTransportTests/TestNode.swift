@@ -75,8 +75,9 @@ final class TestNode: PeerTransportDelegate, @unchecked Sendable {
     }
 
     func peerConnected(_ peer: NodeID) { events.append("+\(peer)") }
-    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {
+    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) -> String? {
         introductions.append(introduction.map { String(decoding: $0, as: UTF8.self) } ?? "-")
+        return introductions.last == "too old" ? "stop all nodes" : nil
     }
     func peerDisconnected(_ peer: NodeID) { events.append("-\(peer)") }
     func processEnded(of peer: NodeID) { ended.append(peer) }

@@ -47,10 +47,17 @@ import Testing
         #expect(condition(status).state == .degraded && condition(status).problems[0].contains("outbox is 50 % full"))
     }
 
-    @Test func windowsThatGoEarlyNeedAttention() {
+    @Test func aNodeWithAnotherStateTurnsHealthRedAndIsNamedWithItsRepair() {
         var status: ClusterStatus = status(of: 3)
-        status.windowsMissingUntil = "2027-02-01T00:00:00Z"
-        #expect(condition(status).state == .degraded && condition(status).problems[0].contains("up to 2027-02-01"))
+        (status.logFormat, status.comparison) = (14, .init(entry: 70, equal: [1, 2, 3], different: []))
+        #expect(condition(status).state == .healthy)
+        #expect(StatusCommand.text(status).contains(", log format 14\nstates after entry 70: equal at 1, 2, 3\n"))
+        status.comparison = .init(entry: 70, equal: [1, 3], different: [2])
+        #expect(condition(status).state == .diverged)
+        #expect(condition(status).problems[0].hasPrefix("Node 2 has another state than the majority after entry 70."))
+        #expect(condition(status).problems[0].hasSuffix("start it with an empty one."))
+        status.comparison = .init(entry: 70, equal: [], different: [1, 2])
+        #expect(condition(status).state == .diverged && condition(status).problems[0].contains("keep all data folders"))
     }
 
     @Test("The state follows from how many more nodes may fail", arguments: 1...7)

@@ -39,23 +39,25 @@ struct AccessSettingsTests {
         #expect(try settings(file: "token: shared", environment: exported).nodeOptions().token == "shared")
     }
 
-    @Test func aNodeThatReliesOnTheDeprecatedVariableStaysClosed() throws {
-        let alone = try settings(environment: exported)
-        #expect(try alone.nodeOptions().token == "millrace-token-00ff")
-        #expect(alone.warnings.first?.contains("MILLRACE_SERVE_TOKEN") == true)
+    @Test func aNodeThatReliesOnTheCommandsVariableDoesNotStart() throws {
         let chosen = ["MILLRACE_TOKEN": "old"]
-        #expect(try settings(file: "tokens: file\ntoken: other", environment: chosen).nodeOptions().token == "old")
+        for (file, environment) in [("", exported), ("", chosen), ("tokens: file", chosen)] {
+            let failure = #expect(throws: StartFailure.self) { try settings(file: file, environment: environment) }
+            #expect(failure?.description.contains("rename it to MILLRACE_SERVE_TOKEN") == true)
+        }
         #expect(try settings(environment: chosen, flags: ["token": "flag"]).nodeOptions().token == "flag")
         let both = try settings(environment: ["MILLRACE_TOKEN": "old", "MILLRACE_SERVE_TOKEN": "new"])
-        #expect(try both.nodeOptions().token == "new" && both.warnings.isEmpty)
+        #expect(try both.nodeOptions().token == "new")
     }
 
-    @Test func theOperatorsAuthorityCountsOnlyWhereNodesNeedOne() throws {
+    @Test func theOperatorsAuthorityNeverBecomesThatOfTheNodes() throws {
         let exported = ["MILLRACE_TLS_CA": "ca.pem"]
         #expect(try settings(environment: exported).nodeOptions().tls == nil)
         let certificate = "tls-cert: node.pem\ntls-key: node.key"
-        #expect(try settings(file: certificate, environment: exported).nodeOptions().tls?.authority == "ca.pem")
-        #expect(try settings(file: certificate + "\nsecret-file: secret", environment: exported).warnings.isEmpty)
+        let failure = #expect(throws: StartFailure.self) { try settings(file: certificate, environment: exported) }
+        #expect(failure?.description.contains("rename it to MILLRACE_SERVE_TLS_CA") == true)
+        #expect(
+            try settings(file: certificate + "\nsecret-file: secret", environment: exported).values["tls-ca"] == nil)
     }
 
     @Test func aNameThatLooksLikeLoopbackNeedsEncryption() {

@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceNodeRuntime
 import MillraceRESPFrontend
 import Testing
 
@@ -14,10 +15,30 @@ struct KnownNodesTests {
     @Test func factsTravelAndLaterVersionsMayAddSome() {
         #expect(NodeFacts(decoding: serving.encoded[...]) == serving)
         #expect(NodeFacts(decoding: (serving.encoded + [1, 2, 3])[...]) == serving)
-        #expect(NodeFacts(decoding: serving.encoded.dropLast()) == serving, "the facts of 0.2.0")
-        for count in 0..<serving.encoded.count - 1 {
+        // What 0.5.0 sends.
+        #expect(NodeFacts(decoding: serving.encoded.dropLast(9)) == serving)
+        for count in 0..<serving.encoded.count - 10 {
             #expect(NodeFacts(decoding: serving.encoded.prefix(count)) == nil)
         }
+    }
+
+    @Test(arguments: [("0.4.0", true), ("0.3.0-rc.1", true), ("0.5.0", false), ("0.10.0", false), ("1.0.0", false)])
+    func aPeerBeforeTheLastReleaseIsRefusedWithTheRemedy(version: String, isRefused: Bool) {
+        var knownNodes: KnownNodes = knownNodes
+        knownNodes.introduced(NodeID(2), with: NodeFacts(version: version, respAddress: nil).encoded[...])
+        #expect(knownNodes.objection(to: NodeID(2))?.contains("stop all nodes") == (isRefused ? true : nil))
+        #expect(knownNodes.notReadyReason(given: "no leader")?.contains(version) == isRefused)
+        #expect(knownNodes.notReadyReason(given: nil) == nil)
+    }
+
+    @Test func onlyANodeThatAMajorityOutvotesIsNotReady() {
+        var (knownNodes, peer) = (knownNodes, NodeFacts(version: "0.6.0", respAddress: nil))
+        peer.digests = [StateDigest(entry: 9, checksum: 2)]
+        knownNodes.digested(StateDigest(entry: 9, checksum: 1))
+        knownNodes.introduced(NodeID(2), with: peer.encoded[...])
+        #expect(knownNodes.comparison?.different.count == 2 && knownNodes.notReadyReason(given: nil) == nil)
+        knownNodes.introduced(NodeID(3), with: peer.encoded[...])
+        #expect(knownNodes.comparison?.different == [NodeID(1)] && knownNodes.notReadyReason(given: nil) != nil)
     }
 
     @Test(arguments: ["", "1\u{1B}[2J", "1\r\n+OK", "1\"}", String(repeating: "1", count: 65)])
@@ -31,7 +52,7 @@ struct KnownNodesTests {
         knownNodes.introduced(NodeID(2), with: serving.encoded[...])
         #expect(knownNodes[NodeID(2)] == serving)
         knownNodes.introduced(NodeID(2), with: nil)
-        #expect(knownNodes[NodeID(2)] == NodeFacts(version: "0.1.0", respAddress: nil))
+        #expect(knownNodes[NodeID(2)]?.version == "0.1.0" && knownNodes.objection(to: NodeID(2)) != nil)
         knownNodes.keep([NodeID(3)])
         #expect(knownNodes[NodeID(2)] == nil && knownNodes[NodeID(1)] != nil)
     }

@@ -24,7 +24,7 @@ import Testing
             "the simulator or what it runs has changed: record anew")
     }
 
-    static let recorded = "1fc46fe4b0fe11ab"
+    static let recorded = "389ba8fcd7cdd886"
 
     @Test(.long) func aSavedScheduleIsTheSameRun() throws {
         let schedule = Profile.split.schedule(seed: 21, seconds: 2)

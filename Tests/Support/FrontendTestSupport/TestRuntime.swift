@@ -13,7 +13,6 @@ package final class TestRuntime: PendingRequestHandler {
     private struct Script {
         var failure: Decision.Cause?
         var hasRoom: Bool = true
-        var isUpgraded: Bool = true
         var isHolding: Bool = false
         var held: [Held] = []
         var batches: [(requests: [PendingRequest], sink: any DecisionSink)] = []
@@ -22,9 +21,6 @@ package final class TestRuntime: PendingRequestHandler {
         func failure(of request: PendingRequest) -> Decision? {
             let bucket: RequestedBucket = request.bucket
             if let failure { return .unavailable(failure, limit: bucket.burst) }
-            if !isUpgraded, bucket.isAccount || request.purpose == .reset {
-                return .unavailable(.notUpgraded, limit: bucket.burst)
-            }
             guard !hasRoom else { return nil }
             var refusal = Decision(outcome: .limited, limit: bucket.burst, retryAfter: 10_000_000_000)
             refusal.hasNoRoom = true
@@ -90,8 +86,6 @@ package final class TestRuntime: PendingRequestHandler {
     /// Decides a request, even while others are held.
     package func decide(_ request: PendingRequest) -> Decision { withNode { $0.decide([request])[0].decision } }
 
-    package var isUpgraded: Bool { script.withLock { $0.isUpgraded } }
-
     /// Executes plain commands, even while requests are held.
     package func execute(_ commands: [PlainCommand]) -> PlainAnswer {
         script.withLock { $0.failure }.map { .unavailable($0) } ?? withNode { $0.execute(commands) }
@@ -116,9 +110,6 @@ package final class TestRuntime: PendingRequestHandler {
 
     /// From now on, requests get no decision, for this reason. Nil ends this.
     package func fail(_ cause: Decision.Cause?) { script.withLock { $0.failure = cause } }
-
-    /// From now on, windows and resets fail, as in a cluster with nodes of an earlier release.
-    package func downgrade() { script.withLock { $0.isUpgraded = false } }
 
     /// From now on, all keys count as new ones that find no room.
     package func runOutOfRoom() { script.withLock { $0.hasRoom = false } }

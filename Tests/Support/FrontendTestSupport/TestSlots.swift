@@ -34,8 +34,6 @@ package final class TestSlots: SlotHandler, PendingRequestHandler, PlainCommandH
 
     package func submit(_ requests: [PendingRequest], to sink: any DecisionSink) { runtime.submit(requests, to: sink) }
 
-    package var takesPlainCommands: Bool { runtime.isUpgraded }
-
     package func submit(_ lists: [(number: UInt64, commands: [PlainCommand])], to sink: any PlainAnswerSink) {
         sink.deliver(plain: lists.map { ($0.number, runtime.execute($0.commands)) })
     }

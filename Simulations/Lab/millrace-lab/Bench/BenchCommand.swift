@@ -198,7 +198,7 @@ struct Bench: AsyncParsableCommand {
     struct Bounds: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "bounds",
-            abstract: "Requests that need a bound in the log, with fdatasync.", aliases: ["reserve"])
+            abstract: "Requests that need a bound in the log, with fdatasync.")
 
         @OptionGroup var load: Load
 

@@ -30,12 +30,6 @@ final class ClientDriver: @unchecked Sendable {
         var isClosed: Bool = false
     }
 
-    /// What callers know of the latest connection.
-    struct Connection: Equatable {
-        var number: Int = 0
-        var takesIDs: Bool = false
-    }
-
     let loop: any EventLoop
     private let configuration: MillraceClient.Configuration
     private let path: SharedAllowances
@@ -44,7 +38,8 @@ final class ClientDriver: @unchecked Sendable {
     let slotWaiters = Waiters<SlotAnswer>()
     let keyWaiters: Waiters<KeyAnswer> = Waiters()
     let slotCache = Mutex(SlotCache())
-    let connection = Mutex(Connection())
+    /// How many connections to nodes there have been.
+    let connections: Mutex<Int> = Mutex(0)
     private let metrics: ClientMetrics
     private let logger: Logger
     private let inbox = Mutex(Inbox())
@@ -296,7 +291,7 @@ final class ClientDriver: @unchecked Sendable {
     private static let figuresPausePerRule: Int64 = 200_000
 
     private func sendFigures(_ now: ClockTime) {
-        guard let link, link.takesFigures, link.isWritable, let rules = runtime.directory?.rules else { return }
+        guard let link, link.isWritable, let rules = runtime.directory?.rules else { return }
         figuresDue = now + max(Self.figuresPause, Self.figuresPausePerRule * Int64(rules.count))
         for (rule, decisions) in path.takeDecisions() { figures.add(decisions, ofRule: rule) }
         guard !figures.isEmpty else { return }
@@ -384,14 +379,7 @@ final class ClientDriver: @unchecked Sendable {
         }
     }
 
-    /// An older node would close the connection for a message about accounts.
-    private func send(_ message: ClientMessage) {
-        guard let link else { return }
-        guard message.needsAccounts, !link.knowsAccounts else { return link.send(ClientCodec.encode(message)) }
-        guard case .keyRequest(let number, _) = message else { return }
-        let reason: String = "the node at \(link.address) is too old to show or change keys: upgrade all nodes"
-        _ = keyWaiters.answer(number, .unavailable(reason))
-    }
+    private func send(_ message: ClientMessage) { link?.send(ClientCodec.encode(message)) }
 
     // MARK: Connecting
 
@@ -415,13 +403,13 @@ final class ClientDriver: @unchecked Sendable {
         else { return missed("\(configuration.nodes): no address is known") }
         // This is the only node, or it was picked again.
         guard address != link?.address else { return stay(for: Self.secondsWithOneNode) }
-        connect(to: address, target, version: ClientHello.version)
+        connect(to: address, target)
     }
 
-    private func connect(to address: NodeAddress, _ target: SocketAddress, version: UInt16) {
+    private func connect(to address: NodeAddress, _ target: SocketAddress) {
         let link = NodeLink(
             address: address,
-            hello: ClientHello(name: configuration.name, token: configuration.token ?? "", version: version),
+            hello: ClientHello(name: configuration.name, token: configuration.token ?? ""),
             delegate: self)
         newLink = link
         let bound = NIOLoopBound(link, eventLoop: loop)
@@ -494,12 +482,10 @@ extension ClientDriver: NodeLink.Delegate {
         // The new node will say whether a recording is in progress.
         if recorder.isRecording { record(nil) }
         metrics.connected()
-        connection.withLock { $0 = Connection(number: $0.number + 1, takesIDs: link.takesCalls) }
+        connections.withLock { $0 += 1 }
         logger.info("connected", metadata: ["node": "\(move.welcome.node)", "address": "\(link.address)"])
         lastHeard = SystemClock.now()
-        runtime.connected(
-            entropy: generator.next(), takesCalls: link.takesCalls, knowsFormat13: link.knowsFormat13,
-            knowsFormat14: link.knowsFormat14)
+        runtime.connected(entropy: generator.next())
         emptySlotCache(now: lastHeard)
         stay(for: isForced ? Self.secondsAfterForcedMove : Self.secondsWithOneNode)
         for message in move.messages where link === self.link { self.link(link, received: message) }
@@ -534,9 +520,6 @@ extension ClientDriver: NodeLink.Delegate {
             if pendingMove.take() != nil {
                 if !isToldToGo { runtime.cancelMove() }
                 readInbox()
-            }
-            if let version: UInt16 = link.olderVersion, let target = link.address.socketAddress {
-                return connect(to: link.address, target, version: version)
             }
         } else if link === self.link {
             self.link = nil

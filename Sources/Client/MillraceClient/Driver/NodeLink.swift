@@ -30,8 +30,6 @@ final class NodeLink: ChannelInboundHandler {
     private let hello: ClientHello
     private weak var delegate: (any Delegate)?
     private var state = State.connecting
-    /// The version to try next, if the node has refused this client because it only speaks older ones.
-    private(set) var olderVersion: UInt16?
     private var decoder = FrameDecoder(maximumFrameBytes: Frame.maximumHandshakeBytes)
     private var context: ChannelHandlerContext?
     private var timeout: Scheduled<Void>?
@@ -61,17 +59,6 @@ final class NodeLink: ChannelInboundHandler {
         guard case .established = state else { return }
         output.append(.message, body: message)
     }
-
-    /// Whether the node supports the statistics message.
-    var takesFigures: Bool { hello.version >= ClientHello.versionWithRecordings }
-
-    /// Whether the node supports the messages about accounts and keys.
-    var knowsAccounts: Bool { hello.version >= ClientHello.versionWithAccounts }
-
-    /// Whether the node decides whole calls.
-    var takesCalls: Bool { hello.version >= ClientHello.versionWithCalls }
-    var knowsFormat13: Bool { hello.version >= ClientHello.versionWithHomes }
-    var knowsFormat14: Bool { hello.version >= ClientHello.versionWithReservedTokens }
 
     /// Whether the node reads what it is sent.
     var isWritable: Bool { context?.channel.isWritable ?? false }
@@ -166,10 +153,10 @@ final class NodeLink: ChannelInboundHandler {
             delegate?.linkIsUp(self, welcome)
         case (_, .refusal):
             let refusal = try Refusal.read(frame.body)
-            if refusal.reason == .otherVersion, hello.version > ClientHello.oldestVersion {
-                olderVersion = hello.version - 1
-            }
-            end(why: refusal.text)
+            // A node before 0.5.0 would advise an older client.
+            end(
+                why: refusal.reason == .otherVersion
+                    ? "\(refusal.text) (this client needs nodes of 0.5.0 or later)" : refusal.text)
         case (.established, .probe):
             break
         case (_, let kind):

@@ -13,7 +13,7 @@ from ._exchange import Answer, Call, Health, Lane, Node, json_object
 from ._http import reason_of
 from ._steps import GiveBack, Send, Sleep, Spawn, Steps, TakePlace, now
 
-VERSION = "0.5.0"
+VERSION = "0.6.0"
 FIRST_PAUSE = 0.05
 LONGEST_PAUSE = 1.0
 PROBE_INTERVAL = 1.0

@@ -26,6 +26,7 @@ public struct Backup: Equatable, Sendable {
             _ = replica.apply(try Command(decoding: entry.payload), at: entry.index)
         }
         guard replica.genesis != nil else { return nil }
+        if replica.awaitsSwitch { _ = replica.apply(.upgrade(to: .oldestServed), at: replica.applied + 1) }
         self.init(of: replica.image())
     }
 

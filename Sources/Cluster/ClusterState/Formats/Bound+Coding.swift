@@ -5,30 +5,30 @@ import MillraceLimiterCore
 // of their first bounds, and then each bound's index among them, unless there is only one.
 
 extension ByteWriter {
-    mutating func write(_ bounds: [Bound], as format: Format) { write(bounds[...], as: format) }
+    mutating func write(_ bounds: [Bound]) { write(bounds[...]) }
 
-    mutating func write(_ bounds: ArraySlice<Bound>, as format: Format) {
+    mutating func write(_ bounds: ArraySlice<Bound>) {
         write(UInt32(bounds.count))
         for bound in bounds {
             write(bound.id)
             write(bound.time.ns)
         }
-        guard format >= .keys, let first = bounds.first else { return }
+        guard let first = bounds.first else { return }
         guard bounds.contains(where: { $0.tag != first.tag }) else {
             write(UInt32(1))
-            return write(first.tag, as: format)
+            return write(first.tag)
         }
         var tags = LimitTags()
         let indexes = bounds.map { tags.add($0.tag) }
-        write(each: (0...indexes.max()!).map { tags[$0] }) { $0.write($1, as: format) }
+        write(each: (0...indexes.max()!).map { tags[$0] }) { $0.write($1) }
         for index in indexes { write(index) }
     }
 
-    private mutating func write(_ tag: LimitTag, as format: Format) {
+    private mutating func write(_ tag: LimitTag) {
         write(tag.limit)
         write(tag.emissionInterval)
         write(tag.unit)
-        if format >= .calls { write(tag.plan) }
+        write(tag.plan)
     }
 
     package mutating func write(_ stamps: [Stamp]) {

@@ -7,23 +7,21 @@ import MillraceSlots
 // The bytes of a log entry: a format version, a kind, the fields in the order of their declaration.
 
 extension Command {
-    /// The first format that has this kind of entry.
+    /// The format that the log must have before a node may propose this entry.
     public var firstFormat: Format {
         switch self {
-        case .rules(let changes, _, _): changes.reduce(.fixedMembers) { max($0, $1.firstFormat) }
-        case .genesis, .rulesOfFormat3, .assign, .covers, .release: .fixedMembers
-        case .members, .upgrade: .members
-        case .slots: .slots
-        case .budget, .outage: .keys
-        case .accounts(let batch): batch.clock.refill != nil ? .rates : batch.deadline == nil ? .keys : .calls
+        case .genesis, .upgrade: .fixedMembers
+        default: .oldestServed
         }
     }
 
-    /// The bytes of the entry, in the format that is in use or in the first one that has this kind of entry.
+    /// Whether the bytes of an entry are in a format that nodes may still propose.
+    public static func isServed(_ bytes: [UInt8]) -> Bool { bytes.first ?? 0 >= Format.oldestServed.rawValue }
+
+    /// The bytes of the entry, for a log that has this format.
     public func encoded(as format: Format = .newest) -> [UInt8] {
         var writer = ByteWriter()
-        let format = max(format, firstFormat)
-        writer.write(format.rawValue)
+        writer.write(max(format, .oldestServed).rawValue)
         switch self {
         case .genesis(let genesis):
             writer.write(UInt8(1))
@@ -33,8 +31,7 @@ extension Command {
             writer.write(request)
             writer.write(origin)
             writer.write(each: changes) { $0.write($1) }
-        case .rulesOfFormat3(let changes, let request):
-            return Format3.encode(changes, request)
+        case .rulesOfFormat3: preconditionFailure("entries of format 3 are only read")
         case .assign(let assignments):
             writer.write(UInt8(3))
             writer.write(each: assignments) { writer, assignment in
@@ -51,11 +48,9 @@ extension Command {
                 writer.write(cover.epoch)
                 writer.write(cover.stamp.ns)
                 writer.write(cover.horizon.ns)
-                writer.write(cover.bounds, as: format)
-                guard format >= .keys else { return }
+                writer.write(cover.bounds)
                 writer.write(cover.firstBound)
                 writer.write(axisLag: cover.axisLag)
-                guard format >= .calls else { return }
                 writer.write(queues: cover.queues)
                 writer.write(cover.followed)
             }
@@ -66,9 +61,9 @@ extension Command {
             writer.write(chunk.chunk)
             writer.write(chunk.count)
             writer.write(chunk.stamp.ns)
-            writer.write(chunk.tats, as: format)
+            writer.write(chunk.tats)
             writer.write(floors: chunk.floors)
-            if format >= .calls { writer.write(handover: chunk.handover) }
+            writer.write(handover: chunk.handover)
         case .members(let changes, let request):
             writer.write(UInt8(6))
             writer.write(request)
@@ -162,9 +157,6 @@ extension Command {
             throw DecodingFailure("log entries of kind \(kind) are not known to this version of Millrace: upgrade it")
         }
         try reader.finish()
-        guard format >= firstFormat else {
-            throw DecodingFailure("a log entry of kind \(kind) in format \(format.rawValue), which does not have it")
-        }
     }
 }
 

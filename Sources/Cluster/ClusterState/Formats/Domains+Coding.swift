@@ -3,13 +3,13 @@ import MillraceDescriptors
 import MillraceLimiterCore
 
 extension ByteWriter {
-    mutating func write(_ domains: Domains, as format: Format) {
+    mutating func write(_ domains: Domains) {
         write(each: domains.current) { $0.write($1) }
         write(domains.forgotten)
         write(each: domains.changes) { writer, change in
             writer.write(change.version)
             writer.write(change.name)
-            if format >= .keys { writer.write(change.origin) }
+            writer.write(change.origin)
             writer.write(change.before != nil)
             if let before = change.before { writer.write(before) }
         }

@@ -1,27 +1,18 @@
 /// The format of the log's entries and of snapshots.
 ///
-/// Nodes of different versions share one log during a rolling upgrade. So a format is used only after all members have
-/// reported that they support it, and an entry of the log has switched it on (docs/internals/log.md, "Versions").
+/// Nodes of two releases share one log during a rolling upgrade. So a format is used only after an entry of the log has
+/// switched it on (docs/internals/log.md, "Versions"). Formats before ``oldestServed`` are only read.
 ///
-/// Only this folder reads and writes their bytes, in every format. Other code gets values of today's types.
+/// Only this folder reads and writes their bytes. Other code gets values of today's types.
 public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// Members never change. No release has written it, but a log of ``Format3`` goes on in it until its upgrade.
     case fixedMembers = 4
     /// The log also says who the members are, and where; and when the earlier versions of a rule have refilled. Bounds
     /// count a little longer. Nodes with this format also know settlements, charges and requests that give tokens back.
     case members = 5
-    /// Rules can limit how many requests are in progress, and the log says who has a slot.
-    case slots = 6
-    /// Trial rules can run alongside active ones.
-    case trials = 7
-    /// Clients take turns with the slots that remain when their shares are rounded down.
-    case turns = 8
-    /// A slot that another node's entry grants is only an offer, until the node of its caller accepts it.
-    /// The turns of clients follow their weights.
-    /// Nodes with this format also know receipts, and settlements of spans that were used up.
-    case offers = 9
-    /// Nodes tell the leader how many misses they have. The entries are the same as before.
-    case misses = 10
+    /// Rules can limit how many requests are in progress, and the log says who has a slot. Trial rules can run
+    /// alongside active ones. No release has written the formats from 6 to 9.
+    case slots = 10
     /// A key has one record, whatever its limit. Bounds can fall and are never forgotten, and slack is short. The log
     /// has a budget for keys, and learns how long an outage lasted. It has the keys' accounts: quotas, plans and
     /// blocks.
@@ -39,6 +30,8 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// reservations can bill their progress, and rules can say `journal` and `notifyAtCredits`. See `Semantics`.
     case ledger = 14
 
+    /// The oldest format in which a node serves and writes. It only replays an earlier log, and switches that.
+    public static let oldestServed: Format = .ledger
     /// The newest format that this program knows.
     public static let newest = Format.allCases.last!
 

@@ -4,9 +4,10 @@ import MillraceLimiterCore
 import MillraceSlots
 
 extension ReplicatedState {
-    /// A copy of the whole state, to be encoded.
+    /// A copy of the whole state, to be encoded. There is none while it ``awaitsSwitch``.
     public func image() -> StateImage {
-        StateImage(
+        precondition(!awaitsSwitch, "snapshots of log format \(format.rawValue) are only read")
+        return StateImage(
             applied: applied, genesis: genesis, format: format, members: members, rules: rules,
             deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
             accounts: accounts.image(),

@@ -49,13 +49,13 @@ public struct StateImage: Sendable {
     public consuming func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: ranges.reduce(1 << 16 + accounts.expectedBytes) { $0 + 29 * $1.bounds.count })
         writer.write(format.snapshotNumber)
-        if format >= .members { writer.write(each: members.all) { $0.write($1) } }
+        writer.write(each: members.all) { $0.write($1) }
         writer.write(applied)
         writer.write(genesis != nil)
         genesis?.encode(into: &writer)
-        writer.write(each: rules) { $0.write($1, as: format) }
+        writer.write(each: rules) { $0.write(stored: $1) }
         writer.write(each: deletedRules.entries) { writer, entry in
-            writer.write(entry.rule, as: format)
+            writer.write(stored: entry.rule)
             writer.write(entry.refilled.ns)
         }
         writer.write(history.forgotten)
@@ -69,15 +69,12 @@ public struct StateImage: Sendable {
         // Each range gives up its pages when it is written. The node need not copy them any more.
         ranges.reverse()
         while let range = ranges.popLast() { write(range, to: &writer) }
-        if format >= .keys {
-            writer.write(lastLegacyEntry)
-            writer.write(UInt32(maximumKeys))
-            accounts.encode(into: &writer)
-        }
-        if format >= .slots { writer.write(slots) }
-        if format >= .ledger { restores.encode(into: &writer) }
-        // Omitted where there never was a domain, so that earlier versions can read the snapshot.
-        if domains != Domains() { writer.write(domains, as: format) }
+        writer.write(lastLegacyEntry)
+        writer.write(UInt32(maximumKeys))
+        accounts.encode(into: &writer)
+        writer.write(slots)
+        restores.encode(into: &writer)
+        if domains != Domains() { writer.write(domains) }
         return writer.bytes
     }
 
@@ -89,12 +86,11 @@ public struct StateImage: Sendable {
         writer.write(range.stamp.ns)
         writer.write(range.horizon.ns)
         writer.write(floors: range.bounds.floors)
-        writer.write(range.bounds.all(), as: format)
+        writer.write(range.bounds.all())
         writer.write(range.release?.count ?? 0)
         writer.write(each: range.release?.received ?? []) { $0.write($1) }
-        writer.write(range.release?.tats ?? [], as: format)
+        writer.write(range.release?.tats ?? [])
         writer.write(floors: range.release?.floors ?? [])
-        guard format >= .keys else { return }
         writer.write(range.wideFloor.ns)
         writer.write(range.isLegacy)
         writer.write(range.appliedBounds)
@@ -104,7 +100,6 @@ public struct StateImage: Sendable {
             writer.write(estimate.node.rawValue)
             writer.write(estimate.axis.ns)
         }
-        guard format >= .calls else { return }
         writer.write(queues: range.queues.all)
         writer.write(range.followed)
     }

@@ -2,8 +2,8 @@ import MillraceBasics
 import MillraceLimiterCore
 
 extension ByteWriter {
-    mutating func write(_ rule: VersionedRule, as format: Format) {
-        guard format >= .members else { return write(rule) }
+    /// Writes a rule with all its earlier versions.
+    mutating func write(stored rule: VersionedRule) {
         write(rule.version)
         write(rule.rule)
         write(each: rule.previous) { writer, earlier in

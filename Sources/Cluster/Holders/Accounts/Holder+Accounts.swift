@@ -306,7 +306,7 @@ extension Holder {
             } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
             {
                 // The caller has timed out, so the tokens go back. A reservation in the log ends as a whole.
-                if waiting.step?.call?.reservation == nil || !knowsCalls {
+                if waiting.step?.call?.reservation == nil || role.isClient {
                     accounts.unused.append(AccountResult(view: view, spent: before, tokens: tokens))
                 }
             }

@@ -25,23 +25,8 @@ struct PendingKeyRequests {
         return true
     }
 
-    mutating func takeUnsent(withNotes: Bool) -> [ClientMessage] {
-        guard !unsent.isEmpty else { return [] }
-        return unsent.takeAll().map { number in
-            var request: KeyRequest = pending[number]!.request
-            if !withNotes { request.note = nil }
-            return .keyRequest(number: number, request)
-        }
-    }
-
-    /// Gives up the requests that a node of an earlier release could not read. They get this answer.
-    mutating func giveUp(unless isReadable: (KeyRequest) -> Bool, with answer: KeyAnswer)
-        -> [(number: UInt64, answer: KeyAnswer)]
-    {
-        let new: [UInt64] = unsent.filter { !isReadable(pending[$0]!.request) }
-        for number in new { pending[number] = nil }
-        unsent.removeAll { pending[$0] == nil }
-        return new.map { ($0, answer) }
+    mutating func takeUnsent() -> [ClientMessage] {
+        unsent.takeAll().map { .keyRequest(number: $0, pending[$0]!.request) }
     }
 
     /// The request with this number; nil if it was given up or not sent.

@@ -34,8 +34,8 @@ extension Holder {
         let isAdmitted: Bool = refusing.isEmpty && failure == nil
         for permit in call.permits {
             noteAccount(of: permit, store: store, now: now)
-            // Before log format 12, each quota counts by itself.
-            if !isAdmitted, call.id == nil, !knowsCalls { putBack(permit, used: 0) }
+            // An embedded client that decides a call itself returns what its quotas have counted.
+            if !isAdmitted, call.id == nil, role.isClient { putBack(permit, used: 0) }
         }
         guard call.waiting.request.joint != nil else {
             decide(call.waiting, failure ?? call.permits[0].decision(now: now))

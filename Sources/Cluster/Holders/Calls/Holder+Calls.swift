@@ -14,11 +14,12 @@ extension Holder {
             request.bucket = inLog(request.bucket, key: request.keyBytes)
         }
         let waiting: Waiting = waiting(request, sink: sink, now: now)
+        // An embedded client gets these calls back only from a node that lacks their rules.
         let obstacle: Decision.Cause? =
-            waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && !knowsCalls ? .notUpgraded : nil
+            waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && role.isClient ? .starting : nil
         guard request.joint == nil else {
             let call = OpenCall(waiting, permits: permits(of: request))
-            return (obstacle ?? (call.isSplitCharge ? .notUpgraded : nil)).map { turnAway(call, $0, now: now) }
+            return (obstacle ?? (call.isSplitCharge ? .starting : nil)).map { turnAway(call, $0, now: now) }
                 ?? calls.ready.append(call)
         }
         if let obstacle { return decide(waiting, .unavailable(obstacle, limit: request.bucket.burst)) }
@@ -32,9 +33,9 @@ extension Holder {
         calls.ready.append(OpenCall(waiting, permits: permits(of: request)))
     }
 
-    /// The bucket for a call that needs the log. It stays at its owner if the log cannot count rates yet.
+    /// The bucket for a call that needs the log. Only a node can move a rule there.
     private func inLog(_ bucket: RequestedBucket, key: KeyBytes) -> RequestedBucket {
-        guard let directory, directory.logCountsRates else { return bucket }
+        guard let directory, !role.isClient else { return bucket }
         return directory.inLog(bucket, key: key)
     }
 
@@ -89,7 +90,7 @@ extension Holder {
             switch call.stage {
             case .start: read(for: call, replica: replica, now: now)
             case .reads where call.earlier == nil && !call.onlyRecalls: askOwners(for: call, now: now)
-            case .counts where knowsCalls && call.forgetRefusalByOwnLoan(): count(call, store: store, now: now)
+            case .counts where !role.isClient && call.forgetRefusalByOwnLoan(): count(call, store: store, now: now)
             case _ where call.isOver, .counts where !call.isPostponed: return finish(call, store: store, now: now)
             case .reads, .rates, .counts: count(call, store: store, now: now)
             }
@@ -137,7 +138,7 @@ extension Holder {
             call.permits[$0].needsCount || call.id != nil && !call.permits[$0].isCounted
         }
         let steps: [Waiting] = due.map { step(call.permits[$0].needsCount ? .count : .remember, $0, of: call) }
-        let reserves: Bool = call.reservation != nil && knowsCalls && !call.onlyRecalls
+        let reserves: Bool = call.reservation != nil && !role.isClient && !call.onlyRecalls
         guard now < call.waiting.deadline || steps.isEmpty else {
             for late in steps { decideAlone(late, cause: .timeout, now: now) }
             return

@@ -53,7 +53,7 @@ extension Holder {
         if let failure = call.verdict { return answer(call, failure, JointAnswer()) }
         expireReservations(now: now)
         if call.end == nil { call.end = endHere(id, actual: actual, now: now) }
-        guard call.end != nil || !knowsCalls else {
+        guard call.end != nil || role.isClient else {
             return send(.end(reservation: id, actual: actual, id: call.id), for: call, now: now)
         }
         var decision = Decision(outcome: .allowed, limit: 0)

@@ -8,8 +8,8 @@ import MillraceLimiterCore
 /// 2. **Rates.** It takes its tokens at its owner.
 /// 3. **Counts.** The log decides all other permits in one step, with the reservation and the idempotency key.
 ///
-/// Most calls have only the first two stages, or only the third. A call has all three while nodes of an earlier release
-/// keep all rates at the owners. If the log then refuses it, its rates have lost their tokens.
+/// A call has the first two stages or the third. It has all three only at an embedded client whose node has declined
+/// it. If the log then refuses it, its rates have lost their tokens.
 final class OpenCall {
     enum Stage { case start, reads, rates, counts }
 
@@ -113,8 +113,7 @@ struct OpenCalls {
     var postponed: [OpenCall] = []
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
-    /// The reservations that are kept here: at a client whose node takes no calls, before log format 12, or in
-    /// isolation.
+    /// The reservations that are kept here: at a client whose node has not taken their calls, or in isolation.
     var reservations = ReservationTable<[PermitProgress]>(capacity: 65_536)
 
     var waitingCount: Int { ready.count + postponed.count }

@@ -33,10 +33,10 @@ struct PassedCalls {
         /// The buckets whose later requests wait for it.
         var refilled: [BucketID] { caller?.request.joint?.refilled.map(\.id) ?? [] }
 
-        /// Whether this reply ends a correction. A cluster that is not upgraded has nothing to undo.
+        /// Whether this reply ends a correction.
         func isConfirmed(by decision: Decision, _ joint: JointAnswer) -> Bool {
             if case .end = call.kind { return joint.end != nil || decision.isConflict }
-            return decision.outcome != .unavailable && !decision.isIsolated || decision.cause == .notUpgraded
+            return decision.outcome != .unavailable && !decision.isIsolated
         }
     }
 
@@ -105,21 +105,12 @@ struct PassedCalls {
         return true
     }
 
-    /// The messages for a node. The calls that need a log format which it does not know fail instead.
-    mutating func takeUnsent(knowsFormat13: Bool, knowsFormat14: Bool, now: ClockTime) -> [ClientMessage] {
-        var messages: [ClientMessage] = []
-        for number in unsent.sorted() {
-            let call: NamedCall = pending[number]!.call
-            if call.needsFormat13 && !knowsFormat13 || call.needsFormat14 && !knowsFormat14 {
-                var refused: Pending = remove(number)
-                fail(&refused, .notUpgraded, now: now)
-                continue
-            }
-            unsent.remove(number)
-            sent.insert(number)
-            messages.append(.call(number: number, knowsFormat14 ? call : call.inProtocol5))
-        }
-        return messages
+    /// The messages for the node.
+    mutating func takeUnsent() -> [ClientMessage] {
+        guard !unsent.isEmpty else { return [] }
+        defer { unsent = [] }
+        sent.formUnion(unsent)
+        return unsent.sorted().map { .call(number: $0, pending[$0]!.call) }
     }
 
     /// Takes the node's reply, and returns the call that it answers; nil if no caller waits for it.

@@ -83,7 +83,6 @@ extension Answer {
         }
         return items
     }
-
 }
 
 extension VerdictBatch {
@@ -91,10 +90,6 @@ extension VerdictBatch {
     private static let hasTimes: UInt8 = 1 << 7
     /// A flag in a verdict's outcome: the refusal's `tat` follows. It defaults to the verdict's `tat`.
     private static let hasRefusal: UInt8 = 1 << 6
-    /// The flags in a verdict's outcome by which release 0.3.0 says what a crash may have cost. They are ignored.
-    private static let doubt: UInt8 = 3 << 3
-    /// A flag in a verdict's count by which that release announces two more times. They are ignored too.
-    private static let hasIdleTime: UInt32 = 1 << 31
     /// A verdict without times.
     private static let minimumVerdictBytes = 17
     /// Its approximate size in bytes.
@@ -133,14 +128,14 @@ extension VerdictBatch {
 
     private static func decodeVerdict(from reader: inout ByteReader) throws(DecodingFailure) -> Verdict {
         let byte = try reader.read(UInt8.self)
-        guard let outcome = Verdict.Outcome(rawValue: byte & ~(hasTimes | hasRefusal | doubt)) else {
+        guard let outcome = Verdict.Outcome(rawValue: byte & ~(hasTimes | hasRefusal)) else {
             throw DecodingFailure(
                 "the outcome \(byte) at offset \(reader.consumed - 1) is not known to this version of Millrace: "
                     + "upgrade this node")
         }
         let (ticket, count): (UInt64, UInt32) = (try reader.read(), try reader.read())
         var verdict = Verdict(
-            firstTicket: ticket, count: count & ~hasIdleTime, outcome: outcome, admitted: try reader.read())
+            firstTicket: ticket, count: count, outcome: outcome, admitted: try reader.read())
         if byte & hasTimes != 0 {
             verdict.axis = AxisTime(ns: try reader.read())
             verdict.tat = AxisTime(ns: try reader.read())
@@ -153,7 +148,6 @@ extension VerdictBatch {
         if byte & hasRefusal != 0 {
             verdict.refusalTat = AxisTime(ns: try reader.read(Int64.self, otherThan: verdict.tat.ns))
         }
-        if count & hasIdleTime != 0 { _ = try (reader.read(Int64.self), reader.read(Int64.self)) }
         return verdict
     }
 }

@@ -4,7 +4,7 @@ public import MillraceLimiterCore
 
 /// What a node says to a ``NamedCall``.
 public enum CallReply: Hashable, Sendable {
-    /// It has done nothing, because it lacks a rule or the log's format. The client decides the call itself.
+    /// It has done nothing, because it lacks a rule. The client decides the call itself.
     case declined
     case answered(Decision, JointAnswer)
 
@@ -34,28 +34,9 @@ public enum CallReply: Hashable, Sendable {
         try reader.readEnd(into: &joint)
         return .answered(decision, joint)
     }
-
-    /// The same for client protocol 5, in which each refusal that may pass has a time.
-    var inProtocol5: CallReply {
-        guard case .answered(var decision, var joint) = self else { return self }
-        decision.retryAfter = decision.finiteWait
-        for i in joint.decisions.indices { joint.decisions[i].retryAfter = joint.decisions[i].finiteWait }
-        joint.billed = []
-        return .answered(decision, joint)
-    }
-
-    /// The same without what client protocol 4 lacks. Its clients make no calls whose answers need more.
-    var inProtocol4: CallReply {
-        guard case .answered(var decision, var joint) = self else { return self }
-        decision.account = decision.account?.inProtocol4
-        for i in joint.decisions.indices { joint.decisions[i].account = joint.decisions[i].account?.inProtocol4 }
-        joint.earlierEnd = nil
-        return .answered(decision, joint)
-    }
 }
 
 extension ByteWriter {
-    /// The kinds from 4 on are new in client protocol 5, and those from 7 on in protocol 6.
     fileprivate mutating func write(endOf joint: JointAnswer) {
         if let undo = joint.undo {
             write(UInt8(7))
@@ -88,7 +69,7 @@ extension ByteWriter {
     }
 
     fileprivate mutating func write(_ decision: Decision) {
-        // The upper bits name the refusing limit, from 1. They are 0 in client protocol 4.
+        // The upper bits name the refusing limit, from 1.
         write(decision.outcome.rawValue | UInt8((decision.account?.refusingLimit ?? -1) + 1) << 2)
         write(decision.cause.rawValue)
         for number in [decision.limit, decision.remaining, decision.retryAfter, decision.resetAfter, decision.dueIn] {
@@ -100,7 +81,7 @@ extension ByteWriter {
         let state: KeyState? = decision.account.map {
             KeyState(plan: $0.plan, isPlanStored: $0.isPlanStored, blockedUntil: $0.blockedUntil, limits: $0.limits)
         }
-        // Release 0.3.0 has an idle time here, and another one for each rate. They are always absent.
+        // A reserved byte stands here, and another one for each rate.
         write(false)
         write(KeyAnswer.done(state))
         guard let account = decision.account else { return }
@@ -154,20 +135,16 @@ extension ByteReader {
             try readBool(), try readBool(), try readBool()
         )
         (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
-        try skipIdleTime()
+        _ = try read(UInt8.self)
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
         guard refusingLimit ?? -1 < state?.limits.count ?? 0 else {
             throw DecodingFailure("a refusal by a limit that its key does not have")
         }
         guard let state else { return decision }
-        for limit in state.limits where limit.kind == .rate { try skipIdleTime() }
+        for limit in state.limits where limit.kind == .rate { _ = try read(UInt8.self) }
         decision.account = AccountDetails(
             plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
             tokens: try read(), view: nil, borrowed: try read(), refusingLimit: refusingLimit)
         return decision
-    }
-
-    private mutating func skipIdleTime() throws(DecodingFailure) {
-        if try readBool() { _ = try (read(Int64.self), read(Int64.self)) }
     }
 }

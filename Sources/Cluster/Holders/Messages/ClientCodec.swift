@@ -10,8 +10,7 @@ import MillraceSlots
 ///     kind     UInt8    ``Kind``
 ///     body
 public enum ClientCodec {
-    /// The format of this code. Format 1 had neither weights nor priorities, and 2 had no settlements. Nodes translate
-    /// to and from format 2 in `FirstReleaseCodec`.
+    /// The first byte of each message.
     package static let formatVersion: UInt8 = 3
 
     enum Kind: UInt8 {

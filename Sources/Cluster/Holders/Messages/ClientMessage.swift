@@ -105,7 +105,7 @@ public enum ClientMessage: Hashable, Sendable {
     case keyAnswer(number: UInt64, KeyAnswer)
     /// From the node: these keys of a rule without accounts were blocked, so their allowances are void.
     case keyBlocked(KeyRequest)
-    /// From the client, if its node takes calls. The reply has the same number.
+    /// From the client. The reply has the same number.
     case call(number: UInt64, NamedCall)
     /// From the node.
     case callReply(number: UInt64, CallReply)
@@ -131,50 +131,6 @@ extension ClientMessage {
             (start, bytes) = (i + 1, 0)
         }
         return messages
-    }
-
-    /// A node's message as a client of protocol 5 can read it.
-    public var inProtocol5: ClientMessage {
-        switch self {
-        case .callReply(let number, let reply): return .callReply(number: number, reply.inProtocol5)
-        case .accountAnswers(var all):
-            for i in all.indices { all[i].answer.held = nil }
-            return .accountAnswers(all)
-        default: return self
-        }
-    }
-
-    /// A message of protocol 5 as a client of protocol 4 can read it.
-    public var inProtocol4: ClientMessage {
-        switch self {
-        case .callReply(let number, let reply): return .callReply(number: number, reply.inProtocol4)
-        case .keyAnswer(let number, .done(var state)):
-            state?.planEnd = nil
-            return .keyAnswer(number: number, .done(state))
-        default: return self
-        }
-    }
-
-    /// A node's message as a client before protocol 4 can read it; nil if it is of no use there. Its rules need
-    /// ``Rule/inFormat11``.
-    public var inFormat11: ClientMessage? {
-        switch self {
-        case .turn: nil
-        case .accountAnswers(let all):
-            .accountAnswers(all.map { NumberedAnswer(number: $0.number, answer: $0.answer.inFormat11) })
-        case .keyAnswer(let number, .done(let state)): .keyAnswer(number: number, .done(state?.inFormat11))
-        default: self
-        }
-    }
-
-    /// Whether only clients and nodes that know accounts can read it.
-    package var needsAccounts: Bool {
-        switch self {
-        case .accountOperations, .accountAnswers, .keyRequest, .keyAnswer, .keyBlocked, .call, .callReply, .turn: true
-        case .rules, .report, .answer, .verdicts, .slotRequest, .slotAnswer, .slotWanted, .record, .recorded, .figures,
-            .goodbye:
-            false
-        }
     }
 
     /// Throws if no correct client could have sent this to a node.

@@ -16,7 +16,7 @@ public struct NamedCall: Hashable, Sendable {
     package private(set) var kind: JointCall.Kind
     private var permits: [Permit] = []
     package private(set) var idempotencyKey: IdempotencyKey?
-    /// These three come only with an idempotency key, and only in client protocol 6.
+    /// These three come only with an idempotency key.
     package private(set) var attempt: Attempt?
     package private(set) var note: CallNote?
     private var billsProgress: Bool = false
@@ -72,32 +72,6 @@ public struct NamedCall: Hashable, Sendable {
         var rest: NamedCall = self
         for i in permits.indices { rest.permits[i].cost = max(0, permits[i].cost - billed[i]) }
         return rest.permits.contains { $0.cost > 0 } ? rest : nil
-    }
-
-    /// The same without what client protocol 5 lacks. It must not ``needsFormat14``.
-    var inProtocol5: NamedCall {
-        var call: NamedCall = self
-        (call.attempt, call.note) = (nil, nil)
-        return call
-    }
-
-    /// Whether only a cluster with log format 14 takes it.
-    package var needsFormat14: Bool {
-        switch kind {
-        case .progress, .undo: true
-        case .acquire, .charge, .reserve, .end: billsProgress
-        }
-    }
-
-    /// Whether only a cluster with log format 13 takes it. A reservation with several permits is among those calls,
-    /// because its commit may have a list.
-    package var needsFormat13: Bool {
-        switch kind {
-        case .acquire: false
-        case .charge, .progress, .undo: true
-        case .reserve: permits.count > 1
-        case .end(_, let actual): actual.list != nil
-        }
     }
 
     /// The call under the node's rules; nil if they lack one of its rules or plans. `caller` stands for the client.

@@ -6,14 +6,14 @@ package struct Refund: Hashable, Sendable {
     /// The identities of the key, and of the bucket that has given the turn.
     package var key: BucketID
     package var bucket: BucketID
-    /// The ``AdmissionID`` of the turn. Owners ignore what nodes of release 0.3.0 return under other numbers.
+    /// The ``AdmissionID`` of the turn.
     package var turn: UInt64
     package var cost: Int64
     /// The range's epoch in its holder's log. An earlier tenure does not take it: a later one may have done so.
     package var epoch: UInt64 = 0
 }
 
-// Release 0.3.0 also reads the unused tokens, when they were taken, and how long they take to drain.
+// The three fields after the cost are reserved: peers expect them, and ignore their values.
 
 extension Refund {
     func encode(into writer: inout ByteWriter) {

@@ -131,10 +131,6 @@ extension ReportItem {
     private static let givesBack: UInt32 = 1 << 27
     /// Even a short turn of its requests may be given up.
     private static let mayRefund: UInt32 = 1 << 25
-    /// Flags that only earlier releases set. They are ignored, with the fields that they announce: a number for each of
-    /// the first, in this order, and then an idempotency key.
-    private static let formerNumbers: [UInt32] = [1 << 26, 1 << 22, 1 << 21]
-    private static let formerKey: UInt32 = 1 << 24
     /// The count is below all flags.
     private static let groupFlags: UInt32 = .max << 21
     fileprivate static let settledBytes = 24
@@ -288,8 +284,6 @@ extension ReportItem {
                 priority: count & critical != 0 ? .critical : .normal)
             group.mayRefund = count & mayRefund != 0
             group.closed = count & closed != 0 ? try reader.read(Int64.self, otherThan: 0) : 0
-            for flag in formerNumbers where count & flag != 0 { _ = try reader.read(Int64.self) }
-            if count & formerKey != 0 { _ = try IdempotencyKey(from: &reader) }
             groups.append(group)
         }
         return groups

@@ -91,7 +91,7 @@ public struct ReportItem: Hashable, Sendable {
     public var range: RangeID
     public var id: BucketID
     public var terms: BucketTerms
-    /// The identity of the bucket's key; from nodes only, and from log format 11 on.
+    /// The identity of the bucket's key; from nodes only.
     public var key: KeyIdentity?
     /// The buckets that the key had under earlier versions of its rule, newest first.
     public var predecessors: [RuleDirectory.Predecessor] = []
@@ -109,7 +109,7 @@ public struct ReportItem: Hashable, Sendable {
     public var waiting: ShortList<WaitingGroup>
     /// The spans that were spent or go back; nil if there are none.
     public var settlement: Settlement?
-    /// They concern any keys of its range. From nodes only, and from log format 12 on.
+    /// They concern any keys of its range. From nodes only.
     package var refunds: [Refund] = []
     /// The bucket's name; from clients only.
     public var name: ItemName?
@@ -136,7 +136,7 @@ public struct Report: Hashable, Sendable {
     public var verdictsSeen: UInt64
     public var items: [ReportItem]
     /// The incarnation of the owner's process, if the report gives tokens back. A repeat may reach the node's next
-    /// process, which must not take them back again. Only nodes send it, from log format 13 on.
+    /// process, which must not take them back again. Only nodes send it.
     package var addressee: UInt64?
 
     /// The maximum number of buckets in one report.
@@ -273,8 +273,7 @@ extension Verdict {
         self.init(firstTicket: group.firstTicket, count: group.count, outcome: outcome)
     }
 
-    /// The refusal of a new key for which there is no room. It has no `tat`, since the key has no record. Holders of
-    /// earlier releases take it for an ordinary refusal.
+    /// The refusal of a new key for which there is no room. It has no `tat`, since the key has no record.
     package init(noRoomFor group: WaitingGroup, room: Int64) {
         self.init(firstTicket: group.firstTicket, count: group.count, outcome: .decided, axis: AxisTime(ns: 0))
         refusalTat = AxisTime(ns: room - group.time + Verdict.noRoomPause)
@@ -291,8 +290,7 @@ extension Verdict {
 
     package var mark: Mark? { outcome == .decided ? Mark(rawValue: axis.ns) : nil }
 
-    /// Marks a verdict whose axis is 0. Only the differences of its times matter, so clients of earlier releases
-    /// notice nothing.
+    /// Marks a verdict whose axis is 0. Only the differences of its times matter, so the axis is free for that.
     package mutating func add(_ mark: Mark) {
         guard outcome == .decided, axis.ns == 0, tat != .never else { return }
         (axis, tat, refusalTat) = (axis + mark.rawValue, tat + mark.rawValue, refusalTat + mark.rawValue)

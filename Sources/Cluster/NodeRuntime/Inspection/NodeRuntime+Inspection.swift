@@ -74,8 +74,8 @@ extension NodeRuntime {
     /// The ranges that this process is giving back, one bit each.
     package var releasing: UInt64 { owner.releasing }
 
-    /// The replicated state as bytes: equal states give equal bytes.
-    package var stateBytes: [UInt8] { state.snapshot() }
+    /// The replicated state as bytes: equal states give equal bytes. Nil before the log's switch.
+    package var stateBytes: [UInt8]? { state.awaitsSwitch ? nil : state.snapshot() }
 
     package var ruleNames: [String] { state.rules.map(\.rule.name) }
     package var waitingAtOwner: Int { owner.waitingGroups }

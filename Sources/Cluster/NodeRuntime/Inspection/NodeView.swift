@@ -21,6 +21,7 @@ public struct NodeView: Sendable {
     /// The nodes that this one talks to, and itself.
     public var contacts: [Contact]
     public var cluster: UInt64?
+    public var format: Format
     public var rules: [VersionedRule]
     public var ranges: [Range]
     public var served: UInt64
@@ -57,7 +58,7 @@ extension NodeRuntime {
     public var view: NodeView {
         NodeView(
             raft: raft.status, members: state.members, membership: raft.membership, contacts: contacts.all,
-            cluster: state.genesis?.cluster, rules: state.rules,
+            cluster: state.genesis?.cluster, format: state.format, rules: state.rules,
             ranges: RangeID.all.map {
                 NodeView.Range(range: $0, owner: state.owner(of: $0)?.node, epoch: state.epoch(of: $0))
             },
@@ -102,7 +103,8 @@ extension NodeRuntime {
         if raft.leader == nil, ticks >= leaderChangedAt + patience {
             return "no leader is known: a majority of the nodes must be up and reach each other"
         }
-        if directory == nil { return "the cluster has not been formed yet" }
+        if state.genesis == nil { return "the cluster has not been formed yet" }
+        if state.awaitsSwitch { return "the log has yet to switch to the format of this release" }
         // Whoever restarts nodes one by one must wait here, or a second lost disk would end the cluster.
         if raft.isReplacingDisk { return "this node has a new disk and does not vote yet: keep the others running" }
         var (ownerless, isolated): (Int, Int) = (0, 0)

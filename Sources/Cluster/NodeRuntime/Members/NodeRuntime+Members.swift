@@ -69,7 +69,7 @@ extension NodeRuntime {
 
     /// Moves the log format and Raft's membership towards their targets. Returns whether it proposed anything.
     mutating func leadMembers() -> Bool {
-        if state.format >= .members, let wantedRoster, raft.membership.heading != wantedRoster, assigner.canDismiss {
+        if !state.awaitsSwitch, let wantedRoster, raft.membership.heading != wantedRoster, assigner.canDismiss {
             if let successor = successor(in: wantedRoster) {
                 // A leader that is leaving hands over first. Otherwise, the others would have to notice that it is
                 // gone. But it keeps the leadership until its ranges have new owners (`lead`).
@@ -101,10 +101,12 @@ extension NodeRuntime {
     private var nextMembersCommand: Command? {
         let voters = raft.voters
         let statuses = voters.compactMap { node in assigner.status(of: node).map { (node: node, status: $0) } }
-        // A cluster of the old version may have been upgraded before its first leader proposed the genesis.
+        // The first release may have stopped before its first leader proposed the genesis.
         if state.genesis == nil { return .genesis(configuration.genesis) }
+        // Nodes that cannot read this format are refused, so a majority is enough.
+        if state.awaitsSwitch { return .upgrade(to: .oldestServed) }
         if state.format < .newest {
-            // A node that does not answer now may be of an older version.
+            // A node that does not answer now may be of the release before.
             let allKnowIt = statuses.count == voters.count && statuses.allSatisfy { $0.status.newestFormat >= .newest }
             // So may one that is joining or leaving, since only voters send their status.
             let hasOnlyVoters = raft.membership.learners.isEmpty && !raft.membership.isJoint
@@ -128,13 +130,13 @@ extension NodeRuntime {
     // MARK: What operators ask for
 
     /// A copy of the rules and of what was spent; nil if there is no cluster yet.
-    public func image() -> StateImage? { state.genesis == nil ? nil : state.image() }
+    public func image() -> StateImage? { directory == nil ? nil : state.image() }
 
     /// Proposes to add and remove members. The ``Completion`` will have the returned number.
     public mutating func change(members: [MemberChange]) -> UInt64 {
         // After an upgrade, the leader first has to record the members. Adding a node to the empty list would remove
         // all others.
-        if state.format >= .members, state.members.all.isEmpty {
+        if !state.awaitsSwitch, state.members.all.isEmpty {
             return refuse("the cluster is still completing its upgrade: make sure that all nodes run, and try again")
         }
         return propose { .members(members, $0) }

@@ -44,10 +44,9 @@ extension NodeRuntime {
 
     /// What the next process on this disk needs to measure an outage; nil if the stored axes must stay.
     public func savedAxes(at now: MachineTime) -> SavedAxes? {
-        guard outage == nil, state.format >= .keys, let cluster else { return nil }
+        guard outage == nil, !state.awaitsSwitch, let cluster else { return nil }
         let stamps: [Stamp] = owner.stamps(state: state, now: now.clock)
         var saved = SavedAxes(cluster: cluster, time: now, stamps: stamps, leftovers: leftovers.batches)
-        guard state.format >= .rates else { return saved }
         saved.refill = refillWatch.estimate(
             of: state.accounts.clock.refill, drift: state.parameters.drift, now: now.clock)
         return saved
@@ -56,7 +55,7 @@ extension NodeRuntime {
     /// The same, with the tokens that this process has not returned. It must handle no event afterwards.
     package func savedAxes(atStop now: MachineTime) -> SavedAxes? {
         var saved: SavedAxes? = savedAxes(at: now)
-        if state.format >= .calls { saved?.leftovers += accountBatcher.leftovers(applied: state.applied) }
+        saved?.leftovers += accountBatcher.leftovers(applied: state.applied)
         return saved
     }
 
@@ -94,14 +93,14 @@ extension NodeRuntime {
         let isOld: Bool =
             axesSaved.hasFailed
             ? age > NodeRuntime.retryInterval : age > NodeRuntime.savingInterval && state.applied != axesSaved.applied
-        guard state.format >= .keys, isOld || knowsMore else { return }
+        guard !state.awaitsSwitch, isOld || knowsMore else { return }
         axesSaved = (owner.anchorChanges, state.applied, refill, now, false)
         outputs.savesAxes = true
     }
 
     /// Keeps a bracket of each axis, so that an outage counts even if it begins while this process takes a range over.
     private mutating func askForAxes(now: ClockTime) {
-        guard ticks >= nextAxesQuestion, raft.leader != nil, state.format >= .keys else { return }
+        guard ticks >= nextAxesQuestion, raft.leader != nil, !state.awaitsSwitch else { return }
         nextAxesQuestion = ticks + configuration.timing.ticks(configuration.timing.detection) / 2
         for node in owner.ownersToAsk(state: state, now: now) {
             if node == configuration.node {
@@ -113,7 +112,7 @@ extension NodeRuntime {
     }
 
     private mutating func reportOutage(now: ClockTime) {
-        guard raft.leader != nil, state.format >= .keys, let known = outage else { return }
+        guard raft.leader != nil, !state.awaitsSwitch, let known = outage else { return }
         let detection = configuration.timing.ticks(configuration.timing.detection)
         outage!.ticksWithLeader += 1
         // This node gets no ranges meanwhile, so it must not try for ever.

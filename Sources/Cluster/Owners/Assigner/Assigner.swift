@@ -147,7 +147,7 @@ public struct Assigner: Sendable {
         isClosing = stopping > 0 && voters.count(where: isAlive) - stopping <= voters.count / 2
         commits.append((tick, commit))
         while commits.count > 1, commits[1].tick + detection / 2 <= tick { commits.removeFirst() }
-        guard state.genesis != nil else { return Plan() }
+        guard state.genesis != nil, !state.awaitsSwitch else { return Plan() }
         return plan(state: state)
     }
 

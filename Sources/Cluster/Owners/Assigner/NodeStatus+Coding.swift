@@ -13,13 +13,9 @@ extension NodeStatus {
         writer.write(newestFormat.rawValue)
         writer.write(address?.host ?? "")
         writer.write(UInt16(address?.port ?? 0))
-        // Older versions cannot read these. So they are 0 until all nodes know ``Format/misses`` and ``Format/keys``.
-        let hasKeys = maximumKeys > 0 || isMeasuring || wallClock != nil
-        if misses > 0 || hasKeys { writer.write(misses) }
-        if hasKeys {
-            writer.write(maximumKeys)
-            writer.write(isMeasuring)
-        }
+        writer.write(misses)
+        writer.write(maximumKeys)
+        writer.write(isMeasuring)
         if let wallClock { writer.write(wallClock) }
         if wallClock != nil, wallLeap > 0 || !refill.isEmpty { writer.write(varying: wallLeap) }
         for estimate in refill where wallClock != nil { writer.write(estimate) }

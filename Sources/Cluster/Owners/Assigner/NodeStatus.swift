@@ -12,19 +12,20 @@ public struct NodeStatus: Hashable, Sendable {
     public var isDraining: Bool
     /// The newest format of the log that it knows.
     public var newestFormat: Format
-    /// Where the other nodes reach it; nil if an older version does not send it.
+    /// Where the other nodes reach it.
     public var address: Address?
-    /// How many requests a second its allowance table cannot decide; 0 if an older version does not send it.
+    /// How many requests a second its allowance table cannot decide.
     public var misses: UInt32 = 0
     /// How many live keys fit into its memory; 0 if it does not say.
     public var maximumKeys: UInt32 = 0
-    /// Whether it has yet to tell the log how long an outage lasted. A tenure that began before would miss that.
+    /// Whether it has yet to tell the log how long an outage lasted, which it can do only after the log's switch. A
+    /// tenure that began before would miss that.
     public var isMeasuring = false
     /// Its wall clock when it answered, in nanoseconds since 1970; nil if it does not say.
     public var wallClock: Int64?
     /// How far that clock has leapt ahead of its monotonic one, if that is too far to follow.
     public var wallLeap: Int64 = 0
-    /// How far the clock of rates has come, as far as it can tell. It is empty before log format 13.
+    /// How far the clock of rates has come, as far as it can tell.
     package var refill: [RefillClock.Estimate] = []
 
     public init(

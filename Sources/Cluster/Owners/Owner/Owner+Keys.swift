@@ -27,11 +27,11 @@ extension Owner {
     package mutating func follow(
         _ plan: PlanID?, of id: BucketID, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime
     ) {
-        guard isServing(range), !tenures[range].isLegacy else {
+        guard isServing(range) else {
             if replanned[range.index].count == 2 * Owner.replannedKeys {
                 replanned[range.index].removeFirst(Owner.replannedKeys)
             }
-            let isRemoval: Bool = state.format >= .calls && state.accounts.storedPlan(of: id) == nil
+            let isRemoval: Bool = state.accounts.storedPlan(of: id) == nil
             return replanned[range.index].append((id, isRemoval ? plan : nil, state.applied))
         }
         tenures[range].putRateInForce(
@@ -41,7 +41,6 @@ extension Owner {
 
     /// Applies the changes of plans that the last owner may have missed. They come before all requests of this tenure.
     private mutating func followMissedPlans(in range: RangeID, state: borrowing ReplicatedState, axis: AxisTime) {
-        guard !tenures[range].isLegacy else { return }
         for (id, plan, index) in replanned[range.index].takeAll() {
             // A removal that an owner has seen is not applied again: later requests may have named other plans.
             let recent: PlanID? = index > state[range].followed ? plan : nil
@@ -53,7 +52,7 @@ extension Owner {
 
     /// The range's ``RangeState/followed``, once the log has all that its tenure has proposed.
     func followed(in range: RangeID, state: borrowing ReplicatedState) -> LogIndex {
-        state.format >= .calls && replanned[range.index].isEmpty ? movesFollowed(in: range, state: state) : 0
+        replanned[range.index].isEmpty ? movesFollowed(in: range, state: state) : 0
     }
 
     private mutating func noteConversions(in range: RangeID) {
@@ -62,10 +61,8 @@ extension Owner {
 
     /// Whether the holder and this owner have the same version of the key's rule. If not, one of them lags behind the
     /// log, and the holder asks again in a moment. Serving both versions would convert the record back and forth.
-    func isCurrent(_ named: NamedBucket, in range: RangeID, state: borrowing ReplicatedState) -> Bool {
-        guard !tenures[range].isLegacy else { return true }
-        guard let key = named.key, key.plan == 0 || state.format >= .calls else { return false }
-        return rules.isCurrent(key, applied: state.applied)
+    func isCurrent(_ named: NamedBucket, state: borrowing ReplicatedState) -> Bool {
+        named.key.map { rules.isCurrent($0, applied: state.applied) } ?? false
     }
 
     /// Opens a bucket; nil if its holder has not named the key.
@@ -73,7 +70,7 @@ extension Owner {
         _ named: NamedBucket, in range: RangeID, to intent: Tenure.Intent, state: borrowing ReplicatedState,
         axis: AxisTime
     ) -> Tenure.Opening? {
-        guard let id = tenures[range].recordID(of: named) else { return nil }
+        guard let id = named.key?.id else { return nil }
         if !replanned[range.index].isEmpty { followMissedPlans(in: range, state: state, axis: axis) }
         let proposed = tenures[range].proposed.count
         var opening: Tenure.Opening = tenures[range].open(
@@ -116,10 +113,8 @@ extension Owner {
         var (cells, steps) = (Owner.searchSteps, Owner.conversionSteps)
         for range in RangeMask(unsearched & served) where cells > 0 {
             unsearched &= ~range.bit
-            if !tenures[range].isLegacy {
-                cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
-                followMissedPlans(in: range, state: state, axis: tenures[range].axis(at: now))
-            }
+            cells -= tenures[range].findOutdated(in: range, by: rules, log: state[range])
+            followMissedPlans(in: range, state: state, axis: tenures[range].axis(at: now))
             if !tenures[range].outdated.isEmpty { converting |= range.bit }
             if unsearched & served == 0 { rules.forgetNewRates() }
         }
@@ -134,7 +129,7 @@ extension Owner {
     /// The ranges whose bounds in the log differ from those proposed, although none is pending or in flight.
     package func rangesWithLostBounds(state: borrowing ReplicatedState, at now: ClockTime) -> [RangeID] {
         var ranges: [RangeID] = []
-        for range in RangeMask(served) where batches.inFlight.isEmpty && !tenures[range].isLegacy {
+        for range in RangeMask(served) where batches.inFlight.isEmpty {
             guard !tenures[range].proposed.hasPending else { continue }
             let axis: AxisTime = tenures[range].axis(at: now)
             var isLost: Bool = tenures[range].proposed.count != state[range].appliedBounds
@@ -152,7 +147,7 @@ extension Owner {
         _ bucket: RequestedBucket, key: KeyIdentity?, state: borrowing ReplicatedState, at now: ClockTime
     ) -> (tat: AxisTime, axis: AxisTime, holders: Int)? {
         let (range, named) = (bucket.range, NamedBucket(id: bucket.id, key: key, terms: bucket.terms))
-        guard tenures[range].phase == .serving, let id = tenures[range].recordID(of: named) else { return nil }
+        guard tenures[range].phase == .serving, let id = named.key?.id else { return nil }
         let (axis, tag) = (tenures[range].axis(at: now), LimitTag(rule: key?.rule ?? 0, terms: bucket.terms))
         guard let at = tenures[range].buckets.find(id) else {
             guard let logged = tenures[range].loggedRecord(of: id, log: state[range], axis: axis) else { return nil }

@@ -31,21 +31,17 @@ extension Owner {
     /// Marks the ranges that need a new cover. A range in use needs one when a quarter of its horizon has passed.
     ///
     /// An idle range with bounds ahead of its axis gets a cover once a minute, and when there are new processes. The
-    /// fresh stamp keeps the next owner's axis from falling far back. While `state.needsStamps`, all ranges get one
-    /// that often.
+    /// fresh stamp keeps the next owner's axis from falling far back.
     private mutating func renew(state: borrowing ReplicatedState, now: ClockTime) {
-        let needsStamps = state.needsStamps
         let oldestStamp = mayHaveNewPeers ? Anchors.maximumLag : 60_000_000_000
         mayHaveNewPeers = false
         for range in RangeMask(served) {
             let axis = tenures[range].axis(at: now)
             renew(range, left: parameters.horizon / 4 * 3, state: state, axis: axis)
-            if axis - state.stamp(of: range) > oldestStamp, needsStamps || state[range].bounds.highest > axis {
+            if axis - state.stamp(of: range) > oldestStamp, state[range].bounds.highest > axis {
                 needCover(range)
             }
             if holdsMuchPassed(range, state: state, axis: axis) { needCover(range) }
-            // The next tenure has the new format, and a release costs nothing.
-            if tenures[range].isLegacy, state.format >= .keys, release(range, state: state, now: now) { continue }
             tenures[range].expireReturns(axis: axis)
             let freed: [BucketID] = tenures[range].reviewActivities(log: state[range], axis: axis)
             if isTracing { returnedTo += freed }
@@ -110,8 +106,7 @@ extension Owner {
                 Cover(
                     range: range, epoch: epoch, stamp: axis, horizon: axis + parameters.horizon,
                     bounds: [],
-                    firstBound: tenures[range].isLegacy
-                        ? 0 : tenures[range].proposed.firstPending))
+                    firstBound: tenures[range].proposed.firstPending))
             if !tenures[range].isCovered {
                 covers[covers.count - 1].axisLag = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
             }
@@ -159,7 +154,7 @@ extension Owner {
 
     /// Whether the log still has to take the bounds of a cover, which it does only in their order.
     private func lacksBounds(of cover: Cover, state: borrowing ReplicatedState) -> Bool {
-        isOfTenure(cover) && !tenures[cover.range].isLegacy && !cover.bounds.isEmpty
+        isOfTenure(cover) && !cover.bounds.isEmpty
             && state[cover.range].appliedBounds <= cover.firstBound
     }
 
@@ -169,11 +164,6 @@ extension Owner {
         for cover in batches.inFlight.flatMap(\.covers) where isOfTenure(cover) {
             let isThere = tenures[cover.range].isCovered && state.horizon(of: cover.range) >= cover.horizon
             if !isThere { needCover(cover.range) }
-            guard tenures[cover.range].isLegacy else { continue }
-            let stamp = state.stamp(of: cover.range)
-            let missing = cover.bounds.filter { $0.time > stamp && state.bound(of: $0.id, in: cover.range) < $0.time }
-            tenures[cover.range].proposed.addAgain(missing)
-            if !missing.isEmpty { needCover(cover.range) }
         }
         let needed: [UInt64] = batches.inFlight.filter { $0.covers.contains { lacksBounds(of: $0, state: state) } }.map(
             \.number)
@@ -244,13 +234,13 @@ extension Owner {
         // A release has the exact bounds of all rules.
         (tenures[range].phase, tenures[range].movedUpTo) = (.releasing, state.applied)
         stopServing(range)
-        let (tats, floors) = tenures[range].exactState(log: state[range], axis: axis)
+        let tats: [Bound] = tenures[range].exactState(log: state[range], axis: axis)
         let count = max(1, (tats.count + maximumBounds - 1) / maximumBounds)
         var chunks = (0..<count).map { k in
             ReleaseChunk(
                 range: range, epoch: tenures[range].epoch, chunk: (UInt32(k), of: UInt32(count)), stamp: axis,
                 tats: Array(tats.dropFirst(k * maximumBounds).prefix(maximumBounds)),
-                floors: k == count - 1 ? floors : [])
+                floors: [])
         }
         chunks[count - 1].handover = tenures[range].handover(axis: axis)
         chunks[count - 1].handover!.followed = followed(in: range, state: state)

@@ -14,7 +14,7 @@ extension Owner {
         let latest: LogIndex = state.latestMove
         guard latest > 0 else { return }
         if moveSeen.index != latest { moveSeen = (latest, now) }
-        for range in RangeMask(served) where !tenures[range].isLegacy && state[range].followed < latest {
+        for range in RangeMask(served) where state[range].followed < latest {
             if tenures[range].movedUpTo < latest {
                 let limits: Set<UInt64> = Set(state.rulesLeaving(range).map(LimitTag.limit(ofRule:)))
                 let axis: AxisTime = tenures[range].axis(at: now)
@@ -53,7 +53,7 @@ extension Tenure {
 
     /// Proposes the exact `tat`s of the keys of these limits, as a release would. What is still lent counts as used.
     fileprivate mutating func writeDown(_ limits: Set<UInt64>, log: borrowing RangeState, axis: AxisTime) {
-        for bound in exactState(log: log, axis: axis).tats where limits.contains(bound.tag.limit) {
+        for bound in exactState(log: log, axis: axis) where limits.contains(bound.tag.limit) {
             guard var record = record(of: bound.id, log: log, axis: axis) else { continue }
             append(bound.time, of: bound.id, &record)
             record.loweredAt = proposed.count

@@ -38,7 +38,7 @@ extension Owner {
     /// Tells all nodes how far the axis of a range has come, because one of them is about to continue it.
     mutating func tellAxis(of range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
         let reading = Stamp(range: range, epoch: tenures[range].epoch, axis: tenures[range].axis(at: now))
-        guard state.format >= .calls, tenures[range].isCovered, reading.axis.isReading else { return }
+        guard tenures[range].isCovered, reading.axis.isReading else { return }
         anchors.told(reading, clock: now, drift: drift)
         for member in state.members.all where member.node != processID.node {
             outbox.append((member.node, .axes(incarnation: processID.incarnation, askedAt: Owner.unasked, [reading])))

@@ -12,13 +12,13 @@ extension Owner {
         now: ClockTime
     ) -> Verdict? {
         let (range, named) = (requested.range, NamedBucket(id: requested.id, key: key, terms: requested.terms))
-        guard tenures[range].phase == .serving, isCurrent(named, in: range, state: state) else { return nil }
+        guard tenures[range].phase == .serving, isCurrent(named, state: state) else { return nil }
         let axis = tenures[range].axis(at: now)
         guard case .open(var bucket)? = open(named, in: range, to: .change, state: state, axis: axis),
             !bucket.record.mayFall, !tenures[range].shares.isContended(bucket.id, now: now)
         else { return nil }
         let ruling = tenures[range].admit(
-            group, to: &bucket, closed: 0, in: state.format, log: state[range], axis: axis)
+            group, to: &bucket, closed: 0, log: state[range], axis: axis)
         guard ruling.admitted > 0 else { return nil }
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         noteAdmitted(ruling.admitted, group, of: named, shown: shown, in: range, now: now)

@@ -32,7 +32,7 @@ extension Owner {
             other.id == named.id && other.key == named.key && other.terms == named.terms
         }
         let due: [Tenure.Waiter] = postponed.compactMap { isDue($0.waiter.bucket) ? $0.waiter : nil }
-        guard !due.isEmpty, isCurrent(named, in: range, state: state) else { return }
+        guard !due.isEmpty, isCurrent(named, state: state) else { return }
         postponed.removeAll { isDue($0.waiter.bucket) }
         for waiter in due { _ = decide(waiter, in: range, &bucket, closed: 0, state: state, now: now) }
     }

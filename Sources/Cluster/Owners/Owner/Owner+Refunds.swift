@@ -6,7 +6,7 @@ import MillraceLimiterCore
 
 extension Owner {
     mutating func take(_ refund: Refund, in range: RangeID, state: borrowing ReplicatedState, now: ClockTime) {
-        guard isServing(range), !tenures[range].isLegacy, refund.epoch <= tenures[range].epoch else { return }
+        guard isServing(range), refund.epoch <= tenures[range].epoch else { return }
         let axis: AxisTime = tenures[range].axis(at: now)
         guard var bucket = tenures[range].bucket(of: refund.key, log: state[range], axis: axis),
             let time = tenures[range].giveUpTurn(refund.turn, of: &bucket, log: state[range], axis: axis)

@@ -34,10 +34,6 @@ extension Owner {
         _ waiter: Tenure.Waiter, in range: RangeID, _ bucket: inout OwnedBucket, state: borrowing ReplicatedState,
         now: ClockTime
     ) {
-        // A legacy tenure cannot lower bounds. It is about to end, and the holder then asks the next owner.
-        guard !tenures[range].isLegacy else {
-            return give(Verdict(.notOwner, for: waiter.group), to: waiter.conversation)
-        }
         let axis: AxisTime = tenures[range].axis(at: now)
         var waiter: Tenure.Waiter = waiter
         let used: Int64 = max(0, tenures[range].shownTat(of: bucket, axis: axis) - axis)

@@ -59,7 +59,7 @@ extension Owner {
                 tenures[item.range].noteReported(item.used, of: NamedBucket(item), axis: axis)
             }
             // A request under another version of the rule is turned away, but a settlement still counts.
-            if !isCurrent(NamedBucket(item), in: item.range, state: state) {
+            if !isCurrent(NamedBucket(item), state: state) {
                 for group in item.waiting { give(Verdict(.notOwner, for: group), to: report.conversation) }
                 guard item.settlement != nil else { continue }
                 (item.waiting, item.want, item.refused, item.predecessors) = ([], 0, 0, [])
@@ -182,7 +182,7 @@ extension Owner {
         }
         while rest.group.count > 0 {
             let dead: Tenure.Reuse = tenures[range].takeDeadTurn(
-                for: rest, of: bucket, closed: closed, in: state.format, log: state[range], axis: axis)
+                for: rest, of: bucket, closed: closed, log: state[range], axis: axis)
             if case .uncovered(let end) = dead {
                 wait(rest, in: range, &bucket, upTo: end, state: state, now: now)
                 return isAnyRefused
@@ -206,7 +206,7 @@ extension Owner {
         let (group, axis) = (waiter.group, tenures[range].axis(at: now))
         guard group.count > 0 else { return false }
         let ruling = tenures[range].admit(
-            group, to: &bucket, closed: closed, in: state.format, log: state[range], axis: axis)
+            group, to: &bucket, closed: closed, log: state[range], axis: axis)
         // A turn's due time comes from the bucket's real `tat`. Other requests see the `tat` less the returned time.
         let shown = tenures[range].shownTat(of: bucket, axis: axis)
         let tat = group.mayWaitForTurn && ruling.admitted > 0 ? bucket.tat : shown
@@ -253,12 +253,12 @@ extension Owner {
         guard enqueue(asking, in: range, now: now) else { return }
         let axis: AxisTime = tenures[range].axis(at: now)
         let isFirst: Bool =
-            !tenures[range].isLegacy && !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
+            !tenures[range].awaitsBound(bucket, log: state[range], axis: axis)
         let proposed: UInt64 = tenures[range].proposed.count
         tenures[range].requestBound(
             upTo: end, for: &bucket, isNew: !waiter.hasAsked, log: state[range], axis: axis,
             commitTime: batches.commitTime)
-        if waiter.group.mayWaitForTurn, state.format >= .calls {
+        if waiter.group.mayWaitForTurn {
             let hasBound: Bool = tenures[range].proposed.count > proposed
             tenures[range].requestQueue(upTo: end, of: &bucket, hasBound: hasBound, log: state[range], axis: axis)
         }
@@ -282,7 +282,7 @@ extension Owner {
     /// Ends the wait of requests without a decision. It watches their key, so that the needless bound is lowered later.
     mutating func dismiss(_ waiter: Tenure.Waiter, _ outcome: Verdict.Outcome, in range: RangeID, now: ClockTime) {
         give(Verdict(outcome, for: waiter.group), to: waiter.conversation)
-        guard waiter.hasAsked, let id = tenures[range].recordID(of: waiter.bucket) else { return }
+        guard waiter.hasAsked, let id = waiter.bucket.key?.id else { return }
         tenures[range].watch(id, at: tenures[range].axis(at: now))
     }
 
@@ -346,7 +346,7 @@ extension Owner {
     ) {
         if waiter.lowering != nil { return confirmLowering(waiter, in: range, state: state, now: now) }
         let axis = tenures[range].axis(at: now)
-        guard isCurrent(waiter.bucket, in: range, state: state) else {
+        guard isCurrent(waiter.bucket, state: state) else {
             return dismiss(waiter, .notOwner, in: range, now: now)
         }
         let intent: Tenure.Intent = waiter.group.isLook ? .look : .change

@@ -31,7 +31,7 @@ extension Owner {
             }
             var steps: Int = Owner.sweepSteps + Owner.sweepStepsPerRecord * tenures[range].addedRecords
             tenures[range].addedRecords = 0
-            let takesNotes: Bool = !tenures[range].isLegacy && state[range].bounds.notes.epoch == tenures[range].epoch
+            let takesNotes: Bool = state[range].bounds.notes.epoch == tenures[range].epoch
             if takesNotes, budget.isCrowded(by: tenures[range].memoryUse(log: state[range])) {
                 steps += Owner.crowdedSweepSteps
                 tenures[range].simplifyRecords(steps, log: state[range], axis: tenures[range].axis(at: now))

@@ -258,7 +258,7 @@ public struct Owner: ~Copyable {
         let epoch = state.epoch(of: range)
         let axis = anchors.axis(of: range, stamp: state.stamp(of: range), at: now, drift: drift)
         tenures[range] = Tenure(
-            epoch: epoch, isLegacy: state[range].isLegacy, parameters: parameters, axis: axis, now: now)
+            epoch: epoch, parameters: parameters, axis: axis, now: now)
         tenures[range].inherit(handovers[range], log: state[range])
         let lag: AxisLag? = brackets.axisLag(of: range, axis: axis, now: now, drift: drift)
         tenures[range].inherit(turns: handovers[range]?.turns ?? [], lag: lag)

@@ -36,14 +36,8 @@ struct ProposedBounds {
         queues.append((number, queue))
     }
 
-    /// A tenure from before log format 11 asks again for bounds that a snapshot lacks. Their order does not matter.
-    mutating func addAgain(_ bounds: some Sequence<Bound>) { pending += bounds }
-
     /// The number of the first pending bound.
-    var firstPending: UInt64 {
-        precondition(count >= UInt64(pending.count), "only a legacy tenure has bounds without numbers")
-        return count - UInt64(pending.count)
-    }
+    var firstPending: UInt64 { count - UInt64(pending.count) }
 
     /// Moves the first pending bounds into a batch. Returns the queues that go with them.
     mutating func take(_ taken: Int, into batch: inout [Bound]) -> [LoggedQueue] {

@@ -85,7 +85,7 @@ extension Tenure {
             let isOver = spending == 0 && isSettled
             if let at = buckets.find(id) {
                 var record = buckets[at]
-                if !isLegacy, record.isCoveredTooFar(spending: spending, axis: axis) {
+                if record.isCoveredTooFar(spending: spending, axis: axis) {
                     guard hasRoomForBounds else { continue }
                     lowerBound(of: id, &record)
                 }
@@ -100,7 +100,7 @@ extension Tenure {
     /// Lowers a bound without waiting for the review, because a caller is about to hear that tokens are back. Requests
     /// that wait for the bound come first, or a stream of returns would starve them.
     mutating func lowerAfterReturn(_ bucket: inout OwnedBucket, axis: AxisTime) {
-        guard !isLegacy, hasRoomForBounds,
+        guard hasRoomForBounds,
             bucket.record.isCoveredTooFar(spending: spending(of: bucket.id, at: axis), axis: axis),
             !hasWaiters(bucket.id)
         else { return }

@@ -138,8 +138,8 @@ extension Tenure {
 
     mutating func append(_ bound: AxisTime, of id: BucketID, _ record: inout BucketRecord) {
         proposed.add(
-            Bound(id: id, time: bound, tag: isLegacy ? .none : tags[record.tag]),
-            isFirst: !isLegacy && record.proposed == .never)
+            Bound(id: id, time: bound, tag: tags[record.tag]),
+            isFirst: record.proposed == .never)
         record.proposed = bound
     }
 }

@@ -46,7 +46,7 @@ extension Tenure {
 
     /// Takes back the unused parts of allowances from before a conversion. Returns the other spans.
     mutating func takeBackEarlier(_ spans: [SettledSpan], of named: NamedBucket, axis: AxisTime) -> [SettledSpan] {
-        guard !earlierLoans.isEmpty, let id = recordID(of: named), let loans = earlierLoans[id],
+        guard !earlierLoans.isEmpty, let id = named.key?.id, let loans = earlierLoans[id],
             loans.rate.hasSameRate(as: LimitTag(rule: 0, terms: named.terms))
         else { return spans }
         var (others, long, short): ([SettledSpan], Int64, Int64) = ([], 0, 0)

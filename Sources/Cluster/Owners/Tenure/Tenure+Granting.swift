@@ -46,13 +46,13 @@ extension Tenure {
     /// Requests use returned spans first, because those expire sooner. Requests that may wait for a turn do not: see
     /// ``dueAtOnce(_:of:closed:axis:)``.
     mutating func admit(
-        _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64, in format: Format,
+        _ group: WaitingGroup, to bucket: inout OwnedBucket, closed: Int64,
         log: borrowing RangeState, axis: AxisTime
     ) -> GroupRuling {
         let start = max(bucket.tat, axis)
         let allowed = allowedEnd(
             of: bucket.terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
-        let covered = coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis)
+        let covered = coveredEnd(of: bucket, for: group, log: log, axis: axis)
         let limit = min(allowed, covered)
         let usesReturned: Bool = !returned.isEmpty && !group.mayWaitForTurn
         let free: Int64 = usesReturned ? returned.time(of: bucket.id, upTo: limit, at: axis) : 0

@@ -12,7 +12,6 @@ extension Tenure {
     /// first.
     func handover(axis: AxisTime) -> Handover {
         var handover = Handover(reservations: [], lentUntil: max(lentUntil, earlier.spendableUntil))
-        guard !isLegacy else { return handover }
         var (first, others): ([[Handover.Piece]], [[Handover.Piece]]) = ([], [])
         buckets.forEach { id, record in
             guard !record.isAllSpent(at: axis) else { return }

@@ -66,7 +66,7 @@ extension Tenure {
     func loggedRecord(
         of id: BucketID, log: borrowing RangeState, axis: AxisTime
     ) -> (record: BucketRecord, tag: LimitTag, isNoted: Bool)? {
-        guard !isLegacy, let (bound, bits) = log.bounds.noted(id), bound.time + parameters.margin > axis else {
+        guard let (bound, bits) = log.bounds.noted(id), bound.time + parameters.margin > axis else {
             return nil
         }
         let note: RecordNote? = log.bounds.notes.epoch == epoch ? RecordNote(bits: bits) : nil

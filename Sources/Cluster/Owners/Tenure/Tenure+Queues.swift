@@ -17,10 +17,10 @@ extension Tenure {
 
     /// How far the log covers a bucket for these requests.
     func coveredEnd(
-        of bucket: OwnedBucket, for group: WaitingGroup, in format: Format, log: borrowing RangeState, axis: AxisTime
+        of bucket: OwnedBucket, for group: WaitingGroup, log: borrowing RangeState, axis: AxisTime
     ) -> AxisTime {
         let end: AxisTime = coveredEnd(of: bucket, log: log, axis: axis)
-        guard group.mayWaitForTurn, format >= .calls, !isLegacy else { return end }
+        guard group.mayWaitForTurn else { return end }
         return min(end, max(queueEnd(of: bucket.id, log: log), shortWaitEnd(of: bucket, axis: axis)))
     }
 
@@ -29,7 +29,7 @@ extension Tenure {
     mutating func requestQueue(
         upTo end: AxisTime, of bucket: inout OwnedBucket, hasBound: Bool, log: borrowing RangeState, axis: AxisTime
     ) {
-        guard !isLegacy, end > shortWaitEnd(of: bucket, axis: axis) else { return }
+        guard end > shortWaitEnd(of: bucket, axis: axis) else { return }
         if !hasBound {
             guard queueEnd(of: bucket.id, log: log) < end, !proposed.isRepeating(bucket.id),
                 !awaitsBound(bucket, log: log, axis: axis)

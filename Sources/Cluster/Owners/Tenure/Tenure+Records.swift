@@ -25,9 +25,6 @@ extension Tenure {
         case change
     }
 
-    /// The identity of a bucket's record; nil if its holder does not know yet that records belong to keys.
-    func recordID(of named: NamedBucket) -> BucketID? { isLegacy ? named.id : named.key?.id }
-
     /// Returns a bucket, and creates its record if there is none.
     mutating func open(
         _ named: NamedBucket, id: BucketID, to intent: Intent, budget: KeyBudget, log: borrowing RangeState,
@@ -36,7 +33,7 @@ extension Tenure {
         let tag: LimitTag = named.tag
         let known = record(of: id, log: log, axis: axis)
         // A look must not create a record with a caller's numbers: they may be wrong, and decide where the key starts.
-        if known == nil, intent == .look, !isLegacy, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
+        if known == nil, intent == .look, tag.isOfCaller { return .absent(tat: start(of: named, log: log)) }
         guard let record = known ?? add(named, id, tag, budget, log: log, axis: axis) else {
             return .noRoom(tat: start(of: named, log: log))
         }
@@ -44,7 +41,7 @@ extension Tenure {
         bucket.bound = bound(of: record, id, log: log, axis: axis)
         // A full bucket has no usage, so its `tat` is exact again.
         if record.tat <= axis { bucket.record.isEstimate = false }
-        if !isLegacy, !tags[record.tag].hasSameRate(as: tag) {
+        if !tags[record.tag].hasSameRate(as: tag) {
             // Do not convert while requests wait for a bound, or two rates could displace each other for ever.
             guard intent == .change, !(awaitsBound(bucket, log: log, axis: axis) && hasWaiters(id)) else {
                 return .otherRate(bucket)
@@ -52,7 +49,7 @@ extension Tenure {
             convert(&bucket, to: tag, log: log, axis: axis)
             // Pause lending. If callers alternate between rates, the allowances of one rate would block the others.
             if record.hasLent || record.lendingPause > 0 { bucket.record.lendingPause = Tenure.lendingPause }
-        } else if tag.plan != 0, !isLegacy, intent == .change, tags[record.tag].plan != tag.plan {
+        } else if tag.plan != 0, intent == .change, tags[record.tag].plan != tag.plan {
             rename(bucket.id, &bucket.record, to: tag, axis: axis)
         }
         if log.bounds.tags.hasUntagged { passLegacyBound(of: named, &bucket, log: log) }
@@ -65,7 +62,7 @@ extension Tenure {
     func bound(of record: BucketRecord, _ id: BucketID, log: borrowing RangeState, axis: AxisTime) -> AxisTime {
         // Most keys of fast limits have no bound. Their records show that, which saves the look-up.
         let mayHaveOne: Bool =
-            isLegacy || record.proposed > axis - parameters.margin || record.loweredAt > log.appliedBounds
+            record.proposed > axis - parameters.margin || record.loweredAt > log.appliedBounds
         return mayHaveOne ? log.bounds.bound(id) : log.bounds.floor(of: id)
     }
 
@@ -85,7 +82,7 @@ extension Tenure {
     }
 
     /// The keys for which requests wait for the log.
-    func awaitedKeys() -> Set<BucketID> { Set(waiting.compactMap { recordID(of: $0.bucket) }) }
+    func awaitedKeys() -> Set<BucketID> { Set(waiting.compactMap { $0.bucket.key?.id }) }
 
     func hasWaiters(_ id: BucketID) -> Bool { waiting.contains { $0.hasAsked && $0.bucket.key?.id == id } }
 
@@ -148,7 +145,7 @@ extension Tenure {
     }
 
     private func legacyEnd(of named: NamedBucket, log: borrowing RangeState) -> AxisTime {
-        // Only legacy tenures write bounds under the holder's identity. Most tables have none, and need no look-up.
+        // Only legacy bounds are under the holder's identity. Most tables have none, and need no look-up.
         let hasLegacy = log.bounds.tags.hasUntagged
         let bound = hasLegacy ? log.bounds.bound(named.id) : log.bounds.floor(of: named.id)
         let wide = parameters.wideSlack(tolerance: named.terms.tolerance, exact: named.terms.isExact)

@@ -45,7 +45,7 @@ extension Tenure {
 
     /// Notes a holder's report that it has spent `tokens` of its allowances.
     mutating func noteReported(_ tokens: Int64, of named: NamedBucket, axis: AxisTime) {
-        guard let id = recordID(of: named) else { return }
+        guard let id = named.key?.id else { return }
         let rate = LimitTag(rule: 0, terms: named.terms)
         let time: Int64 = (Amount((tokens - 1) / named.terms.unit + 1) * named.terms.emissionInterval).value
         if !earlierLoans.isEmpty, let loans = earlierLoans[id], loans.rate.hasSameRate(as: rate) {

@@ -11,7 +11,7 @@ extension Tenure {
     mutating func noteTurns(
         _ count: Int64, of waiter: Waiter, upTo end: AxisTime, in bucket: OwnedBucket, axis: AxisTime
     ) {
-        guard waiter.group.mayWaitForTurn, !isLegacy else { return }
+        guard waiter.group.mayWaitForTurn else { return }
         for k in 0..<count {
             let end: AxisTime = end - (count - 1 - k) * waiter.group.time
             let due: AxisTime = end - bucket.terms.tolerance
@@ -27,7 +27,7 @@ extension Tenure {
 
     /// Gives the first request of a group the first dead turn that is large enough, if it may wait for that long.
     mutating func takeDeadTurn(
-        for waiter: Waiter, of bucket: OwnedBucket, closed: Int64, in format: Format, log: borrowing RangeState,
+        for waiter: Waiter, of bucket: OwnedBucket, closed: Int64, log: borrowing RangeState,
         axis: AxisTime
     ) -> Reuse {
         let (group, terms): (WaitingGroup, BucketTerms) = (waiter.group, bucket.terms)
@@ -37,7 +37,7 @@ extension Tenure {
                 <= allowedEnd(
                     of: terms, for: group.priority, maximumWait: group.maximumWait, closed: closed, axis: axis)
         else { return .nothing }
-        guard dead.end <= coveredEnd(of: bucket, for: group, in: format, log: log, axis: axis) else {
+        guard dead.end <= coveredEnd(of: bucket, for: group, log: log, axis: axis) else {
             return .uncovered(end: dead.end)
         }
         turns.revive(dead, as: waiter.admission(0, axis: axis).value)

@@ -59,9 +59,6 @@ struct Tenure: ~Copyable {
     var phase = Phase.none
     /// The log index of the `assign` entry that began the tenure; 0 if there is no tenure.
     let epoch: UInt64
-    /// Whether the tenure began before ``Format/keys``. A legacy tenure has a record for each limit of a key, and its
-    /// bounds only rise (see Tenure+Predecessors.swift).
-    let isLegacy: Bool
     /// When it began.
     let since: ClockTime
     /// The offset from this process's clock to the axis.
@@ -119,15 +116,14 @@ struct Tenure: ~Copyable {
 
     /// No tenure.
     init() {
-        self.init(epoch: 0, isLegacy: false, parameters: ClusterParameters(), axis: .never, now: ClockTime(ns: 0))
+        self.init(epoch: 0, parameters: ClusterParameters(), axis: .never, now: ClockTime(ns: 0))
         phase = .none
     }
 
     /// A new tenure. `axis` is what its axis reads at `now`.
-    init(epoch: UInt64, isLegacy: Bool, parameters: ClusterParameters, axis: AxisTime, now: ClockTime) {
+    init(epoch: UInt64, parameters: ClusterParameters, axis: AxisTime, now: ClockTime) {
         phase = .serving
         self.epoch = epoch
-        self.isLegacy = isLegacy
         since = now
         self.parameters = parameters
         offset = axis.ns - now.ns
@@ -136,23 +132,18 @@ struct Tenure: ~Copyable {
     @inline(__always)
     func axis(at now: ClockTime) -> AxisTime { AxisTime(ns: now.ns + offset) }
 
-    /// The state of the range for its release, sorted by identity: the `tat` of each key whose bound is not exact. A
-    /// legacy tenure lists all buckets that are not full, and the floors.
+    /// The state of the range for its release, sorted by identity: the `tat` of each key whose bound is not exact.
     ///
     /// The next owner adds the margin to each `tat`. That is needless after a release, because this tenure hands out
     /// nothing more. So the margin is subtracted here, or each handover would cost every key another margin.
-    func exactState(log: borrowing RangeState, axis: AxisTime) -> (tats: [Bound], floors: [AxisTime]) {
-        let margin = parameters.margin
-        // Without a record, a bucket starts at its bound.
-        var tats = isLegacy ? log.bounds.all(after: axis - margin).filter { buckets.find($0.id) == nil } : []
+    func exactState(log: borrowing RangeState, axis: AxisTime) -> [Bound] {
+        var tats: [Bound] = []
         let isLarge: Bool = liveKeys(log: log) > Command.maximumBounds
         forEachRecord(log: log, axis: axis) { id, record, tag in
-            guard isLegacy ? record.tat > axis : !hasExactBound(id, record, isLarge: isLarge, log: log, axis: axis)
-            else { return }
-            tats.append(Bound(id: id, time: max(.never, record.tat - margin), tag: tag))
+            guard !hasExactBound(id, record, isLarge: isLarge, log: log, axis: axis) else { return }
+            tats.append(Bound(id: id, time: max(.never, record.tat - parameters.margin), tag: tag))
         }
-        tats.sort { $0.id < $1.id }
-        return (tats, isLegacy ? log.bounds.floors : [])
+        return tats.sorted { $0.id < $1.id }
     }
 
     /// Visits the keys that have a record, and those that have a note unless the table is large.

@@ -19,8 +19,12 @@ private struct RequestParts: OptionSet {
     static func areValid(_ byte: UInt8) -> Bool { byte <= 1 || (34..<64).contains(byte) || (96..<128).contains(byte) }
 }
 
+extension AccountReturn {
+    fileprivate var hasShortEncoding: Bool { counters.isEmpty && earlier == Earlier() && paid == 0 }
+}
+
 extension AccountAnswer {
-    /// This byte comes before the parts that client protocol 4 lacks. No answer begins with it otherwise.
+    /// This byte comes before the parts that many answers lack. No answer begins with it otherwise.
     fileprivate static let extended: UInt8 = 0x0F
 }
 
@@ -130,12 +134,12 @@ extension ByteWriter {
     }
 
     mutating func write(_ returned: AccountReturn) {
-        write(UInt8(returned.isOfFormat11 ? 2 : 13))
+        write(UInt8(returned.hasShortEncoding ? 2 : 13))
         write(returned.account)
         write(returned.limits)
         write(varying: returned.tokens)
         write(returned.time)
-        guard !returned.isOfFormat11 else { return }
+        guard !returned.hasShortEncoding else { return }
         write(varying: returned.earlier.overdraft)
         write(varying: returned.earlier.fromCredits)
         write(varying: returned.paid)
@@ -145,7 +149,6 @@ extension ByteWriter {
     package mutating func write(_ answer: AccountAnswer) {
         if answer.rate != nil || answer.earlier > 0 || answer.isAfterCall || answer.held != nil {
             write(AccountAnswer.extended)
-            // The second bit is new in client protocol 6.
             write(UInt8(answer.rate == nil ? 0 : 1) | (answer.held == nil ? 0 : 2))
             if let rate = answer.rate { write(rate) }
             if let held = answer.held {
@@ -190,7 +193,7 @@ extension ByteReader {
             proposer: try readNodeProcessID(), number: try read(), after: try read(), operations: [])
         batch.clock = ClockReading(wall: try readTime(), passed: try readTime())
         batch.operations = try readAccountOperations()
-        if remaining > 0 || !batch.operations.allSatisfy(\.isOfFormat11) {
+        if remaining > 0 {
             batch.deadline = try readTime()
             batch.clock.leap = try readVarying()
             if endsEntry, remaining > 0 { batch.clock.refill = try readRefillReading() }
@@ -273,7 +276,7 @@ extension ByteReader {
         guard kind != 2 else { return returned }
         (returned.earlier.overdraft, returned.earlier.fromCredits) = (try readVarying(), try readVarying())
         (returned.paid, returned.counters) = (try readVarying(upTo: returned.tokens), try readCounters())
-        guard kind == 13, !returned.isOfFormat11 else {
+        guard kind == 13, !returned.hasShortEncoding else {
             throw DecodingFailure("returned tokens at offset \(consumed) spell out figures that they do not have")
         }
         return returned

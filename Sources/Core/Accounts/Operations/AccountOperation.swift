@@ -55,55 +55,6 @@ public enum AccountOperation: Hashable, Sendable {
         }
     }
 
-    /// Whether only log format 14 has it. An earlier one can do without attempts and notes.
-    package var needsLedger: Bool {
-        switch self {
-        case .progress, .undo, .acknowledge: true
-        case .reserve(let reserved, _): reserved.billsProgress
-        default: false
-        }
-    }
-
-    /// Whether only log format 13 has it.
-    package var concernsRate: Bool {
-        switch self {
-        case .request(let request): request.terms != nil || request.limits.isRate
-        case .putBack(let returned): returned.limits.isRate
-        case .giveUp(let turn): turn.tokens?.quotas?.limits.isRate == true
-        case .end(_, .each, _), .forgetWindows, .forgetNotices: true
-        default: false
-        }
-    }
-
-    /// Whether log format 11 has it.
-    var isOfFormat11: Bool {
-        switch self {
-        case .request(let request):
-            call == 0 && !request.needsLog && request.key == nil && request.id == nil && request.wait == 0
-                && request.terms == nil
-        case .putBack(let returned): returned.isOfFormat11
-        case .lockOut(_, _, let key): key == nil
-        case .change(let request, _): request.isOfFormat11
-        case .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows, .forgetNotices,
-            .giveUp, .progress, .undo, .acknowledge:
-            false
-        }
-    }
-
-    /// The same without what log format 11 and client protocol 3 can do without.
-    package var inFormat11: AccountOperation {
-        switch self {
-        case .request(var request):
-            request.reduceToFormat11()
-            return .request(request)
-        case .putBack(var returned):
-            (returned.earlier, returned.paid, returned.counters) = (AccountReturn.Earlier(), 0, [])
-            return .putBack(returned)
-        case .lockOut(let account, let rule, _): return .lockOut(account, rule: rule)
-        default: return self
-        }
-    }
-
     /// The size of the key that it names.
     package var keyBytes: Int {
         switch self {
@@ -147,14 +98,15 @@ public enum AccountOperation: Hashable, Sendable {
         }
     }
 
-    /// Whether an embedded client may send it.
+    /// Whether an embedded client may send it. A call with an idempotency key goes to the node whole.
     package var isOfClient: Bool {
-        if case .giveUp(let turn) = self { return turn.isOfClient }
-        if case .request(var request) = self {
-            guard request.purpose == .take || request.purpose == .charge, request.note == nil else { return false }
-            if request.terms.take() != nil { return AccountOperation.request(request).isOfClient }
+        guard keyBytes <= Rule.maximumKeyBytes else { return false }
+        return switch self {
+        case .giveUp(let turn): turn.isOfClient
+        case .request(let request):
+            rule != nil && [.take, .charge].contains(request.purpose) && request.note == nil && request.id == nil
+        default: rule != nil
         }
-        return rule != nil && inFormat11.isOfFormat11 && keyBytes <= Rule.maximumKeyBytes
     }
 }
 
@@ -175,12 +127,4 @@ public enum AccountOutcome: Hashable, Sendable {
     case plain([PlainResult])
     /// To a request of another node. Only that node needs the answer.
     case unheard
-}
-
-extension AccountRequest {
-    mutating func reduceToFormat11() { (key, needsLog, wait, call) = (nil, false, 0, 0) }
-}
-
-extension AccountReturn {
-    var isOfFormat11: Bool { counters.isEmpty && earlier == Earlier() && paid == 0 }
 }

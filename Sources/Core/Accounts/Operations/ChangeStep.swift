@@ -29,8 +29,7 @@ struct ChangeStep {
         if case .known(let refusal, let result) = calls.recall(CallID(of: request), in: accounts[0], at: now) {
             return refusal == .replayed ? answer(returning: Int64(clamping: result), isReplayed: true) : .conflict
         }
-        if now.semantics.lacksLedger, !request.isOfFormat13 { return .lacksFormat14 }
-        return now.semantics.leavesRatesToOwners && !request.isOfFormat12 ? .lacksFormat13 : nil
+        return nil
     }
 
     /// Makes all changes, or refuses the request. The records are for the history.

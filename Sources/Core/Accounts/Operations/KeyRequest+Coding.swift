@@ -89,12 +89,12 @@ extension ByteWriter {
         switch answer {
         case .done(nil): write(UInt8(0))
         case .done(let state?):
-            write(UInt8(state == state.inFormat11 ? 1 : state.planEnd == nil ? 6 : 9))
+            write(UInt8(!state.hasParticulars ? 1 : state.planEnd == nil ? 6 : 9))
             write(state.plan ?? "")
             write(state.isPlanStored)
             write(varying: state.blockedUntil ?? 0)
             write(each: state.limits) { $0.write($1) }
-            guard state != state.inFormat11 else { return }
+            guard state.hasParticulars else { return }
             write(state.terms)
             for limit in state.limits { for number in [limit.fromCredits, limit.credits] { write(varying: number) } }
             guard let end = state.planEnd else { return }

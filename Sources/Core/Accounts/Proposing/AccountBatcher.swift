@@ -129,7 +129,7 @@ package struct AccountBatcher: Sendable {
         if case .request(var request) = operation {
             return submit(&request, for: caller, table: table, context: context, now: now)
         }
-        var operation: AccountOperation = table.semantics.lacksCalls ? operation.inFormat11 : operation
+        var operation: AccountOperation = operation
         var takes = AccountBudget.Amounts()
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {
@@ -187,8 +187,6 @@ package struct AccountBatcher: Sendable {
     package mutating func answer(
         _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> AccountAnswer? {
-        if table.semantics.lacksCalls { request.reduceToFormat11() }
-        if table.semantics.lacksUndo { request.id?.attempt = 0 }
         if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)) {

@@ -116,7 +116,7 @@ struct KeyHistory: Sendable {
             writer.write(KeyRequest.Item(key: change.key, action: change.action))
             writer.write(UInt32(change.others))
             writer.write(change.origin)
-            if !semantics.lacksCalls { writer.write(plain: change.forgotten) }
+            writer.write(plain: change.forgotten)
             if storesMark(of: change) { writer.write(lists[at.list].marks[at.place].rawValue) }
         }
     }

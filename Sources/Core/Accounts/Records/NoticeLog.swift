@@ -74,7 +74,7 @@ struct NoticeLog: Sendable {
 
     /// See ``NoticePage``. A cursor may be ahead of this replica.
     func page(
-        after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, withCredits: Bool = true, isWanted: (String) -> Bool
+        after cursor: Notice.Cursor?, top: Int, in cluster: UInt64, isWanted: (String) -> Bool
     ) -> NoticePage {
         let isForeign: Bool = cursor != nil && cursor?.cluster != cluster
         let last: UInt64 = isForeign ? lastRestored : cursor?.count ?? lastDropped
@@ -83,7 +83,6 @@ struct NoticeLog: Sendable {
         // Numbers rise by at least one, so no earlier entry can be new.
         let news = Int(clamping: count - min(count, last))
         for case (let number, let notice?) in entries.suffix(news) where number > last && isWanted(notice.rule) {
-            guard withCredits || notice.credits == nil else { continue }
             guard page.notices.count < top else {
                 page.next = Notice.Cursor(cluster: cluster, count: number - 1)
                 break
@@ -96,7 +95,7 @@ struct NoticeLog: Sendable {
 
     // MARK: Snapshots
 
-    func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
+    func encode(into writer: inout ByteWriter) {
         for number in [count, lastDropped, lastRestored] { writer.write(number) }
         writer.write(each: kept) { writer, entry in
             writer.write(entry.number)
@@ -107,7 +106,7 @@ struct NoticeLog: Sendable {
                 writer.write(varying: number)
             }
             if let credits = entry.notice.credits { writer.write(varying: credits) }
-            if !semantics.lacksLedger { writer.write(entry.notice.isRefusal) }
+            writer.write(entry.notice.isRefusal)
         }
     }
 

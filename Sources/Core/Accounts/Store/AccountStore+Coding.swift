@@ -14,7 +14,7 @@ extension AccountStore {
     }
 
     func encodeCountersBlocksAndPlans(of keys: KeyImage, into writer: inout ByteWriter, at now: Moment) {
-        let (clock, isBrief): (ClusterClock, Bool) = (now.clock, now.semantics.lacksCalls)
+        let clock: ClusterClock = now.clock
         writer.write(keys.counters, where: { !$0.isOver(at: clock) }) { writer, counter in
             writer.write(counter.start)
             writer.write(counter.end)
@@ -25,7 +25,6 @@ extension AccountStore {
             writer.write(varying: counter.granted)
             writer.write(varying: counter.previousUsed)
             writer.write(varying: counter.lentUntil)
-            guard !isBrief else { return }
             writer.write(counter.era)
             if !counter.limit.isOfCaller { writer.write(counter.stamp) }
             writer.write(varying: Int64(counter.minutes) << 1 | (counter.isReset ? 1 : 0))
@@ -34,11 +33,11 @@ extension AccountStore {
         writer.write(blocks, where: { $0.until > clock.time }) { writer, block in
             writer.write(block.until)
             writer.write(block.limit.rawValue)
-            if !isBrief { writer.write(block.isLockOut) }
+            writer.write(block.isLockOut)
         }
         writer.write(plans, where: { _ in true }) { writer, stored in
             writer.write(stored.plan.rawValue)
-            if !isBrief { writer.write(stored.rule) }
+            writer.write(stored.rule)
         }
     }
 
@@ -92,7 +91,7 @@ extension AccountStore {
             writer.write(cell.plan)
             writer.write(cell.wasReset)
         }
-        pledges.encode(into: &writer, now.semantics)
+        pledges.encode(into: &writer)
     }
 
     mutating func readBuckets(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
@@ -117,13 +116,11 @@ extension AccountStore {
             writer.write(varying: Int64(told.percent))
             writer.write(told.end)
             writer.write(told.isFixed)
-            guard !now.semantics.lacksLedger else { return }
             writer.write(varying: told.limit)
             writer.write(told.wasRefused)
         }
         writer.write(each: awaitingNotices.sorted()) { $0.write($1) }
         writer.write(erasures, where: isRecent) { $0.write($1) }
-        guard !now.semantics.lacksLedger else { return }
         writer.write(resets, where: { isRecent($0.last!.time) }) { writer, all in
             writer.write(each: all) { writer, reset in
                 writer.write(reset.counter != nil)

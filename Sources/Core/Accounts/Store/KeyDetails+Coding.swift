@@ -19,7 +19,7 @@ extension KeyDetails {
             writer.write(own.terms)
             writer.write(own.rule)
             writer.write(own.hasHadCredits)
-            guard own.hasHadCredits, !now.semantics.lacksLedger else { return }
+            guard own.hasHadCredits else { return }
             writer.write(varying: own.armedBelow)
             writer.write(own.wasRefused)
         }

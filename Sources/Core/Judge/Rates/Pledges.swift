@@ -83,7 +83,7 @@ package struct Pledges: Sendable {
 
     // MARK: Snapshots
 
-    package func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
+    package func encode(into writer: inout ByteWriter) {
         writer.write(each: places) { writer, place in
             writer.write(place.id)
             writer.write(place.end)
@@ -93,7 +93,6 @@ package struct Pledges: Sendable {
             for time in [turn.time, turn.tolerance, turn.due] { writer.write(varying: time) }
             writer.write(turn.run)
             writer.write(turn.isDead)
-            guard !semantics.lacksLedger else { return }
             writer.write(turn.counted != nil)
             guard let counted = turn.counted else { return }
             for number in [counted.tokens, counted.credits] { writer.write(varying: number) }
@@ -104,7 +103,6 @@ package struct Pledges: Sendable {
             writer.write(loan.borrower)
         }
         shares.encode(into: &writer)
-        guard !semantics.lacksLedger else { return }
         writer.write(areTurnsApart)
         writer.write(ownersQueueEnd)
     }

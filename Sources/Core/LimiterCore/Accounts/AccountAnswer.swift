@@ -119,16 +119,4 @@ public struct AccountAnswer: Hashable, Sendable {
 
     /// Whether the log knew the call's idempotency key.
     package var isRepeat: Bool { refusal == .replayed || refusal == .conflict }
-
-    /// The answer for a client that knows no particulars. Credits look like a grant to it.
-    package var inFormat11: AccountAnswer {
-        var answer: AccountAnswer = self
-        (answer.borrowed, answer.lastTurn, answer.counters) = (borrowed > 0 ? .max : 0, 0, [])
-        for (i, known) in (answer.particulars.take() ?? []).enumerated() {
-            let paid: Int64 = (Amount(windows[i].limit) + known.fromCredits).value
-            answer.windows[i].limit =
-                known.credits > 0 ? (Amount(max(paid, windows[i].used)) + known.credits).value : paid
-        }
-        return answer
-    }
 }

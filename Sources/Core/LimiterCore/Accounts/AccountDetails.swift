@@ -59,13 +59,6 @@ public final class AccountDetails: Equatable, Sendable {
             borrowed: borrowed, refusingLimit: refusingLimit)
     }
 
-    /// The same as client protocol 4 has it, which does not name the refusing limit.
-    package var inProtocol4: AccountDetails {
-        AccountDetails(
-            plan: (plan, isPlanStored), limits: limits, blockedUntil: blockedUntil, tokens: tokens, view: view,
-            borrowed: borrowed)
-    }
-
     public static func == (a: AccountDetails, b: AccountDetails) -> Bool {
         (a.plan, a.isPlanStored, a.limits, a.blockedUntil, a.tokens, a.refusingLimit)
             == (b.plan, b.isPlanStored, b.limits, b.blockedUntil, b.tokens, b.refusingLimit)

@@ -5,18 +5,10 @@ package enum AccountLimits: Hashable, Sendable, BitwiseCopyable {
     case window(CallerWindow)
     /// A caller's window in place of the limits of this rule. It counts where a quota of the same period does.
     case windowInRule(UInt64, CallerWindow)
-    /// Only the rate of a rule's plan. Embedded clients before protocol 5 ask for their quotas apart.
+    /// Only the rate of a rule's plan.
     case rateOfPlan(UInt64, plan: PlanID)
     /// A caller's rate in place of the limits of this rule, or of none if that is 0.
     case ownRate(UInt64, BucketTerms)
-
-    /// Whether it names a rate and no quota.
-    package var isRate: Bool {
-        switch self {
-        case .rateOfPlan, .ownRate: true
-        case .rule, .window, .windowInRule: false
-        }
-    }
 
     /// The hash of the rule whose key it is.
     package var rule: UInt64? {

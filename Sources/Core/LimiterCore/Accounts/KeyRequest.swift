@@ -79,33 +79,6 @@ public struct KeyRequest: Hashable, Sendable {
         self.query = query
     }
 
-    /// Whether log format 11 and client protocol 3 have it.
-    public var isOfFormat11: Bool {
-        idempotencyKey == nil && query == nil
-            && items.allSatisfy { item in
-                switch item.action {
-                case .show, .reset, .block, .plan, .grant: true
-                case .credit, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow, .newWindow,
-                    .refund, .erase:
-                    false
-                }
-            }
-    }
-
-    /// Whether log format 12 and client protocol 4 have it.
-    public var isOfFormat12: Bool {
-        if case .since? = query?.usage { return false }
-        return items.allSatisfy { item in
-            switch item.action {
-            case .until, .newWindow, .refund, .erase, .credit(..<0): false
-            default: true
-            }
-        }
-    }
-
-    /// Whether log format 13 and client protocol 5 have it, apart from its ``note``.
-    public var isOfFormat13: Bool { !items.contains { $0.action == .thenNewWindow } }
-
     /// Whether it changes nothing.
     public var isReadOnly: Bool { items.allSatisfy { $0.action == .show } }
 
@@ -220,17 +193,6 @@ public enum KeyAnswer: Hashable, Sendable {
         default: false
         }
     }
-
-    /// To a request that is not ``KeyRequest/isOfFormat11``, while nodes of that format remain.
-    public static let notUpgraded: KeyAnswer = .unavailable(
-        "some nodes run an earlier version, which has no ids, terms, credits or lists of keys: upgrade them")
-    /// The same for a request that is not ``KeyRequest/isOfFormat12``.
-    public static let lacksFormat13: KeyAnswer = .unavailable(
-        "some nodes run an earlier version, which cannot end plans, begin windows, refund, erase or keep past usage: "
-            + "upgrade them")
-    /// The same for a request that is not ``KeyRequest/isOfFormat13``.
-    public static let lacksFormat14: KeyAnswer = .unavailable(
-        "some nodes run an earlier version, which cannot begin a window when a plan ends: upgrade them")
 }
 
 /// Answers requests about keys: a node, or a stand-in in tests.

@@ -17,14 +17,9 @@ public struct KeyState: Hashable, Sendable {
         (self.plan, self.isPlanStored, self.blockedUntil, self.limits) = (plan, isPlanStored, blockedUntil, limits)
     }
 
-    /// The state for a client that knows no terms. Credits look like a grant to it.
-    package var inFormat11: KeyState {
-        var state = KeyState(plan: plan, isPlanStored: isPlanStored, blockedUntil: blockedUntil, limits: limits)
-        for (i, limit) in limits.enumerated() where limit.credits > 0 || limit.fromCredits > 0 {
-            state.limits[i].limit = (Amount(limit.used) + limit.remaining).value
-            (state.limits[i].credits, state.limits[i].fromCredits) = (0, 0)
-        }
-        return state
+    /// Whether it has terms, credits or a planned end. Other states have a shorter encoding.
+    package var hasParticulars: Bool {
+        terms != KeyTerms() || planEnd != nil || limits.contains { $0.credits > 0 || $0.fromCredits > 0 }
     }
 
     /// The tokens that a request could take now; nil if there is no limit.

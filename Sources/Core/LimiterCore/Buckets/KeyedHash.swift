@@ -4,6 +4,8 @@
 /// One pass over the key gives the range and the identity. The range depends only on the rule and the key, so all
 /// versions of a bucket have the same owner. The identity also depends on the version, or on the caller's own
 /// parameters.
+///
+/// Its results are stored, so it cannot be the standard library's hash, which may change.
 public struct KeyedHash: Sendable, BitwiseCopyable {
     /// The 128-bit secret.
     public let secret: (UInt64, UInt64)

@@ -54,7 +54,7 @@ public enum JournalAnswer: Hashable, Sendable {
     case acknowledged(waiting: UInt64)
     /// The cursor is not one of this journal: it is of another cluster, of the notices, or beyond the last line.
     case foreignCursor
-    /// The cluster has not been formed, has nodes of an earlier release, or has not answered in time.
+    /// The cluster has not been formed, or has not answered in time.
     case unavailable(Decision.Cause)
 }
 

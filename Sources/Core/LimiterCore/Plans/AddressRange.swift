@@ -1,4 +1,6 @@
 /// A range of IP addresses, such as `203.0.113.0/24` or `2001:db8::/32`, or a single address.
+///
+/// It has its own parser, because C libraries accept different texts, and all replicas must agree.
 public struct AddressRange: Hashable, Sendable, CustomStringConvertible {
     /// An IPv4 address counts as `::ffff:a.b.c.d`.
     package let base: UInt128

@@ -1,6 +1,6 @@
 import MillraceBasics
 
-/// What a rule keeps of its keys' usage, and when it tells of it. Log format 13 has the first three settings.
+/// What a rule keeps of its keys' usage, and when it tells of it.
 public struct Bookkeeping: Hashable, Sendable {
     /// How many ended windows are kept. Nil means 3 for periods of a week or more, and 1 for shorter ones.
     public let keepWindows: Int?
@@ -64,22 +64,22 @@ public struct Bookkeeping: Hashable, Sendable {
 
     package var hasNotices: Bool { !notifyAt.isEmpty || !notifyAtCredits.isEmpty }
 
-    /// The same as log format 13 and client protocol 5 can express it.
-    var inFormat13: Bookkeeping { try! Bookkeeping(keepWindows: keepWindows, usageBy: usageBy, notifyAt: notifyAt) }
+    /// Whether it has settings that the short encoding lacks.
+    private var needsLongEncoding: Bool { !notifyAtCredits.isEmpty || journal != nil }
 
     /// How long after its end a window of this period is kept, in nanoseconds.
     package func span(of period: Period) -> Int64 {
         period.span(ofWindows: keepWindows ?? (period.length >= Period.calendar(.week).length ? 3 : 1))
     }
 
-    /// In the byte of `usageBy`, it says that the settings of log format 14 follow.
+    /// In the byte of `usageBy`, it says that `notifyAtCredits` and `journal` follow.
     private static let hasMore: UInt8 = 0x80
 
     func encode(into writer: inout ByteWriter) {
         writer.write(UInt16(keepWindows ?? 0))
-        writer.write((usageBy?.rawValue ?? 0) | (self == inFormat13 ? 0 : Bookkeeping.hasMore))
+        writer.write((usageBy?.rawValue ?? 0) | (needsLongEncoding ? Bookkeeping.hasMore : 0))
         writer.write(each: notifyAt) { $0.write(UInt16($1)) }
-        guard self != inFormat13 else { return }
+        guard needsLongEncoding else { return }
         writer.write(each: notifyAtCredits) { $0.write($1) }
         writer.write(journal != nil)
         if let journal { writer.write(plain: journal) }
@@ -101,7 +101,7 @@ public struct Bookkeeping: Hashable, Sendable {
             let read = try? Bookkeeping(
                 keepWindows: windows == 0 ? nil : Int(windows), usageBy: CalendarUnit(rawValue: unit), notifyAt: shares
             ).notifying(atCredits: levels).journaling(journal),
-            read != .standard, read.notifyAtCredits == levels, hasMore == (read != read.inFormat13)
+            read != .standard, read.notifyAtCredits == levels, hasMore == read.needsLongEncoding
         else { throw DecodingFailure("an invalid keepWindows, usageBy, notifyAt, notifyAtCredits or journal") }
         self = read
     }

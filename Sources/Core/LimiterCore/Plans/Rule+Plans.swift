@@ -37,47 +37,6 @@ extension Rule {
         try changed { $0.bookkeeping = bookkeeping }
     }
 
-    /// The rule as log format 11 and client protocol 3 can express it. The log decides for such clients, so their
-    /// quotas only say which costs they may ask for.
-    public var inFormat11: Rule {
-        func known(_ quotas: [Quota]) -> [Quota] {
-            quotas.map { quota in
-                try! Quota(
-                    tokens: quota.tokens == 0 ? Quota.maximumTokens : quota.tokens,
-                    per: quota.period.isSliding ? .duration(quota.period.length) : quota.period,
-                    countsRefused: quota.countsRefused)
-            }
-        }
-        var rule: Rule = inFormat12
-        (rule.quotas, rule.rememberIdsFor) = (known(quotas), IdempotencyKey.defaultLife)
-        rule.plans = plans.map {
-            try! Plan(
-                name: $0.name, limit: $0.limit, quotas: $0.quotas.map(known), isUnlimited: $0.isUnlimited,
-                addresses: $0.addresses)
-        }
-        return rule
-    }
-
-    /// The rule as embedded clients of earlier releases get it. Their nodes decide for them, so the limit only says
-    /// which costs they may ask for, and what their answers show.
-    public var withoutAccounts: Rule {
-        guard hasAccounts else { return self }
-        var rule: Rule = self
-        (rule.quotas, rule.plans, rule.blockFor, rule.planHeader) = ([], [], nil, nil)
-        (rule.limit, rule.bookkeeping) = (limitWithoutAccounts, .standard)
-        return rule
-    }
-
-    var limitWithoutAccounts: Limit {
-        guard !limitsRate else { return limit }
-        let smallest: Quota? = quotas.min { $0.tokens < $1.tokens }
-        // Single tokens must count, so a faster rate will not do.
-        let spread: Limit? = smallest.flatMap { try? Limit(tokens: $0.tokens, per: $0.period.length, burst: $0.tokens) }
-        return spread.flatMap { $0.unit == 1 ? $0 : nil } ?? Rule.fastestLimit
-    }
-
-    private static let fastestLimit = try! Limit(tokens: 10_000_000, per: 1_000_000_000, burst: 1_000_000_000)
-
     /// About the size of its quotas and plans in a message, in bytes.
     package var accountBytes: Int {
         let all: [Quota] = quotas + plans.flatMap { $0.quotas ?? [] }

@@ -20,7 +20,7 @@ public struct Decision: Equatable, Sendable {
         case overloaded
         /// The cluster has not been formed yet.
         case starting
-        /// Some nodes run an older version, which does not support such requests.
+        /// The log's format does not have such requests yet, because some nodes run the release before.
         case notUpgraded
     }
 

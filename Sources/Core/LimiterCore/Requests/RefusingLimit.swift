@@ -26,7 +26,7 @@ extension Decision {
     package var describedLimit: Int? {
         guard !isAllowed, let account else { return nil }
         if let place = account.refusingLimit { return place }
-        // A block names no limit, and neither does a node with client protocol 4. So look for the same figures.
+        // A block names no limit, so look for the same figures.
         let alike: [Int] = account.limits.indices.filter {
             account.limits[$0].limitWithCredits == limit && account.limits[$0].remaining == remaining
         }

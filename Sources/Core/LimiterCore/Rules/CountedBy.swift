@@ -20,20 +20,6 @@ extension Rule {
     /// Whether the log counts it from the start. A trial or a shadow rule never blocks, but may be enforced later.
     public var needsLog: Bool { countedBy == .log || !periods.isEmpty || blockFor != nil }
 
-    /// The rule as log format 13 and client protocol 5 can express it.
-    public var inFormat13: Rule {
-        var rule: Rule = self
-        rule.bookkeeping = bookkeeping.inFormat13
-        return rule
-    }
-
-    /// The rule as log format 12 and client protocol 4 can express it.
-    public var inFormat12: Rule {
-        var rule: Rule = counted(by: .either)
-        rule.bookkeeping = .standard
-        return rule
-    }
-
     /// The same rule with another ``countedBy``.
     public func counted(by home: CountedBy) -> Rule {
         var rule: Rule = self

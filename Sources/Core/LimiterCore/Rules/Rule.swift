@@ -221,8 +221,7 @@ public struct Rule: Hashable, Sendable {
         return rule
     }
 
-    /// The rule as embedded clients get it. They serve no proxies, and those of earlier releases know no source of
-    /// keys.
+    /// The rule as embedded clients get it. They serve no proxies.
     var withoutKeySource: Rule {
         var rule = self
         (rule.keySource, rule.visitors) = (.address, .standard)

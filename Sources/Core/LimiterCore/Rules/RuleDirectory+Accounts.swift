@@ -33,7 +33,7 @@ extension RuleDirectory {
 
     /// A bucket whose limit a request of Envoy brings. Any call may ask for it together with others, so the log has it.
     package func ownLimit(_ bucket: RequestedBucket, key: [UInt8]) -> RequestedBucket {
-        logCountsRates ? inLog(bucket, key: KeyBytes(key)) : bucket
+        inLog(bucket, key: KeyBytes(key))
     }
 
     /// Whether a bucket's rule has a journal. Only then does a call need a ``CallNote``.
@@ -92,7 +92,7 @@ extension RuleDirectory {
         rate(at: locate(rateOfRule: index, tier: tier, key: key.span.bytes), ofRule: index, tier: tier)
     }
 
-    /// The second word of the identity of a plan's bucket. It is never 0, which clients of earlier releases use.
+    /// The second word of the identity of a plan's bucket. It is never 0, which rules without plans have.
     static func variant(of plan: PlanID) -> UInt64 { max(1, plan.rawValue) }
 
     func template(ofRule index: Int, tier: Int) -> Int {

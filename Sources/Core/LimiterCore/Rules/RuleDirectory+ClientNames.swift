@@ -27,10 +27,6 @@ extension RuleDirectory {
             hash.bucket(rule: seed, key: key.span.bytes, identity: (version, variant), tau: reported.terms.tolerance)
                 == (reported.range, reported.id)
         }
-        // A client that knows no accounts asks for the bucket that the rule would have without them.
-        if let place, compiled[place].account >= 0, isReported(0) {
-            return bucket(at: locate(ruleIndex: place, key: key.span.bytes))
-        }
         guard place.map({ rules[$0].version }) != version else { return nil }
         // No caller uses an earlier version any more, so its limit matters to nobody else.
         var earlier = reported

@@ -7,7 +7,7 @@ public struct KeyIdentity: Hashable, Sendable, BitwiseCopyable {
     public var rule: UInt64
     /// The version of the rule by which the request was made; 0 if the caller supplied the limit.
     public var version: UInt64
-    /// The ``PlanID/number`` of the plan whose rate it asks for; 0 without a rule, and before log format 12.
+    /// The ``PlanID/number`` of the plan whose rate it asks for; 0 without a rule.
     public var plan: UInt32 = 0
 
     public init(id: BucketID, rule: UInt64, version: UInt64) {

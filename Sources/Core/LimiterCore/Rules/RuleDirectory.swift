@@ -53,9 +53,6 @@ public final class RuleDirectory: Sendable {
     /// Whether all requests are recorded, including those that supply their own limit.
     package let isRecorded: Bool
 
-    /// Whether the log can count rates, which it does from format 13 on. Embedded clients are not told.
-    package let logCountsRates: Bool
-
     /// The maximum number of rules of a cluster.
     public static let maximumRules = 4096
     /// The name under which limits of callers are hashed. No rule can have it.
@@ -64,10 +61,9 @@ public final class RuleDirectory: Sendable {
     public static let earlierVersionName = "(an earlier version)"
 
     public init(
-        rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil,
-        logCountsRates: Bool = false
+        rules: [VersionedRule], hash: KeyedHash, drift: DriftBound, index: (any RuleIndex)? = nil
     ) {
-        (ruleIndex, self.logCountsRates) = (index, logCountsRates)
+        ruleIndex = index
         self.hash = hash
         self.drift = drift
         self.rules = rules.sorted { $0.rule.name < $1.rule.name }
@@ -134,7 +130,7 @@ public final class RuleDirectory: Sendable {
         (hash, drift, rules, ruleIndex) = (other.hash, other.drift, other.rules, other.ruleIndex)
         (remembersVersions, overrides, names) = (other.remembersVersions, other.overrides, other.names)
         (cells, mask, places, adHocPrefix) = (other.cells, other.mask, other.places, other.adHocPrefix)
-        (compiled, policies, logCountsRates) = (other.compiled, other.policies, other.logCountsRates)
+        (compiled, policies) = (other.compiled, other.policies)
         templates = RuleDirectory.watch(other.templates, other.compiled, isRecorded: isRecorded)
         self.isRecorded = isRecorded
     }

@@ -3,8 +3,8 @@ public struct VersionedRule: Hashable, Sendable {
     public var rule: Rule
     /// The index of the log entry that set it.
     public var version: UInt64
-    /// Earlier versions, newest first: those whose records may not have refilled, and the most recent ones. Embedded
-    /// clients of earlier releases need the latter to name the requests that a change has overtaken.
+    /// Earlier versions, newest first: those whose records may not have refilled, and the most recent ones. A node
+    /// needs the latter to name the requests that a change has overtaken.
     public var previous: [Earlier]
     /// Whether the log counts its rates. It is set only in the rules that a directory is made from.
     public var isInLog: Bool = false

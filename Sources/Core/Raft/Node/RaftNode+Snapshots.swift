@@ -18,7 +18,9 @@ extension RaftNode {
     /// Frees the newest snapshot's data, unless it is being sent. Then other followers get the same one: with a new
     /// snapshot for each, they could keep compacting away the entries that the others need next.
     mutating func dropSnapshotState() {
-        guard !configuration.keepsSnapshotState, log.hasSnapshotState, !replicationDue else { return }
+        guard !configuration.keepsSnapshotState, !holdsSnapshotState, log.hasSnapshotState, !replicationDue else {
+            return
+        }
         for case .snapshot(let transfer) in progress.map(\.state) where transfer.snapshot.index == log.snapshotIndex {
             return
         }

@@ -114,6 +114,8 @@ public struct RaftNode: Sendable {
     /// count as a voter until this is true. Older versions cannot say whether they have lost entries, so the leader
     /// also takes a late rejection for that, and probes the follower's log again.
     public var mayChangeMembers = true
+    /// While it is true, the newest snapshot's data stays in memory, because the driver could not write it again.
+    package var holdsSnapshotState: Bool = false
 
     private let inPlace = InPlace()
 

@@ -30,7 +30,7 @@ struct QuotaReport {
         name = message.bucketID.bucket
         target = DescriptorCheck.target(ofQuota: name, domain: domain, in: directory)
         if case .bucket(let bucket, _) = target, bucket.isAccount {
-            pace = directory.rule(of: bucket)?.withoutAccounts.limit
+            pace = directory.rule(of: bucket).map(Self.pace(of:))
         }
         // Envoy reports a new bucket at once, and all buckets every five seconds.
         usage = QuotaUsage(
@@ -38,4 +38,15 @@ struct QuotaReport {
             isFirst: message.timeElapsed.seconds == 0)
         isSurplus = isCrowded && message.numRequestsAllowed == 0 && message.numRequestsDenied == 0
     }
+
+    /// The rule's rate, or else its smallest quota spread over its period.
+    private static func pace(of rule: Rule) -> Limit {
+        guard rule.hasAccounts, !rule.limitsRate else { return rule.limit }
+        let smallest: Quota? = rule.quotas.min { $0.tokens < $1.tokens }
+        let spread: Limit? = smallest.flatMap { try? Limit(tokens: $0.tokens, per: $0.period.length, burst: $0.tokens) }
+        // Single tokens must count, so a faster rate will not do.
+        return spread.flatMap { $0.unit == 1 ? $0 : nil } ?? fastestPace
+    }
+
+    private static let fastestPace: Limit = try! Limit(tokens: 10_000_000, per: 1_000_000_000, burst: 1_000_000_000)
 }

@@ -47,7 +47,7 @@ struct AdminRoutes: Sendable {
     // MARK: Rules
 
     func listRules(_ query: [(name: String, value: String)], for caller: Caller) async throws(Problem) -> Response {
-        // Commands of earlier releases refuse a list with fields that they do not know.
+        // Without homes, the list can be applied as a file of rules.
         let homes: String = query.last { $0.name == "homes" }?.value ?? "false"
         guard let showsHomes = Bool(homes) else {
             throw .malformed("the parameter 'homes' is '\(homes.prefix(60))'", remedy: "use true or false")

@@ -32,7 +32,7 @@ extension Answers {
         init(_ domains: [Domain], isCurrent: Bool) {
             self.domains = domains.map(DomainOutline.init).map { outline in
                 Outline(
-                    domain: outline.domain, counting: outline.countingName,
+                    domain: outline.domain, counting: outline.counting,
                     descriptors: outline.descriptors.map { Line(descriptor: $0.descriptor, effect: $0.effect) })
             }
             stale = isCurrent ? nil : true

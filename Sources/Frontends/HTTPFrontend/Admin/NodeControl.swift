@@ -60,7 +60,7 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// Up to `top` notices of the rules that `isWanted`; nil if the node is stopping. They may be outdated, like
     /// ``rules()``.
     func notices(
-        from start: ReaderStart, top: Int, withCredits: Bool, ofRules isWanted: @escaping @Sendable (String) -> Bool
+        from start: ReaderStart, top: Int, ofRules isWanted: @escaping @Sendable (String) -> Bool
     ) async
         -> NoticePage?
 

@@ -40,10 +40,6 @@ struct Reserver: Sendable {
             guard permit.cost > 0 else { throw Reserver.holdsNothing }
             return try acquirer.part(permit, priority: request.priority, in: bytes)
         }
-        // Before log format 13, it could not be committed with a list.
-        if resolved.parts.count > 1, acquirer.path.directory?.logCountsRates != true {
-            throw Acquirer.problem(.notUpgraded)
-        }
         return (resolved, ttl, request.onExpiry == .progress)
     }
 
@@ -106,7 +102,6 @@ struct Reserver: Sendable {
         let call = Call(ending: try Reserver.number(id), actual: actual)
         let answer: Call.Answer = try await acquirer.submit(call.made(by: invocation))
         if answer.decision.isConflict { throw .reusedKey }
-        if answer.decision.cause == .notUpgraded { throw Acquirer.problem(.notUpgraded) }
         let joint: JointAnswer = answer.joint ?? JointAnswer()
         switch joint.end {
         case .returned(let most):

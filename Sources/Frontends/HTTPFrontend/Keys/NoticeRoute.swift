@@ -17,7 +17,6 @@ struct NoticeRoute: Sendable {
         var wait: Duration = .zero
         var rule: String?
         var top: Int = NoticeRoute.maximumTop
-        var readsCredits: Bool = true
     }
 
     private let control: any NodeControl
@@ -31,10 +30,7 @@ struct NoticeRoute: Sendable {
         identify: () throws(Problem) -> Caller
     ) async throws(Problem) -> Response {
         try identify().needSomeKeyChanges()
-        var question: Question = try Self.question(query)
-        // The Python client and the command of version 0.4 fail on a notice without `percent`. They always name a wait,
-        // and unlike nearly all other programs, they do not name themselves.
-        question.readsCredits = head.headerFields.contains(.userAgent) || !query.contains { $0.name == "waitMs" }
+        let question: Question = try Self.question(query)
         if let rule = question.rule { try identify().needToListKeys(ofRule: rule) }
         // Otherwise a reader would wait at a node that is cut off, and never learn that there is news.
         guard await control.catchUp() else {
@@ -55,7 +51,7 @@ struct NoticeRoute: Sendable {
     {
         try caller.needSomeKeyChanges()
         let page: NoticePage? = await control.notices(
-            from: start, top: question.top, withCredits: question.readsCredits
+            from: start, top: question.top
         ) { rule in
             question.rule ?? rule == rule && caller.seesKeyChanges(ofRule: rule)
         }

@@ -8,8 +8,6 @@ import MillraceLimiterCore
 struct Deletion {
     /// The number of its reply.
     let place: UInt32
-    /// Whether it resets the windows too, because the log does not take plain commands yet.
-    let withWindows: Bool
     /// The resets, until they start.
     private var unsent: [PendingRequest] = []
     /// How many have started, and are not decided.
@@ -25,16 +23,13 @@ struct Deletion {
     private static let anyLimit = try! Limit(tokens: 1, per: 1_000_000_000, burst: 1)
 
     /// The keys must differ from each other. `connection` is the upper half of the requests' numbers.
-    init(keys: [[UInt8]], withWindows: Bool, in directory: RuleDirectory, connection: UInt32, place: UInt32) {
-        (self.place, self.withWindows) = (place, withWindows)
-        findings = Array(repeating: nil, count: (withWindows ? 2 : 1) * keys.count)
+    init(keys: [[UInt8]], in directory: RuleDirectory, connection: UInt32, place: UInt32) {
+        self.place = place
+        findings = Array(repeating: nil, count: keys.count)
         for key in keys {
             let bucket: RequestedBucket = directory.bucket(limit: Deletion.anyLimit, key: key.span.bytes)
-            let window: RequestedBucket = directory.bucket(window: .look, key: key.span.bytes)
-            for target in withWindows ? [bucket, window] : [bucket] {
-                let number = UInt64(connection) << 32 | UInt64(place &+ UInt32(unsent.count))
-                unsent.append(Call(resetting: target, key: key).numbered(number).request)
-            }
+            let number = UInt64(connection) << 32 | UInt64(place &+ UInt32(unsent.count))
+            unsent.append(Call(resetting: bucket, key: key).numbered(number).request)
         }
     }
 
@@ -43,10 +38,7 @@ struct Deletion {
 
     var isComplete: Bool { underWay == 0 && (unsent.isEmpty || failure != nil) }
 
-    /// The number of keys that had usage or an open window.
-    var found: Int { (0..<findings.count / (withWindows ? 2 : 1)).count(where: hasFound) }
-
-    func hasFound(_ key: Int) -> Bool { findings[withWindows ? 2 * key...2 * key + 1 : key...key].contains(true) }
+    func hasFound(_ key: Int) -> Bool { findings[key] == true }
 
     /// The next resets to submit; none while others are under way.
     mutating func start() -> [PendingRequest] {

@@ -35,58 +35,13 @@ extension Session {
         }
     }
 
-    /// Answers a plain command that earlier releases had, while some nodes run one of those. False for any other.
-    mutating func answerBeforeUpgrade(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) -> Bool {
-        switch command {
-        case .get: look(for: .value, bytes)
-        case .ttl: look(for: .secondsLeft, bytes)
-        case .pttl: look(for: .millisecondsLeft, bytes)
-        case .del, .unlink: delete(bytes)
-        default: return false
-        }
-        return true
-    }
-
-    private mutating func look(for form: AwaitedDecision.Form, _ bytes: UnsafeRawBufferPointer) {
-        track(parser.argument(1, in: bytes))
-        withStoredKey(parser.argument(1, in: bytes)) { session, key in
-            session.submit(
-                to: session.directory!.bucket(window: .look, key: key.bytes), key: key, cost: 0, form: form)
-        }
-    }
-
-    /// The reply to a command about a window, from the runtime's decision.
+    /// The reply to `INCREX`, from the runtime's decision.
     mutating func windowReply(to awaited: AwaitedDecision, _ decision: Decision) -> ReplyQueue.Reply {
-        let form: AwaitedDecision.Form = awaited.form
         guard decision.account?.limits.first?.previousUsed != PlainResult.wrongTypeMark else {
             return encoded { $0.error(PlainFailure.wrongType.errorText) }
         }
         let counter = WindowCounter(decision, cost: awaited.cost)
-        if form == .increment { return .increment(value: counter.value, added: counter.added) }
-        return encoded(in: awaited.version) { output in
-            guard let left = counter.millisecondsLeft else {
-                return form == .value ? output.null() : output.integer(-2)
-            }
-            if form == .value { return output.bulk(String(counter.value)) }
-            output.integer(form == .secondsLeft ? (left + 500) / 1_000 : left)
-        }
-    }
-
-    /// `DEL key [key ...]` and `UNLINK`
-    private mutating func delete(_ bytes: UnsafeRawBufferPointer) {
-        var keys: [[UInt8]] = []
-        var seen: Set<[UInt8]> = []
-        for i in 1..<parser.argumentCount {
-            let key: UnsafeRawBufferPointer = parser.argument(i, in: bytes)
-            guard isShortEnough(key, prefixBytes: database.prefix.count) else { return }
-            let stored: [UInt8] = database.prefix + key
-            if seen.insert(stored).inserted { keys.append(stored) }
-        }
-        guard let directory else { return refuse(.starting, Decision.Cause.starting.errorText) }
-        counts.add(.submitted)
-        deletion = Deletion(
-            keys: keys, withWindows: true, in: directory, connection: number, place: replies.append(.deleting))
-        startDeletion()
+        return .increment(value: counter.value, added: counter.added)
     }
 
     /// Submits the resets of a `DEL`, once all earlier requests are decided.
@@ -102,17 +57,8 @@ extension Session {
             return true
         }
         deletion = nil
-        guard complete.withWindows else {
-            sent.deletion = complete
-            completePlainList()
-            return true
-        }
-        if let cause = complete.failure {
-            counts.add(cause.counter)
-            replies[complete.place] = encoded { $0.error(cause.errorText) }
-        } else {
-            replies[complete.place] = encoded { $0.integer(Int64(complete.found)) }
-        }
+        sent.deletion = complete
+        completePlainList()
         return true
     }
 }

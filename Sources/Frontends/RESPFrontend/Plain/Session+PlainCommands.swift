@@ -3,7 +3,6 @@ import MillraceAccounts
 /// Redis's plain commands, for keys that hold integers. Their arguments are checked in its order, with its errors.
 extension Session {
     mutating func plain(_ command: CommandName, _ bytes: UnsafeRawBufferPointer) {
-        guard state.takesPlainCommands() || hasPlainCommands || !answerBeforeUpgrade(command, bytes) else { return }
         do throws(CommandFault) {
             let (action, reply) = try meaning(of: command, bytes)
             gather(action, keys: 1..<1 + reply.resultCount, reply, bytes)

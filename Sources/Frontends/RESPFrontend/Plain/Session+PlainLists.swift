@@ -18,9 +18,8 @@ extension Session {
             noteUnsupported(.key, Session.text(parser.argument(0, in: bytes)).lowercased())
             return false
         }
-        guard directory == nil || !state.takesPlainCommands() else { return true }
-        let cause: Decision.Cause = directory == nil ? .starting : .notUpgraded
-        refuse(cause.counter, cause.errorText)
+        guard directory == nil else { return true }
+        refuse(.starting, Decision.Cause.starting.errorText)
         return false
     }
 
@@ -75,7 +74,7 @@ extension Session {
         swap(&gathered, &sent)
         if !sent.resets.isEmpty, let directory {
             deletion = Deletion(
-                keys: sent.resets.map(\.key), withWindows: false, in: directory, connection: number,
+                keys: sent.resets.map(\.key), in: directory, connection: number,
                 place: sent.replies[0].place)
             startDeletion()
         }

@@ -36,10 +36,10 @@ public struct DomainDifference: Equatable, Sendable, Decodable {
             }
         reordered = before.map(\.descriptor).filter(kept.contains) != after.map(\.descriptor).filter { was[$0] != nil }
         guard let old, let new else { return }
-        if old.countingName != new.countingName {
+        if old.counting != new.counting {
             // A descriptor with spaces would be in quotes.
             let change = Change(
-                descriptor: "way of counting", before: old.countingName, after: new.countingName)
+                descriptor: "way of counting", before: old.counting, after: new.counting)
             descriptors.insert(change, at: 0)
         }
         if descriptors.isEmpty, !reordered { return nil }

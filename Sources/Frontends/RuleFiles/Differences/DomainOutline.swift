@@ -14,11 +14,8 @@ public struct DomainOutline: Equatable, Sendable, Decodable {
     public var domain: String
     /// In the order of the file.
     public var descriptors: [Line]
-    /// Nil if a node of an earlier release has sent it.
-    private var counting: String?
-
     /// The name of its way of counting.
-    public var countingName: String { counting ?? Counting.separateBuckets.name }
+    public var counting: String
 
     public init(_ domain: Domain) {
         self.domain = domain.name

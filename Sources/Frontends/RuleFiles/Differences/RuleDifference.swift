@@ -9,20 +9,19 @@ public struct RuleDifference: Sendable {
     /// The rules that go away, because their domain no longer has them.
     public private(set) var removedRules: [String] = []
 
-    /// - Parameter domains: the domains in force; nil if a node of an earlier release does not tell them.
-    public init(from rules: [Rule], domains: [DomainOutline]?, to set: RuleSet) {
+    /// `rules` and `domains` are those in force.
+    public init(from rules: [Rule], domains: [DomainOutline], to set: RuleSet) {
         let current = Dictionary(rules.map { ($0.name, $0) }) { first, _ in first }
         let kept = Set(set.rules.map(\.name))
         for part in set.parts.map({ $0.settled(among: domains) }) {
             var removed: [Rule] = []
             if case .domain(let domain, _) = part {
-                let old: DomainOutline? = domains?.first { $0.domain.utf8.elementsEqual(domain.name.utf8) }
-                if domains != nil { lines += DomainDifference(from: old, to: DomainOutline(domain))?.lines ?? [] }
+                let old: DomainOutline? = domains.first { $0.domain.utf8.elementsEqual(domain.name.utf8) }
+                lines += DomainDifference(from: old, to: DomainOutline(domain))?.lines ?? []
                 let used = Set(old?.descriptors.map { $0.effect.prefix { $0 != "," } } ?? [])
                 removed = rules.filter {
                     !kept.contains($0.name)
-                        && (domains == nil
-                            ? $0.name.hasPrefix(domain.ruleNamePrefix) : used.contains("rule \($0.name)"))
+                        && used.contains("rule \($0.name)")
                 }
             }
             for rule in part.rules { lines += RuleDifference.lines(from: current[rule.name], to: rule) }

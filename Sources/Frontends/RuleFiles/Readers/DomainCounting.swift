@@ -18,14 +18,13 @@ extension RuleFile.Contents {
         return .domain(domain, rules: rules.map { $0.counted(in: way) })
     }
 
-    /// The same for a cluster with these domains; nil if a node of an earlier release does not tell them.
-    public func settled(among domains: [DomainOutline]?) -> RuleFile.Contents {
+    /// The same for a cluster with these domains.
+    public func settled(among domains: [DomainOutline]) -> RuleFile.Contents {
         settled { name in
-            guard let domains else { return .buckets }
             guard let stored = domains.first(where: { $0.domain.utf8.elementsEqual(name.utf8) }) else {
                 return .standard
             }
-            return Counting(name: stored.countingName) ?? .standard
+            return Counting(name: stored.counting) ?? .standard
         }
     }
 }

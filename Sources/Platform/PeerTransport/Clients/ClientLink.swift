@@ -9,10 +9,6 @@ final class ClientLink {
     let token: String
     /// Its IP address, as limits count it.
     let address: String
-    /// The version of the protocol that it speaks.
-    let version: UInt16
-    /// The port that it has dialled.
-    let port: PeerTransport.Audience
     private let connection: PeerConnection
     /// When the client last sent anything.
     var lastHeard: NIODeadline
@@ -30,15 +26,13 @@ final class ClientLink {
     var isDirty = false
 
     init(
-        id: UInt64, hello: ClientHello, port: PeerTransport.Audience, connection: PeerConnection,
+        id: UInt64, hello: ClientHello, connection: PeerConnection,
         budget: BufferBudget, at now: NIODeadline
     ) {
         self.id = id
         name = Refusal.printable(hello.name)
         token = hello.token
         address = connection.countedAddress
-        version = hello.version
-        self.port = port
         self.connection = connection
         allotment = BufferBudget.Allotment(of: budget)
         lastHeard = now

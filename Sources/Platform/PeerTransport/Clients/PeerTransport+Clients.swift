@@ -4,7 +4,7 @@ import MillraceConnections
 import MillraceWire
 public import NIOCore
 
-// Embedded clients connect to a port of their own, or to the peers' port of a node without a secret and without TLS.
+// Embedded clients connect to a port of their own.
 
 extension PeerTransport {
     /// Queues a message for a client, until the next ``flush()``. Messages for clients that are gone are dropped. A
@@ -37,46 +37,9 @@ extension PeerTransport {
     /// The connected clients, in the order in which they connected.
     public var clientIDs: [UInt64] { clients.keys.sorted() }
 
-    /// Whether a client is older than trial rules and recordings. It must not be sent them.
-    public func isOlder(client id: UInt64) -> Bool {
-        clients[id].map { $0.version < ClientHello.versionWithRecordings } ?? false
-    }
-
-    /// Whether a client knows quotas, plans and blocks. No other one may be sent them.
-    public func knowsAccounts(client id: UInt64) -> Bool {
-        clients[id].map { $0.version >= ClientHello.versionWithAccounts } ?? false
-    }
-
-    /// Whether a client knows that a rule may live in the log.
-    public func knowsHomes(client id: UInt64) -> Bool {
-        clients[id].map { $0.version >= ClientHello.versionWithHomes } ?? false
-    }
-
-    /// Whether a client knows which tokens are only reserved, and that a refusal may need credits.
-    public func knowsReservedTokens(client id: UInt64) -> Bool {
-        clients[id].map { $0.version >= ClientHello.versionWithReservedTokens } ?? false
-    }
-
-    /// Whether a client knows credits, the terms of keys, sliding quotas and idempotency keys.
-    public func knowsBilling(client id: UInt64) -> Bool {
-        clients[id].map { $0.version >= ClientHello.versionWithCalls } ?? false
-    }
-
     /// The name and the token in a client's hello; nil if the client is gone.
     public func credentials(ofClient id: UInt64) -> (name: String, token: String)? {
         clients[id].map { ($0.name, $0.token) }
-    }
-
-    /// Whether a client is of release d699631. Its hello has version 1, like that of some later clients, but no other
-    /// client of that version dials the peers' port.
-    public func isOfFirstRelease(client id: UInt64) -> Bool {
-        clients[id].map { $0.version == 1 && $0.port == .peers } ?? false
-    }
-
-    /// Programs written for release d699631 dial the peers' port. It cannot offer them TLS, and where it is protected,
-    /// applications must stay out.
-    var acceptsClientsAtPeersPort: Bool {
-        configuration.protection == nil && configuration.prepareClientConnection == nil
     }
 
     /// Disconnects the clients whose tokens are no longer valid.
@@ -96,11 +59,13 @@ extension PeerTransport {
     func refusal(ofClient reading: ClientHello.Reading) -> Refusal? {
         guard case .hello(let hello) = reading else {
             guard case .otherVersion(let version) = reading else { return nil }
+            let remedy: String =
+                version < ClientHello.version
+                ? "build the program again with MillraceClient 0.5.0 or later" : "upgrade the nodes first"
             return Refusal(
                 .otherVersion,
-                "protocol versions differ: node \(configuration.node) speaks versions \(ClientHello.oldestVersion) to"
-                    + " \(ClientHello.version) with clients, this client version \(version); use a release of"
-                    + " MillraceClient that fits the cluster")
+                "node \(configuration.node) speaks client protocol \(ClientHello.version), and this client speaks "
+                    + "\(version): \(remedy)")
         }
         return configuration.clientRefusal?(hello.token).map { Refusal(.unauthorised, $0) }
     }
@@ -128,15 +93,21 @@ extension PeerTransport {
 
     func refuseClient(_ connection: PeerConnection, _ refusal: Refusal) {
         totals.refusedClients += 1
-        logger.debug("refused a client: \(refusal.text)", metadata: ["remote": "\(connection.remoteAddress)"])
+        if refusal.reason == .otherVersion {
+            // Its program must be built again, and the cluster's operator may be the first to notice.
+            complainOnce(
+                NodeID(0), .clientOfOtherVersion, "refused a client: \(refusal.text)", remote: connection.remoteAddress)
+        } else {
+            logger.debug("refused a client: \(refusal.text)", metadata: ["remote": "\(connection.remoteAddress)"])
+        }
         connection.refuse(refusal)
     }
 
     /// Adds a client. If there are too many, the address with the most loses its newest. Nil if that is this client.
-    func clientArrived(_ connection: PeerConnection, _ hello: ClientHello, at port: Audience) -> ClientLink? {
+    func clientArrived(_ connection: PeerConnection, _ hello: ClientHello) -> ClientLink? {
         nextClient += 1
         let client = ClientLink(
-            id: nextClient, hello: hello, port: port, connection: connection, budget: configuration.clientBudget,
+            id: nextClient, hello: hello, connection: connection, budget: configuration.clientBudget,
             at: loop.now)
         switch clientTable.enter(client.id, from: client.address) {
         case .granted: break

@@ -88,7 +88,7 @@ package struct HandshakeRules: Sendable {
         Refusal(
             .otherVersion,
             "protocol versions differ: node \(node) speaks version \(Hello.version), the other side version \(version);"
-                + " run releases of Millrace on all nodes that speak the same version")
+                + " stop all nodes, and start them with the same release (docs/operating/upgrades.md)")
     }
 
     /// The refusal for a process whose node has since connected as a newer process.

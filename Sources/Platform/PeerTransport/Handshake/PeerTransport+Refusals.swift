@@ -16,6 +16,7 @@ struct Complaint: Hashable {
         case forged
         case unprotected(Refusal.Reason, kind: CertificateFault.Kind?)
         case tooLarge
+        case clientOfOtherVersion
     }
 
     var node: NodeID

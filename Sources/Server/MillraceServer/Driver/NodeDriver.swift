@@ -54,7 +54,6 @@ final class NodeDriver: @unchecked Sendable {
     let quotaFigures = Mutex(QuotaFigures())
     let unsupportedRequests = Mutex(UnsupportedRequests())
     let plainCommandCount = Atomic(0)
-    private let logTakesPlainCommands = Atomic(true)
     let knownNodes: Mutex<KnownNodes>
     /// Receives the state of the cluster for Redis clients, many times a second.
     let topologyReceiver: Callback<Topology> = Callback()
@@ -286,6 +285,7 @@ final class NodeDriver: @unchecked Sendable {
         topologyReceiver.call(knownNodes.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
         var new = isDraining ? "the node is stopping" : runtime.notReadyReason(now: now) ?? missingEntries(now)
         if runtime.isForming, let searchResult { new = new.map { "\($0); \(searchResult)" } }
+        if !isDraining { new = knownNodes.withLock { $0.notReadyReason(given: new) } }
         readinessBox.withLock { $0 = new }
         lastReady = new == nil ? (now, leader) : nil
         runtime.wasReady = new == nil
@@ -382,7 +382,6 @@ final class NodeDriver: @unchecked Sendable {
         // Write the decision log before answering. Then it has every answer, even if the process is killed in between.
         for admission in outputs.admissions { decisionLog?.note(admission) }
         for admission in outputs.clientAdmissions { decisionLog?.note(admission) }
-        logTakesPlainCommands.store(runtime.takesPlainCommands, ordering: .relaxed)
         if let directory = outputs.directory { path.setDirectory(directory) }
         // Callers come first, so that the front ends can answer while this thread writes to sockets.
         if !outputs.decided.isEmpty { deliver(outputs.decided) }
@@ -457,17 +456,11 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func send(_ message: ClientMessage, to client: UInt64) {
-        let dialect = EncodedRules.Dialect(of: client, at: transport)
-        let isFirst: Bool = dialect == .firstRelease
         guard case .rules(let rules) = message else {
-            guard let message = dialect.known(of: message) else { return }
-            let bytes: [UInt8] = isFirst ? FirstReleaseCodec.encode(message) : ClientCodec.encode(message)
-            return transport.send(bytes, toClient: client)
+            return transport.send(ClientCodec.encode(message), toClient: client)
         }
-        let rest: ByteBuffer = encodedRules.bytes(of: rules, in: dialect)
-        transport.send(
-            isFirst ? FirstReleaseCodec.encodeBeginning(of: rules) : ClientCodec.encodeBeginning(of: rules),
-            sharing: rest, of: encodedRules.count, toClient: client)
+        let rest: ByteBuffer = encodedRules.bytes(of: rules)
+        transport.send(ClientCodec.encodeBeginning(of: rules), sharing: rest, of: encodedRules.count, toClient: client)
     }
 
     private func submit(_ write: Write) {
@@ -527,8 +520,7 @@ final class NodeDriver: @unchecked Sendable {
             logger.info(
                 "members", metadata: ["are": "\(members.map { "\($0.node)=\($0.address)" }.joined(separator: ","))"])
         case .upgraded(let format):
-            logger.info(
-                "all nodes know the new format of the log: it is used from now on", metadata: ["format": "\(format)"])
+            logger.info("the log has switched to a new format", metadata: ["format": "\(format.rawValue)"])
         case .removed:
             logger.warning(
                 "this node was removed from the cluster, and loses its connections in 30 s: stop it, and delete its data folder"
@@ -545,6 +537,9 @@ final class NodeDriver: @unchecked Sendable {
             logger.info("log compacted", metadata: ["index": "\(index)", "bytes": "\(bytes)"])
         case .adoptedSnapshot(let index):
             logger.info("adopted the leader's snapshot", metadata: ["index": "\(index)"])
+        case .digested(let digest):
+            logger.debug("compared the state", metadata: ["index": "\(digest.entry)", "digest": "\(digest.checksum)"])
+            announce { $0.digested(digest) }
         case .unreadable(let what):
             logger.critical(
                 "cannot read what the cluster has committed", metadata: ["what": "\(what)"])
@@ -685,8 +680,6 @@ extension NodeDriver: PendingRequestHandler {
 }
 
 extension NodeDriver: PlainCommandHandler {
-    var takesPlainCommands: Bool { logTakesPlainCommands.load(ordering: .relaxed) }
-
     func submit(_ lists: [(number: UInt64, commands: [PlainCommand])], to sink: any PlainAnswerSink) {
         plainCommandCount.add(lists.reduce(0) { $0 + $1.commands.count }, ordering: .relaxed)
         schedule { $0.plainLists.append((lists, sink)) }
@@ -730,10 +723,11 @@ extension NodeDriver: PeerTransportDelegate {
         observer.note(.connection, "node \(runtime.configuration.node) is connected to node \(peer)")
     }
 
-    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) {
+    func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) -> String? {
         knownNodes.withLock { knownNodes in
             knownNodes.introduced(peer, with: introduction)
             knownNodes.keep(transport.statistics.peers.keys)
+            return knownNodes.objection(to: peer)
         }
     }
 
@@ -758,9 +752,7 @@ extension NodeDriver: PeerTransportDelegate {
     func clientDisconnected(_ client: UInt64) { runtime.clientDisconnected(ClientID(client)) }
 
     func received(_ message: ArraySlice<UInt8>, fromClient client: UInt64) throws {
-        let message =
-            try transport.isOfFirstRelease(client: client)
-            ? FirstReleaseCodec.decode(message) : ClientCodec.decode(message)
+        let message: ClientMessage = try ClientCodec.decode(message)
         if case .figures(let figures) = message {
             for count in figures.counts { path.count(count.decisions, ofRule: count.rule) }
             for delay in figures.delays { observer.decided(1, after: Int64(delay) * 1_000) }

@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceNodeRuntime
 import MillraceRESPFrontend
 
 /// What a node knows about the nodes of its cluster, besides what the log says.
@@ -6,7 +7,11 @@ struct KnownNodes: Equatable, Sendable {
     let node: NodeID
     private(set) var own: NodeFacts
     /// What each peer said last. One that this process has never met is missing.
-    private var peers: [NodeID: NodeFacts] = [:]
+    private var peers: [NodeID: NodeFacts] = [:] {
+        didSet { if peers != oldValue { compare() } }
+    }
+    /// Nil until two nodes have reported a digest of the same entry.
+    private(set) var comparison: ReplicaComparison?
 
     init(node: NodeID, facts: NodeFacts) {
         self.node = node
@@ -31,6 +36,15 @@ struct KnownNodes: Equatable, Sendable {
         own.moreUnsupported = more
     }
 
+    mutating func digested(_ digest: StateDigest) {
+        own.digests = own.digests.suffix(NodeFacts.maximumDigests - 1) + [digest]
+        compare()
+    }
+
+    private mutating func compare() {
+        comparison = ReplicaComparison(of: peers.mapValues(\.digests).merging([node: own.digests]) { $1 })
+    }
+
     mutating func stopBegan() { own.phase = .stopping }
 
     /// A peer has a new connection, perhaps from a new process. It serves nobody until it says so.
@@ -47,6 +61,21 @@ struct KnownNodes: Equatable, Sendable {
     mutating func keep(_ kept: some Collection<NodeID>) { peers = peers.filter { kept.contains($0.key) } }
 
     // MARK: Answers
+
+    /// Why this node cannot work with a peer; nil if it can.
+    func objection(to peer: NodeID) -> String? {
+        guard let facts = peers[peer], facts.isTooOld else { return nil }
+        return "node \(peer) runs Millrace \(facts.version), and node \(node) works only with 0.5.0 or later: stop all "
+            + "nodes, copy their data folders, and start them all with the new program (docs/operating/upgrades.md)"
+    }
+
+    /// Why this node is not ready, if its runtime gives this reason or none.
+    func notReadyReason(given reason: String?) -> String? {
+        // Its answers and its backups may be wrong.
+        if comparison?.outvotes(node) == true { return "this node's state differs from that of the majority" }
+        guard let reason else { return nil }
+        return peers.keys.sorted().lazy.compactMap(objection).first.map { "\(reason); \($0)" } ?? reason
+    }
 
     /// What the node needs to answer as a Sentinel.
     func topology(leader: NodeID?, isConnected: (NodeID) -> Bool) -> Topology {

@@ -1,5 +1,6 @@
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceNodeRuntime
 import MillracePeerTransport
 import MillraceRESPFrontend
 import MillraceSystemTime
@@ -12,6 +13,8 @@ extension NodeDriver {
     func version(of node: NodeID) -> String? { knownNodes.withLock { $0[node]?.version } }
 
     func isDiskNearlyFull(at node: NodeID) -> Bool { knownNodes.withLock { $0[node]?.isDiskNearlyFull == true } }
+
+    var comparison: ReplicaComparison? { knownNodes.withLock { $0.comparison } }
 
     /// What Redis clients have sent to these nodes in vain, in sentences for operators. Each request is named once.
     func unsupportedNotices(at nodes: [NodeID]) -> [String] {

@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceNodeRuntime
 import MillraceRESPFrontend
 
 /// What a node tells the others about itself. It is not in the log, because it may change with each start.
@@ -6,11 +7,12 @@ import MillraceRESPFrontend
 ///     version      counted UTF-8
 ///     respAddress  counted UTF-8   `HOST:PORT`; empty without a Redis port
 ///     phase        UInt8           ``Phase``
-///     disk         UInt8           1 if it is nearly full; 0.2.0 does not send it
-///     unsupported  counted texts   what Redis clients have sent in vain; only if there is any
-///     more         UInt8           how many of those are left out; only after them
+///     disk         UInt8           1 if it is nearly full
+///     unsupported  counted texts   what Redis clients have sent in vain
+///     more         UInt8           how many of those are left out
+///     digests      counted pairs   an entry's index and the state's checksum, each UInt64
 ///
-/// Later versions may add fields at the end.
+/// The fields after `disk` may be missing, and later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
     /// Whether Redis clients should use the node. A process goes through the phases in this order.
     enum Phase: UInt8, Sendable {
@@ -26,6 +28,14 @@ struct NodeFacts: Equatable, Sendable {
     var isDiskNearlyFull: Bool = false
     var unsupported: [String] = []
     var moreUnsupported: UInt8 = 0
+    /// The node's state at the last entries that the leader has named, oldest first.
+    var digests: [StateDigest] = []
+
+    /// Nodes do not finish a digest at the same moment, so the one before is needed too.
+    static let maximumDigests: Int = 2
+
+    /// Whether its release is older than 0.5.0. Such a node would serve in a log format that this one only reads.
+    var isTooOld: Bool { version.split(separator: ".").compactMap { Int($0) }.lexicographicallyPrecedes([0, 5]) }
 
     /// The facts of a node that tells none.
     static let ofFirstVersion = NodeFacts(version: "0.1.0", respAddress: nil)
@@ -40,9 +50,11 @@ struct NodeFacts: Equatable, Sendable {
         writer.write(respAddress?.description ?? "")
         writer.write(phase.rawValue)
         writer.write(isDiskNearlyFull)
-        if !unsupported.isEmpty {
-            writer.write(each: unsupported) { $0.write($1) }
-            writer.write(moreUnsupported)
+        writer.write(each: unsupported) { $0.write($1) }
+        writer.write(moreUnsupported)
+        writer.write(each: digests) { writer, digest in
+            writer.write(digest.entry)
+            writer.write(digest.checksum)
         }
         return writer.bytes
     }
@@ -63,7 +75,13 @@ extension NodeFacts {
             (reader: inout ByteReader) throws(DecodingFailure) -> String in try reader.readString(limit: 256)
         }
         unsupported = (texts ?? []).filter { $0.utf8.allSatisfy { (0x20...0x7E).contains($0) } }
-        if !unsupported.isEmpty, let more: UInt8 = try? reader.read() { moreUnsupported = more }
+        guard texts != nil, let more: UInt8 = try? reader.read() else { return }
+        if !unsupported.isEmpty { moreUnsupported = more }
+        let reported: [StateDigest]? = try? reader.readEach(limit: Self.maximumDigests, bytesEach: 16) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> StateDigest in
+            try StateDigest(entry: reader.read(), checksum: reader.read())
+        }
+        digests = reported ?? []
     }
 
     /// Whether a text has only the characters of versions and addresses.

@@ -1,5 +1,6 @@
 import Foundation
 import MillraceBasics
+import MillraceClusterState
 import MillraceConnections
 import MillraceDataPlaneShares
 import MillraceHolders
@@ -31,7 +32,7 @@ extension Node {
         metrics.add(view.ownerCounters)
         metrics.add(view.holderCounters)
         metrics.add(view.lenderCounters, transport)
-        metrics.addFormerNames(of: view.lenderCounters, transport)
+        metrics.add(driver.comparison, at: view.raft.id)
         metrics.add(driver.logStatistics)
         metrics.add(transport, connected: connected)
         metrics.add(driver.quotaFigures.withLock { $0 })
@@ -74,6 +75,7 @@ extension MetricsText {
             "millrace_raft_leader", "The leader's number; 0 if none is known.", view.raft.leader?.rawValue ?? 0)
         gauge("millrace_raft_commit_index", "The last entry known to be committed.", view.raft.commitIndex)
         gauge("millrace_raft_applied_index", "The last entry applied.", view.raft.appliedIndex)
+        gauge("millrace_log_format", "The format of the log's new entries.", view.format.rawValue)
         gauge("millrace_ranges_owned", "Key ranges that this node serves.", view.served.nonzeroBitCount)
         gauge("millrace_owner_buckets", "Live buckets of those ranges.", view.buckets)
         gauge("millrace_bounds", "Bounds in the replicated state.", view.bounds)
@@ -85,6 +87,15 @@ extension MetricsText {
         gauge("millrace_requests_waiting", "Requests that wait for an owner's decision.", view.waitingAtHolder)
         gauge(
             "millrace_requests_waiting_for_log", "Groups of requests that wait here for the log.", view.waitingAtOwner)
+    }
+
+    fileprivate mutating func add(_ comparison: ReplicaComparison?, at node: NodeID) {
+        gauge(
+            "millrace_replica_compared_index", "The entry at which nodes have last compared their states; 0 if none.",
+            comparison?.entry ?? 0)
+        gauge(
+            "millrace_replica_differs", "1 if no majority has shared this node's state at that entry.",
+            comparison?.different.contains(node) == true ? 1 : 0)
     }
 
     fileprivate mutating func add(_ accounts: AccountFigures) {
@@ -100,12 +111,6 @@ extension MetricsText {
         counter(
             "millrace_idempotency_keys_no_room_total", "Calls that failed because their idempotency key found no room.",
             accounts.refusedIds)
-        gauge(
-            "millrace_kept_windows_going_early", "1 while a lack of memory makes kept windows go early.",
-            accounts.windowsMissingUntil == nil ? 0 : 1)
-        counter(
-            "millrace_kept_windows_dropped_total", "Kept windows that went early in the cluster, for lack of memory.",
-            accounts.droppedWindows)
         counter("millrace_notices_total", "Notices that the cluster has made.", accounts.notices)
         counter(
             "millrace_expired_reservations_total", "Reservations that have expired in the cluster.",

@@ -80,7 +80,7 @@ struct NodeObserver {
             note(.members, "the members are \(members.map { "\($0.node)" }.joined(separator: ", "))")
         case .removed: note(.members, "node \(node) was removed")
         case .unreadable: note(.disk, "node \(node) cannot read what the cluster has committed")
-        case .roleChanged, .formed, .upgraded, .assigning, .compacted, .adoptedSnapshot: break
+        case .roleChanged, .formed, .upgraded, .assigning, .compacted, .adoptedSnapshot, .digested: break
         }
     }
 
@@ -149,10 +149,7 @@ struct NodeObserver {
         history.hear(summary, from: node, now: now)
         history.sample(now: now)
         let bytes: [UInt8] = WatchMessage.summary(summary).bytes
-        // Nodes of version 0.1 cannot read summaries.
-        for peer in transport.statistics.peers.keys where transport.hasIntroducedItself(peer) {
-            transport.send(bytes, to: peer)
-        }
+        transport.sendToAll(bytes)
         transport.flush()
     }
 

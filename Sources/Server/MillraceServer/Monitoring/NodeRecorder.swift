@@ -38,7 +38,7 @@ struct NodeRecorder {
 
     /// A client has connected, which does not know whether somebody records.
     func greet(_ client: UInt64, transport: PeerTransport) {
-        guard let sampled, !transport.isOlder(client: client) else { return }
+        guard let sampled else { return }
         transport.send(ClientCodec.encode(.record(sampled: sampled)), toClient: client)
     }
 
@@ -59,11 +59,11 @@ struct NodeRecorder {
         if work.order != nil || work.question != nil || work.takesBatch { transport.flush() }
     }
 
-    /// Tells all clients that can record whether somebody records.
+    /// Tells all clients whether somebody records.
     private mutating func tell(_ sampled: UInt32?, _ transport: PeerTransport) {
         self.sampled = sampled
         let message = ClientCodec.encode(.record(sampled: sampled))
-        for client in transport.clientIDs where !transport.isOlder(client: client) {
+        for client in transport.clientIDs {
             transport.send(message, toClient: client)
         }
     }

@@ -192,10 +192,9 @@ public struct NodeOptions: Sendable {
     /// Traffic that leaves this machine must be encrypted, and callers must authenticate.
     private func checkPorts() throws(StartFailure) {
         guard !isInsecure else { return }
-        let ports: [(name: String, address: Address?, flag: String, password: (flag: String, value: String?))] = [
-            ("HTTP", http, "--http", ("--token", token)), ("RESP", resp, "--resp", ("--resp-password", respPassword)),
-            ("gRPC", grpc, "--grpc", ("--token", token)),
-            ("the port for embedded clients", clients, "--clients", ("--token", token)),
+        let ports: [(name: String, address: Address?, flag: String, password: String)] = [
+            ("HTTP", http, "--http", "--token"), ("RESP", resp, "--resp", "--resp-password"),
+            ("gRPC", grpc, "--grpc", "--token"), ("the port for embedded clients", clients, "--clients", "--token"),
         ]
         for (name, address, flag, password) in ports {
             guard let address, !address.isLoopback else { continue }
@@ -206,10 +205,10 @@ public struct NodeOptions: Sendable {
                         + "address for \(flag), add a certificate with --tls-cert and --tls-key, or add --insecure if you "
                         + "trust the network")
             }
-            if password.value == nil, tokensFile == nil {
+            if token == nil, respPassword == nil, tokensFile == nil {
                 throw StartFailure(
                     .configuration,
-                    "\(name) would serve anybody who reaches \(address): add --tokens or \(password.flag), choose a loopback address for "
+                    "\(name) would serve anybody who reaches \(address): add --tokens or \(password), choose a loopback address for "
                         + "\(flag), or add --insecure if you trust the network")
             }
         }

@@ -25,7 +25,7 @@ extension Settings {
         let level: Logger.Level? = try value("log-level", shape: "one of \(levels)") {
             .init(rawValue: $0.lowercased())
         }
-        var start = Start(options: try nodeOptions(), logLevel: level ?? .info, warnings: warnings)
+        var start = Start(options: try nodeOptions(), logLevel: level ?? .info, warnings: [])
         if ListeningAddresses(start.options).all.count == 1 {
             start.warnings.append(
                 "no application can reach this node: open a port with --http, --resp, --grpc or --clients")

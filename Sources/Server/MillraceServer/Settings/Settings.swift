@@ -22,9 +22,6 @@ public struct Settings: Sendable {
     /// What separates the paths of `rules`, besides commas. Unlike a comma, no path has it.
     public static let pathSeparator: String = "\n"
 
-    /// What the operator should know about the settings.
-    public private(set) var warnings: [String] = []
-
     /// Reads the settings of a file, if there is one, then the environment, and then the flags that were given.
     ///
     /// A setting's variable is `MILLRACE_NAME`, or `MILLRACE_SERVE_NAME`, which only a node reads.
@@ -61,33 +58,30 @@ public struct Settings: Sendable {
             precondition(Settings.names.contains(name), "no setting is called \(name)")
             values[name] = (value, "--\(name)")
         }
-        readVariablesOfCommands(environment)
+        try refuseVariablesOfCommands(environment)
     }
 
     /// The variables with which the other commands reach a node. Operators export them in the shell that starts one.
     private static let ofCommands = ["MILLRACE_TOKEN", "MILLRACE_TLS_CA", "MILLRACE_URL"]
 
-    /// Takes these variables as deprecated names of `token` and `tls-ca`, unless they are meant for the other commands.
-    private mutating func readVariablesOfCommands(_ environment: [String: String]) {
-        // A token of a token file would lose its scopes, and work after it was revoked. But a node that has no other
-        // way to check its callers must not end up open.
-        if let token = environment["MILLRACE_TOKEN"],
-            !token.hasPrefix(AccessToken.secretPrefix) || values["tokens"] == nil && values["token"] == nil
+    /// Throws if one of those variables may be meant for this node. Ignoring it could leave the node open.
+    private func refuseVariablesOfCommands(_ environment: [String: String]) throws(StartFailure) {
+        func failure(_ name: String) -> StartFailure {
+            StartFailure(
+                .configuration,
+                "a node does not read MILLRACE_\(name), which is for the other commands: if it is meant for this node, "
+                    + "rename it to MILLRACE_SERVE_\(name); otherwise unset it")
+        }
+        if let token = environment["MILLRACE_TOKEN"], values["token"] == nil,
+            values["tokens"] == nil || !token.hasPrefix(AccessToken.secretPrefix)
         {
-            takeDeprecated("token", token, from: "MILLRACE_TOKEN")
+            throw failure("TOKEN")
         }
-        if let file = environment["MILLRACE_TLS_CA"], values["tls-cert"] != nil, values["secret-file"] == nil {
-            takeDeprecated("tls-ca", file, from: "MILLRACE_TLS_CA")
+        if environment["MILLRACE_TLS_CA"] != nil, values["tls-cert"] != nil, values["tls-ca"] == nil,
+            values["secret-file"] == nil
+        {
+            throw failure("TLS_CA")
         }
-    }
-
-    private mutating func takeDeprecated(_ name: String, _ value: String, from variable: String) {
-        let own = variable.replacing("MILLRACE_", with: "MILLRACE_SERVE_")
-        // Like every variable, it overrides only the file.
-        if let source = values[name]?.source, source == "--\(name)" || source.hasSuffix(own) { return }
-        values[name] = (value, "environment variable \(variable)")
-        warnings.append(
-            "--\(name) comes from \(variable), which is meant for the other commands: set \(own) instead, or unset it")
     }
 
     /// What to write instead of an unknown name.

@@ -1,6 +1,5 @@
 import ArgumentParser
 import Foundation
-import MillraceAdminAPI
 import MillraceClusterState
 import MillraceCommandLineSupport
 import MillraceDescriptors
@@ -65,7 +64,7 @@ extension RulesCommand {
             let client = try HTTPClient(target.http)
             let answer: HTTPClient.Answer = try await client.send("GET", ShownHomes.path, body: nil)
             guard answer.status == 200, let current = try? rules(in: answer) else { return ([], []) }
-            let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try? await domains(at: target)
+            let outlines: [DomainOutline] = set.domains.isEmpty ? [] : (try? await domains(at: target)) ?? []
             let losses = RuleLosses(current: current, new: set.parts.flatMap { $0.settled(among: outlines).rules })
             let plans: [RuleLosses.Loss]? = try? await losses.plans(asking: client)
             return (losses.periods + (plans ?? []), ShownHomes(in: answer.body).warnings(about: losses.new))
@@ -74,10 +73,7 @@ extension RulesCommand {
         private func preview(_ set: RuleSet) async throws {
             let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", ShownHomes.path)
             let current: [Rule] = try rules(in: answer)
-            let outlines: [DomainOutline]? = set.domains.isEmpty ? [] : try await domains(at: target)
-            if outlines == nil {
-                warn("this node's release does not tell its descriptors, so only changes of rules are shown")
-            }
+            let outlines: [DomainOutline] = set.domains.isEmpty ? [] : try await domains(at: target)
             let difference = RuleDifference(from: current, domains: outlines, to: set)
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
             let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
@@ -93,22 +89,6 @@ extension RulesCommand {
             if let refusal = Apply.refusal(of: changes, to: current) {
                 throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
             }
-            let format: Format = Command.rules(changes, RequestID(incarnation: 1, number: 1)).firstFormat
-            guard format >= .keys else { return }
-            let old: [Int] = try await nodes(without: format)
-            guard old.isEmpty else {
-                let numbers: String = old.map(String.init).joined(separator: ", ")
-                throw StartFailure(.failed, "the cluster would refuse this until these nodes are upgraded: \(numbers)")
-            }
-        }
-
-        private func nodes(without format: Format) async throws -> [Int] {
-            let body: Data = try await HTTPClient(target.http).get("GET", "/v1/cluster")
-            let status: ClusterStatus = try JSONDecoder().decode(ClusterStatus.self, from: body)
-            let releases: [String?] =
-                ["0.1.0"] + (format > .keys ? ["0.2.0"] : []) + (format >= .rates ? ["0.3.0"] : [])
-            return status.members.filter { releases.contains($0.id == status.node ? status.version : $0.version) }.map(
-                \.id)
         }
 
         /// Tries the changes on a state of its own, with the code that the nodes run.

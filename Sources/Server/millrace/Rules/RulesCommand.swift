@@ -50,7 +50,7 @@ struct RulesCommand: AsyncParsableCommand {
                 let rules: [Rule] = try RulesCommand.rules(in: answer)
                 let homes = ShownHomes(in: answer.body)
                 let lines: [String] =
-                    try await rules.map(homes.summary) + (domains(at: target) ?? []).flatMap(\.linesWithoutRules)
+                    try await rules.map(homes.summary) + domains(at: target).flatMap(\.linesWithoutRules)
                 print(
                     lines.isEmpty
                         ? "no rules; apply some with: millrace rules apply -f FILE" : lines.joined(separator: "\n"))
@@ -114,10 +114,10 @@ struct RulesCommand: AsyncParsableCommand {
         names.prefix(20).joined(separator: ", ") + (names.count > 20 ? ", …" : "")
     }
 
-    /// The domains in force; nil if the node is of an earlier release, which does not tell them.
-    static func domains(at target: Target) async throws -> [DomainOutline]? {
+    /// The domains in force.
+    static func domains(at target: Target) async throws -> [DomainOutline] {
         struct List: Decodable { var domains: [DomainOutline] }
-        guard let answer = try await HTTPClient(target.http).answerIfKnown("/v1/domains") else { return nil }
+        let answer: HTTPClient.Answer = try await HTTPClient(target.http).answer("GET", "/v1/domains")
         try checkCurrent(answer)
         guard let list = try? JSONDecoder().decode(List.self, from: answer.body) else {
             throw StartFailure(.failed, "what answers at \(answer.node) is not a Millrace node")

@@ -3,7 +3,7 @@ import MillraceAccounts
 import MillraceLimiterCore
 import MillraceRuleFiles
 
-/// Who counts each rule, as a node's list of rules says. A node of an earlier release says nothing.
+/// Who counts each rule, as a node's list of rules says.
 struct ShownHomes {
     private struct Entry: Decodable {
         var name: String

@@ -80,14 +80,13 @@ import Testing
         #expect(conversation.session.counts[.decidedHere] == 3)
     }
 
-    @Test(arguments: [false, true])
-    func anAllowanceDoesNotOvertakeAnEarlierRequest(isUpgraded: Bool) throws {
+    @Test func anAllowanceDoesNotOvertakeAnEarlierRequest() throws {
         let node = try TestNode()
-        var conversation = Conversation(node, state: ServerState(.alone) { isUpgraded })
+        var conversation = Conversation(node)
         try lend(2, to: &conversation, node: node)
         node.limiter.isHolding = true
         #expect(conversation.send("GET k\n\(Self.limiter)") == "")
-        #expect(conversation.session.requests.map(\.cost) == (isUpgraded ? [] : [0, 1]))
+        #expect(conversation.session.requests.isEmpty)
         node.limiter.isHolding = false
         #expect(conversation.send("") == "$1|3|*2|:4|:1")
         _ = conversation.send(Self.limiter)

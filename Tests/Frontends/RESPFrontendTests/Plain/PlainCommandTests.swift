@@ -77,12 +77,4 @@ import Testing
         let replies: String = conversation.send("")
         #expect(replies.ranges(of: "-CLUSTERDOWN").count == 1_024 && replies.hasSuffix("|:1"))
     }
-
-    @Test func duringAnUpgradeOnlyTheNewCommandsFail() throws {
-        var conversation = Conversation(try TestNode(), state: ServerState(.alone) { false })
-        conversation.feed(Array("INCREX k UBOUND 5 EX 9\r\nGET k\r\nTTL k\r\nINCR k\r\nDEL k\r\nGET k\r\n".utf8))
-        #expect(conversation.session.requests.count == 3)
-        let error: String = "-CLUSTERDOWN some nodes run an older version, which cannot do this; upgrade all nodes"
-        #expect(conversation.send("") == "*2|:1|:1|$1|1|:9|\(error)|:1|$-1")
-    }
 }
