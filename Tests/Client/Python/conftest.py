@@ -6,7 +6,7 @@ import uuid
 import pytest
 
 from archives import Postgres
-from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client
+from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client, _backlog
 from millrace_client._errors import warn_once
 from mock_nodes import MockNodes
 from real_nodes import RealNodes
@@ -44,6 +44,12 @@ class Blocking:
 
     def close(self):
         self._run(self._target.aclose())
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_teardown():
+    """A reservation that a test leaves open would be undone later, at a port that another test's mock may have."""
+    _backlog._unfinished.clear()
 
 
 @pytest.fixture(scope="session")

@@ -101,7 +101,7 @@ def test_looks_charges_and_calls_without_an_id_are_never_undone(connect, mock):
 
 
 def test_an_isolated_reservation_leaves_none_behind_in_the_log(connect, mock):
-    mock.answers = [DROP, (200, {**RESERVED[1], "isolated": True})]
+    mock.answers = [DROP, (200, {**RESERVED[1], "isolated": True}), SETTLED]
     reservation = connect(mock.addresses).reserve("api", "ann", 5)
     eventually(lambda: mock.undos)
     assert reservation
@@ -151,7 +151,7 @@ def test_an_undo_is_given_up_after_an_hour(connect, mock, caplog, monkeypatch):
     monkeypatch.setattr(_backlog, "KEPT_SECONDS", 0.3)
     mock.answers, mock.undo_answers = [DROP, REFUSED], [UNDECIDED]
     connect(mock.addresses).acquire("api", "ann", idempotency_key="job-7")
-    eventually(lambda: "job-7 has failed" in caplog.text)
+    eventually(lambda: "'job-7' has failed" in caplog.text)
 
 
 EXITING = """
