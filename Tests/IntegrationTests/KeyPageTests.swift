@@ -167,7 +167,7 @@ extension SystemTests {
                 const real = fetch;
                 window.fetch = async (url, options) => {
                   const response = await real(url, options);
-                  if (!url.endsWith('/grant')) return response;
+                  if (!url.startsWith('/v1/key/grant')) return response;
                   window.fetch = real;
                   throw new TypeError();
                 };
