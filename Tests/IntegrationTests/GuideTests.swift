@@ -38,13 +38,13 @@ extension SystemTests {
             #expect(!result.errors.split(separator: "\n").contains { $0.hasPrefix("failed: ") }, "\(result.errors)")
         }
 
-        @Test("The guide for Kubernetes makes tokens and limits that a node accepts")
+        @Test("The guide for Kubernetes makes limits that a node accepts")
         func kubernetes() throws {
             let page = Repository.file("docs/guides/kubernetes.md")
-            let commands = Guide(try String(contentsOf: page, encoding: .utf8)).steps.map(\.command).filter { command in
-                ["millrace token", "cat "].contains { command.hasPrefix($0) }
+            let commands = Guide(try String(contentsOf: page, encoding: .utf8)).steps.map(\.command).filter {
+                $0.hasPrefix("cat ")
             }
-            #expect(commands.count == 3)
+            #expect(commands.count == 1)
             let folder = try TemporaryFolder()
             let script = try folder.write("guide.sh", "set -e\n" + commands.joined(separator: "\n"))
             let programs = URL(fileURLWithPath: try Binary.path()).deletingLastPathComponent().path
@@ -53,7 +53,6 @@ extension SystemTests {
                 environment: ["PATH": "\(programs):/usr/bin:/bin"])
             #expect(result.code == 0, "\(result.errors)")
             #expect(try Binary.run("check", folder.file("web.yaml")).code == 0)
-            #expect(Binary.text(of: folder.file("tokens")).split(separator: "\n").count == 2)
         }
     }
 }

@@ -25,6 +25,8 @@ extension SystemTests {
         let plans = [try Plan(name: "pro", quotas: [Quota(tokens: 20, per: longWindow)])]
         try await TestCluster.with(nodes: 1, [try rule("api", quota: 10, plans: plans)]) { cluster in
             try await withClient(of: cluster) { client in
+                // A reservation that is dropped is cancelled, and its repeat would be a new call.
+                var open: [MillraceClient.ReserveResult] = []
                 func codes(as id: String) async -> [MillraceClientError.Code?] {
                     [
                         await code {
@@ -38,8 +40,9 @@ extension SystemTests {
                             _ = try await client.charge("api", key: "k", plan: "pro", cost: 1, idempotencyKey: id + "3")
                         },
                         await code {
-                            _ = try await client.reserve(
-                                "api", key: "r", plan: "pro", cost: 1, for: .seconds(9), idempotencyKey: id + "4")
+                            open.append(
+                                try await client.reserve(
+                                    "api", key: "r", plan: "pro", cost: 1, for: .seconds(9), idempotencyKey: id + "4"))
                         },
                     ]
                 }
@@ -52,6 +55,7 @@ extension SystemTests {
                 #expect(await codes(as: "a") == [nil, nil, nil, nil])
                 #expect(await codes(as: "b") == Array(repeating: .unknownPlan, count: 4))
                 #expect(try await client.keyState("api", key: "k").limits.map(\.used) == [3])
+                #expect(open.count == 2)
             }
         }
     }

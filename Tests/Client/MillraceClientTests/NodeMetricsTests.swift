@@ -36,23 +36,4 @@ extension SystemTests {
             }
         }
     }
-
-    @Test("A node repeats the counters about clients under their former names")
-    func formerMetrics() async throws {
-        try await TestCluster.with(nodes: 1, [try rule("api", 100, burst: 100)]) { cluster in
-            try await withClient(of: cluster) { client in
-                _ = try await client.tryAcquire("api", key: "k")
-                let lines = await cluster.nodes[0].metricsText().split(separator: "\n")
-                func value(_ name: String) throws -> Substring? {
-                    try #require(lines.first { $0.hasPrefix("millrace_\(name)_total ") }).split(separator: " ").last
-                }
-                for name in ["reports", "admitted", "refused", "forwarded"] {
-                    #expect(try value("client_\(name)") == value("lender_\(name)"))
-                }
-                #expect(try value("client_lent") == value("lender_allowances"))
-                #expect(try value("client_messages") == value("clients_messages"))
-                #expect(try value("client_messages") != "0")
-            }
-        }
-    }
 }

@@ -16,6 +16,8 @@ import Testing
 
     @Test(.slow) func anIdleClusterRestsAndKeepsItsLeaderAndOwners() throws {
         let cluster = try restingCluster(seed: 1)
+        // The nodes compare their states ten seconds after their start.
+        cluster.run(for: 15 * second)
         let events = cluster.events.count
         #expect(!cluster.run(atMost: 30 * second) { $0.resting != $0.living })
         #expect(cluster.events.count == events)
