@@ -1,10 +1,16 @@
 """The guides that use the client do what they say."""
 
+import asyncio
+import re
+from types import SimpleNamespace
+
+import fastapi
 import pytest
 
 from guide import Step, follow, step_with, steps_of
-from mock_nodes import ALLOWED, DROP, REFUSED, UNDECIDED, problem
-from real_nodes import RealNodes, free_dev_offset
+from millrace_client import AsyncClient
+from mock_nodes import ALLOWED, DROP, REFUSED, RESERVED, SETTLED, UNDECIDED, problem
+from real_nodes import ROOT, RealNodes, free_dev_offset
 
 
 @pytest.mark.system
@@ -48,3 +54,29 @@ def test_the_loop_for_other_languages_undoes_no_call_that_was_refused_at_once(mo
     mock.answers = [REFUSED]
     follow([step_with("cat > acquire.sh", "http"), Step("sh acquire.sh '{}'", ["refused"])], mock.addresses, tmp_path)
     assert (mock.paths, mock.undos) == (["/v1/acquire"], [])
+
+
+def test_the_references_stream_refuses_with_429_and_bills_what_it_sends(mock):
+    async def model():
+        for tokens in (3, 5):
+            yield SimpleNamespace(tokens_so_far=tokens, text="word ")
+
+    async def visit():
+        sent = asyncio.Queue()
+        scope = {"type": "http", "method": "POST", "path": "/answer", "headers": [], "query_string": b""}
+        await app(scope, asyncio.Event().wait, sent.put)
+        head, *parts = (sent.get_nowait() for _ in range(sent.qsize()))
+        return head["status"], dict(head["headers"]).get(b"retry-after"), b"".join(part["body"] for part in parts)
+
+    async def visit_twice():
+        async with limiter:
+            return [await visit(), await visit()]
+
+    mock.answers = [REFUSED, RESERVED, SETTLED]
+    app, limiter = fastapi.FastAPI(), AsyncClient(mock.addresses, timeout=90, attempt_timeout=30)
+    code = re.search(
+        r"### Streams\n.*?```python\n(.*?)```", (ROOT / "docs/reference/clients.md").read_text(), re.DOTALL
+    )
+    exec(code[1], {**vars(fastapi.responses), "app": app, "limiter": limiter, "model": model})
+    assert asyncio.run(visit_twice()) == [(429, b"3", b""), (200, None, b"word word ")]
+    assert mock.requests[-1].body == {"actual": 5}

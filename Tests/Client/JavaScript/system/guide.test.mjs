@@ -56,4 +56,5 @@ test("the guide does what it says", async (t) => {
   const { stdout } = await run("bash", ["-c", start + script], { cwd: join(home, "project"), env });
   const printed = stdout.split("== step\n").slice(1);
   for (const [i, step] of steps.entries()) if (step.output) assert.match(printed[i], patternOf(step.output));
+  assert.match(stdout, /^429, retry after \d+ s$/m);
 });
