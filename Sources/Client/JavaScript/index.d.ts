@@ -91,7 +91,7 @@ export class Client {
    * 3,000 ms by default. Call it before `process.exit`. It returns the number of those that no node has confirmed, and
    * warns of them. They go on for as long as the process lives.
    *
-   * The client stays usable. If a stream goes on, its commit charges the rest.
+   * The client stays usable. The `progress` of those streams throws `InvalidCall` with the code "client-closed".
    */
   close(options?: Pick<CallOptions, "timeoutMs">): Promise<number>;
 }

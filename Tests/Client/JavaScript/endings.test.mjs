@@ -27,18 +27,19 @@ async function endsOf(t, work) {
   return endsAt(node).sort();
 }
 
-test("closing commits a stream, and its end charges the rest", async (t) => {
+test("closing commits and stops a stream, and a later commit charges the rest", async (t) => {
   const node = await mockNode(t, () => usual);
   const client = new Client(node.address, patient);
   const [stream, plain] = [await client.reserve("llm", "ann", 900, streaming), await client.reserve("llm", "ann", 50)];
-  for (const used of [120, 120, 150]) {
-    stream.progress(used);
-    assert.equal(await client.close(closing), 0);
+  stream.progress(150);
+  for (let i = 0; i < 2; i++) {
+    const closed = client.close(closing);
+    assert.throws(() => stream.progress(151), { name: "InvalidCall", code: "client-closed" });
+    assert.equal(await closed, 0);
   }
-  stream.progress(1_000);
-  assert.deepEqual(await stream.commit(), { committed: 150, returned: 750, charged: 850 });
+  assert.deepEqual(await stream.commit(1_000), { committed: 150, returned: 750, charged: 850 });
   await plain.commit(7);
-  assert.deepEqual(endsAt(node), ["commit 120", "charge 30", "charge 850", "commit 7"]);
+  assert.deepEqual(endsAt(node), ["commit 150", "charge 850", "commit 7"]);
   assert.equal(new Set(node.calls.map((call) => call.id)).size, node.calls.length - 1);
 });
 
@@ -75,4 +76,21 @@ test("a process that has nothing left to do ends its reservations", async (t) =>
     globalThis.kept = [await reserve({ onExpiry: "progress" }), await reserve()];
     kept[0].progress(120);`;
   assert.deepEqual(await endsOf(t, work), ["commit 120", "undo 900"]);
+});
+
+test("closing also commits a stream that begins while it waits", async (t) => {
+  let late;
+  const node = await mockNode(t, async ({ body }) => {
+    if (body.actual === 120) {
+      late = await client.reserve("llm", "bob", 900, streaming);
+      late.progress(7);
+    }
+    return usual;
+  });
+  const client = new Client(node.address, patient);
+  const early = await client.reserve("llm", "ann", 900, streaming);
+  early.progress(120);
+  assert.equal(await client.close(closing), 0);
+  assert.deepEqual(endsAt(node), ["commit 120", "commit 7"]);
+  for (const stream of [early, late]) assert.throws(() => stream.progress(121), { code: "client-closed" });
 });

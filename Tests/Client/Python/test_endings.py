@@ -9,7 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from millrace_client import Client, _backlog, _reservation
+from millrace_client import Client, InvalidCall, _backlog, _reservation
 from mock_nodes import RESERVED, SETTLED, eventually
 from real_nodes import ROOT
 
@@ -69,13 +69,14 @@ def test_a_generator_that_the_collector_ends_can_still_commit(make_client, clust
 
 
 @system
-def test_closing_commits_a_stream_and_its_end_charges_the_rest(limiter, key):
+def test_closing_commits_and_stops_a_stream_and_a_later_commit_charges_the_rest(limiter, key):
     with limiter.reserve("bill", key, 900, ttl=3600, on_expiry="progress") as reservation:
-        for used in (120, 120, 150):
-            reservation.progress(used)
+        reservation.progress(150)
+        for _ in range(2):
             limiter.close()
-            assert bill(limiter, key) == (used, 0)
-        reservation.progress(1000)
+            with pytest.raises(InvalidCall) as caught:
+                reservation.progress(151)
+            assert (caught.value.code, bill(limiter, key)) == ("client-closed", (150, 0))
         assert [reservation.commit(1000).charged for _ in range(2)] == [850, 850]
     assert bill(limiter, key) == (1000, 0)
 
@@ -131,3 +132,34 @@ def test_closing_does_not_leave_a_commit_to_another_thread(mock):
         limiter.close()
         is_closed.set()
     assert [(request.id, request.body) for request in mock.requests[1:]] == 2 * [("commit-abc", {"actual": 30})]
+
+
+EXITING_TWICE = """
+import sys
+from millrace_client import Client, InvalidCall, _backlog
+_backlog.CLOSING_SECONDS = 60
+limiter = Client(sys.argv[1], timeout=90, attempt_timeout=30)
+streams = [limiter.reserve("llm", "ann", 900, ttl=3600, on_expiry="progress")]
+streams[0].progress(120)
+drain = _backlog.Crew.drain
+
+def go_on_and_exit_again(*_):
+    _backlog.Crew.drain = drain
+    try:
+        streams[0].progress(121)
+    except InvalidCall as error:
+        print(error.code)
+    streams.append(limiter.reserve("llm", "bob", 900, ttl=3600, on_expiry="progress"))
+    streams[1].progress(7)
+    sys.exit()
+
+_backlog.Crew.drain = go_on_and_exit_again
+"""
+
+
+def test_an_exit_stops_streams_bills_late_ones_and_survives_a_second_exit(mock):
+    mock.answers = [lambda request: RESERVED if request.path == "/v1/reserve" else SETTLED]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python")}
+    command = [sys.executable, "-c", EXITING_TWICE, mock.addresses[0]]
+    assert subprocess.run(command, env=environment, stdout=subprocess.PIPE, timeout=300).stdout == b"client-closed\n"
+    assert sorted(request.body["actual"] for request in mock.requests if "actual" in request.body) == [7, 120]

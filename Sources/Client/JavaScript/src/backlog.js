@@ -34,6 +34,11 @@ export class Backlog {
   #hurry = new AbortController();
   #warn = warnOnce();
 
+  /** The number of chores that no node has confirmed yet. */
+  get count() {
+    return this.#count;
+  }
+
   /** @param {Chore} chore */
   add(chore) {
     if (this.#count === LIMIT) {
@@ -46,15 +51,14 @@ export class Backlog {
   }
 
   /**
-   * Waits until no chore is left, or for `ms`. Returns the number of those that are left.
-   * @type {(ms: number) => Promise<number>}
+   * Waits until no chore is left, or for `ms`.
+   * @type {(ms: number) => Promise<void>}
    */
   async drain(ms) {
     const done = new AbortController();
     this.#hurry.abort();
     await Promise.race([this.#emptied, pause(Math.min(ms, LIFETIME_MS), done.signal)]);
     done.abort();
-    return this.#count;
   }
 
   async #work() {

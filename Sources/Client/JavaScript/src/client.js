@@ -221,8 +221,15 @@ export class Client {
     const { timeoutMs = CLOSE_MS, ...others } = checkOptions(options);
     checkNoOthers(others);
     checkTimeout("timeoutMs", timeoutMs);
-    Hold.interruptAll(this.#cluster.backlog);
-    const left = await this.#cluster.backlog.drain(timeoutMs);
+    const { backlog } = this.#cluster;
+    const deadline = performance.now() + timeoutMs;
+    Hold.interruptAll(backlog);
+    do {
+      await backlog.drain(Math.max(1, deadline - performance.now()));
+      // More streams may have begun during the wait.
+      Hold.interruptAll(backlog);
+    } while (backlog.count > 0 && performance.now() < deadline);
+    const left = backlog.count;
     if (left > 0) console.warn(`millrace-client: no node has confirmed ${left} calls, so the bill may differ`);
     return left;
   }

@@ -22,8 +22,8 @@ let watchesExit = false;
 /**
  * What the application has done with a reservation.
  *
- * The client ends it by itself if the application drops it, and commits a stream when it closes. The work may go on
- * after that, so a later commit charges what is not paid yet.
+ * The client ends it by itself if the application drops it, and commits a stream when it closes. After that,
+ * `progress` throws, so that the stream stops. A later commit charges what is not paid yet.
  */
 export class Hold {
   #backlog;
@@ -46,6 +46,7 @@ export class Hold {
    * @type {number[] | undefined}
    */
   #paid;
+  #isInterrupted = false;
 
   /**
    * @param {Booking} booking
@@ -70,6 +71,7 @@ export class Hold {
   static interruptAll(backlog) {
     for (const hold of unfinished) {
       if (hold.#backlog !== backlog) continue;
+      hold.#isInterrupted = true;
       hold.#handOver();
       if (hold.#end === undefined) hold.#payProgress();
     }
@@ -79,6 +81,8 @@ export class Hold {
   progress(used) {
     if (!this.#progress)
       throw new InvalidCall(`progress needs a reservation with { onExpiry: "progress" }`, "no-progress");
+    if (this.#isInterrupted)
+      throw new InvalidCall("the client was closed, and has committed this stream: stop the work", "client-closed");
     this.#progress.note(this.#forEachPermit("used", used));
   }
 

@@ -37,7 +37,7 @@ class Unfinished(Protocol):
     """Work whose bill is not settled yet. Its methods add entries, and never block."""
 
     def interrupt(self) -> None:
-        """The client is closing, but the work may go on."""
+        """The client is closing, so the work is billed as it stands, and is told to stop."""
 
     def drop(self) -> None:
         """The work will not go on."""
@@ -112,6 +112,9 @@ class Crew:
             entry.result.set_result(self.driver.run(entry.task(timeout), self.closed))
         except CancelledError:
             entry.result.set_exception(Unavailable("the client was closed before a node had answered"))
+        except SystemExit:  # A signal's handler has interrupted `drain`.
+            self._queue.put(entry)
+            raise
         except Exception as error:
             if isinstance(error, Unavailable) and now() < entry.ends_at:
                 return self._queue.put(entry)
@@ -153,11 +156,15 @@ class Backlog:
 
     def close(self) -> Steps[None]:
         """Waits briefly, and drops what is left."""
-        for work in filter(self.is_watching, _unfinished.copy()):
-            work.interrupt()
-        if crew := self._crews.get(os.getpid()):
-            yield from crew.drain(now() + CLOSING_SECONDS)
-            self._crews.pop(os.getpid(), None)
+        deadline = now() + CLOSING_SECONDS
+        while True:  # More streams may begin during the wait.
+            for work in filter(self.is_watching, _unfinished.copy()):
+                work.interrupt()
+            crew = self._crews.get(os.getpid())
+            if crew is None or not crew.entries or now() >= deadline:
+                break
+            yield from crew.drain(deadline)
+        if crew := self._crews.pop(os.getpid(), None):
             crew.close()
 
 
@@ -169,12 +176,25 @@ _unfinished: dict[Unfinished, tuple[Backlog, int]] = {}
 
 @atexit.register
 def _close_all() -> None:
+    deadline = now() + CLOSING_SECONDS
+    while True:  # Greenlets and daemon threads may begin more streams during the wait.
+        with suppress(SystemExit):  # At Ctrl-C, a worker of gunicorn gets two signals, and exits for each.
+            _drop_all()
+            busy = [crew for crew in _open_crews() if crew.entries]
+            if not busy or now() >= deadline:
+                break
+            for crew in busy:
+                crew.driver.run(crew.drain(deadline))
+    for crew in _open_crews():
+        crew.close()
+
+
+def _drop_all() -> None:
     for work, (backlog, _) in _unfinished.copy().items():
         if backlog.is_watching(work):
             work.drop()
             work.interrupt()
-    deadline = now() + CLOSING_SECONDS
-    for crew, process in list(_crews.items()):
-        if process == os.getpid() and not crew.closed.is_set():
-            crew.driver.run(crew.drain(deadline))
-            crew.close()
+
+
+def _open_crews() -> list[Crew]:
+    return [crew for crew, process in list(_crews.items()) if process == os.getpid() and not crew.closed.is_set()]

@@ -146,7 +146,7 @@ class Client(BaseClient):
     def close(self) -> None:
         """Commits the progress of open streams, waits up to 3 seconds for that and for pending undos, and disconnects.
 
-        A later call opens new connections. If a stream goes on, its end charges the rest.
+        A later call opens new connections. The `progress` of those streams raises `InvalidCall` from now on.
         """
         self._driver.run(self._backlog.close())
         self._driver.close()

@@ -21,8 +21,8 @@ MAXIMUM_COUNT = 2**63 - 1
 class Hold:
     """What the application has done with a reservation.
 
-    The client ends it by itself if the application drops it, and commits a stream when it closes. The work may go on
-    after that, so a later commit charges what is not paid yet.
+    The client ends it by itself if the application drops it, and commits a stream when it closes. After that,
+    `progress` raises, so that the stream stops. A later commit charges what is not paid yet.
     """
 
     def __init__(self, booking: Booking, backlog: Backlog, timeout: float) -> None:
@@ -41,6 +41,7 @@ class Hold:
         self._paid: list[int] | None = None
         """What the cluster has been told to bill."""
         self._paying = threading.Lock()
+        self._is_interrupted = False
         if booking.decision:
             backlog.watch(self)
 
@@ -59,6 +60,9 @@ class Hold:
 
         The last number is committed when the block is left, and a rise is reported about every five seconds. It needs
         `on_expiry="progress"`. For several permits, `used` is a list, as in `commit`.
+
+        Once the client's closing has committed the stream, it raises `InvalidCall` with the code "client-closed". So
+        call it before you send the chunk.
         """
         self.require()
         if self._progress is None:
@@ -66,6 +70,8 @@ class Hold:
         counts = self._counts("used", used)
         if self._end is not None:
             raise self._over()
+        if self._is_interrupted:
+            raise InvalidCall("the client was closed, and has committed this stream: stop the work", "client-closed")
         self._progress.used = counts
 
     def commit(self, actual: int | Sequence[int]) -> Steps[Settlement | list[Settlement]]:
@@ -121,7 +127,11 @@ class Hold:
 
     def interrupt(self) -> None:
         """The process may end soon after the client has closed, so the backlog gets all that is to be billed."""
+        self._is_interrupted = True
         self._hand_over()
+        self._pay_progress()
+
+    def _pay_progress(self) -> None:
         if self._progress and self._end is None and not self.booking.is_withdrawn:
             self.stop_reports()
             used = self._progress.used
@@ -135,7 +145,7 @@ class Hold:
         self._backlog.forget(self)
         self.stop_reports()
         if self._progress and any(self._progress.used):
-            self.interrupt()
+            self._pay_progress()
         elif self._holds_tokens():
             # The garbage collector may yet run a generator's `finally`, which may commit.
             self._paid = len(self.booking.reserved) * [0]
