@@ -19,8 +19,6 @@ from real_nodes import BINARY, ROOT, free_ports
 
 pytestmark = pytest.mark.system
 
-WORKERS = pytest.mark.parametrize("worker", ["sync", "gevent"])
-
 
 @pytest.fixture
 def start(tmp_path):
@@ -54,7 +52,10 @@ def start(tmp_path):
 
 
 @pytest.fixture
-def gunicorn(start, cluster, worker):
+def gunicorn(start, cluster, worker, tmp_path):
+    if worker == "gthread":
+        (tmp_path / "limits.py").write_text("from streaming_app import limiter")
+        subprocess.run(["sh", "-c", step_with("cat > gunicorn.conf.py", "python").command], cwd=tmp_path, check=True)
     command = f"gunicorn streaming_app:app --preload -k {worker} --timeout=0 --bind=127.0.0.1:{{port}}"
     return start(command, NODES=",".join(cluster.addresses))
 
@@ -89,7 +90,7 @@ def test_the_tutorials_service_under_uvicorn(start, tmp_path, how):
         assert bill(nodes.client(), "teams", "acme") == bill(nodes.client(), "members", "acme/ann") == (words, 0)
 
 
-@WORKERS
+@pytest.mark.parametrize("worker", ["sync", "gevent", "gthread"])
 @pytest.mark.parametrize(("how", "asked"), [(signal.SIGTERM, 8), (signal.SIGQUIT, 9999)], ids=["graceful", "quick"])
 def test_a_stream_under_gunicorn(gunicorn, make_client, cluster, key, how, asked):
     process, ask = gunicorn
@@ -98,7 +99,7 @@ def test_a_stream_under_gunicorn(gunicorn, make_client, cluster, key, how, asked
     assert bill(make_client("blocking", cluster.addresses), "bill", key) == (words, 0)
 
 
-@WORKERS
+@pytest.mark.parametrize("worker", ["sync", "gevent"])
 def test_a_stream_that_never_begins_holds_nothing_and_an_undo_holds_up_nobody(gunicorn, make_client, cluster, key):
     _, ask = gunicorn
     for _ in range(2):
