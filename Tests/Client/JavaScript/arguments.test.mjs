@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { all } from "./support/helpers.mjs";
 import { allowed, hangUp, inTurn, mockNode, patient, problem } from "./support/mock.mjs";
-import { Client, MillraceError } from "./support/package.mjs";
+import { Client, MillraceError, rateLimit, rateLimitFetch } from "./support/package.mjs";
 
 const invalid = { name: "InvalidCall", code: "invalid-argument" };
 
@@ -168,4 +168,26 @@ test("an export warns once of the calls that a restore has lost", async (t) => {
 test("a change whose new state could not be read returns null", async (t) => {
   const node = await mockNode(t, () => ({ body: { changed: 1 } }));
   assert.equal(await new Client(node.address, patient).grant("api", "ann", 5), null);
+});
+
+test("a flag must be a boolean", async (t) => {
+  const node = await mockNode(t, () => problem(404, "unknown-rule"));
+  const client = new Client(node.address, patient);
+  for (const [names, call] of [
+    ["exactlyOnce", (flag) => new Client(node.address, flag)],
+    ["failOpen", (flag) => rateLimit(client, { rule: "api", proxies: 1, ...flag })],
+    ["failOpen", (flag) => rateLimitFetch(client, { rule: "api", proxies: 1, ...flag })],
+    ["details exactlyOnce failFast", (flag) => client.acquire("api", "ann", flag)],
+    ["details failFast", (flag) => client.reserve("api", "ann", 1, flag)],
+    ["details", (flag) => client.charge("api", "ann", 1, flag)],
+    ["lasting", (flag) => client.grant("api", "ann", 1, flag)],
+    ["blocked", (flag) => all(client.keys("api", flag))],
+    ["follow", (flag) => all(client.notices(flag))],
+  ]) {
+    for (const name of names.split(" ")) {
+      const error = { ...invalid, message: new RegExp(`'${name}' must be true or false`) };
+      for (const value of ["false", 0]) await assert.rejects(async () => call({ [name]: value }), error);
+    }
+  }
+  assert.deepEqual(node.calls, []);
 });

@@ -3,6 +3,7 @@
 import { InvalidCall } from "./errors.js";
 
 const MAXIMUM_KEY_BYTES = 4_096;
+const FLAGS = ["blocked", "details", "exactlyOnce", "failFast", "failOpen", "follow", "lasting"];
 
 const encoder = new TextEncoder();
 
@@ -65,12 +66,18 @@ export function checkTimeout(name, value) {
 }
 
 /**
- * Otherwise `acquire("api", "ann", 5)` would cost 1.
+ * Otherwise `acquire("api", "ann", 5)` would cost 1, and `{ failOpen: "false" }` would let everybody pass.
  * @type {<T>(options: T) => T}
  */
 export function checkOptions(options) {
-  if (typeof options === "object" && options !== null) return options;
-  throw new InvalidCall("the options must be an object, such as { cost: 5 }");
+  if (typeof options !== "object" || options === null)
+    throw new InvalidCall("the options must be an object, such as { cost: 5 }");
+  for (const name of FLAGS) {
+    const flag = Reflect.get(options, name);
+    if (flag !== undefined && typeof flag !== "boolean")
+      throw new InvalidCall(`'${name}' must be true or false, and not ${describe(flag)}`);
+  }
+  return options;
 }
 
 /**

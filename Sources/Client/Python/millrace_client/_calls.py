@@ -13,6 +13,7 @@ from ._cluster import Cluster
 from ._encoding import (
     call_id,
     checked_count,
+    checked_flag,
     checked_key,
     checked_labels,
     checked_seconds,
@@ -54,7 +55,7 @@ class Calls:
         self._cluster = cluster
         self._backlog = backlog
         self._blocks = blocks
-        self._exactly_once = exactly_once
+        self._exactly_once = checked_flag("exactly_once", exactly_once)
 
     def acquire(
         self,
@@ -266,6 +267,7 @@ class Calls:
         With `lasting`, a negative number takes credits back. The balance never goes below zero.
         """
         path = target("key", "grant", rule=rule, key=checked_key(key), plan=plan)
+        checked_flag("lasting", lasting)
         body = {"tokens": checked_count("tokens", tokens, may_be_negative=lasting), "lasting": lasting}
         return self._change(key, "POST", path, body, idempotency_key, timeout)
 
@@ -357,7 +359,7 @@ class Calls:
         It raises `NoticesMissed` if notices were dropped before it could read them, and `Unavailable` if no node has
         answered for `timeout` seconds beyond a wait of 20.
         """
-        return notice_pages(self._cluster, rule, after, follow, timeout)
+        return notice_pages(self._cluster, rule, after, checked_flag("follow", follow), timeout)
 
     def journal(
         self, *, after: str | None = None, wait: float = 0, page_size: int | None = None, timeout: float | None = None
@@ -376,7 +378,7 @@ class Calls:
         return int((yield from self._cluster.ask(call, timeout)).checked()["waiting"])
 
     def _id(self, exactly_once: bool | None, given: str | None, body: dict[str, Any]) -> str | None:
-        is_wanted = self._exactly_once if exactly_once is None else exactly_once
+        is_wanted = self._exactly_once if exactly_once is None else checked_flag("exactly_once", exactly_once)
         return call_id(given) if is_wanted or given is not None or "labels" in body else None
 
     def _change(
@@ -387,6 +389,7 @@ class Calls:
         return key_state_of(state, key) if "limits" in state else None
 
     def _acquire(self, call: Call, timeout: float | None) -> Steps[Decision]:
+        checked_flag("fail_fast", call.fails_fast)
         if call.idempotency_key is None:
             return decision_of((yield from self._cluster.ask(call, timeout)))
         invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
@@ -395,6 +398,7 @@ class Calls:
     def _reserve(
         self, body: dict[str, Any], given_id: str | None, timeout: float | None, fail_fast: bool
     ) -> Steps[Hold]:
+        checked_flag("fail_fast", fail_fast)
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
         invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
         answer = yield from invocation.ask(timeout)
@@ -415,6 +419,7 @@ def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
 
 
 def _options(priority: Priority | None, details: bool, labels: Mapping[str, str] | None) -> dict[str, Any]:
+    checked_flag("details", details)
     if priority is None and not details and labels is None:
         return {}
     return present(priority=priority, details=details or None, labels=checked_labels(labels))
@@ -431,5 +436,6 @@ def _permits(permits: Sequence[Permit]) -> list[dict[str, Any]]:
 
 
 def _filters(plan: str | None, prefix: str, blocked: bool, page_size: int | None) -> dict[str, Any]:
+    checked_flag("blocked", blocked)
     listed_prefix = prefix.replace("\\", r"\x5c")
     return {"plan": plan, "prefix": listed_prefix or None, "blocked": "true" if blocked else None, "top": page_size}

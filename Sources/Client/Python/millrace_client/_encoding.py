@@ -53,6 +53,13 @@ def checked_count(name: str, count: Any, *, may_be_negative: bool = False) -> in
     raise InvalidCall(f"'{name}' is {count!r}: use an int{'' if may_be_negative else ' of 0 or more'}")
 
 
+def checked_flag(name: str, flag: object) -> bool:
+    """The text "false", as it comes from the environment, would count as true."""
+    if not isinstance(flag, bool):
+        raise InvalidCall(f"'{name}' is {flag!r}: use True or False")
+    return flag
+
+
 def time_text(name: str, time: str | date | None) -> str | None:
     """The node checks a text, and decides when a date begins."""
     if time is None or isinstance(time, str):

@@ -11,7 +11,7 @@ from typing import Any, Final, TypeAlias
 from ._admission import Admission, Request, admissions_of, counts, resolve
 from ._answers import Decision
 from ._calls import Permit, Priority
-from ._encoding import checked_count
+from ._encoding import checked_count, checked_flag
 from ._errors import InvalidCall, Overloaded, Unavailable, log
 from ._labels import fitted
 from ._responses import Rejection, problem, refusal
@@ -57,6 +57,7 @@ class Gate:
         for name in ("key", "permits", "count_if"):
             if not (getattr(self, name) is None or callable(getattr(self, name))):
                 raise InvalidCall(f"'{name}' must be a function")
+        checked_flag("fail_open", self.fail_open)
         if self.proxies is not None:
             checked_count("proxies", self.proxies)
         if self.permits is not None:

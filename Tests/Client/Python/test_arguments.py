@@ -1,0 +1,27 @@
+"""An argument that would be misread is refused."""
+
+import pytest
+
+from millrace_client import ASGIMiddleware, AsyncClient, Client, InvalidCall, Permit, WSGIMiddleware
+
+
+@pytest.mark.parametrize("value", ["false", 0])
+def test_a_flag_must_be_a_boolean(connect, mock, value):
+    limiter, permits = connect(mock.addresses), [Permit("api", "ann")]
+    options = {"rule": "api", "proxies": 0}
+    for names, call in [
+        ("exactly_once", lambda **flag: connect(mock.addresses, **flag)),
+        ("fail_open", lambda **flag: WSGIMiddleware(None, Client(mock.addresses), **options, **flag)),
+        ("fail_open", lambda **flag: ASGIMiddleware(None, AsyncClient(mock.addresses), **options, **flag)),
+        ("details exactly_once fail_fast", lambda **flag: limiter.acquire("api", "ann", **flag)),
+        ("details exactly_once fail_fast", lambda **flag: limiter.acquire_all(permits, **flag)),
+        ("details fail_fast", lambda **flag: limiter.reserve("api", "ann", 1, **flag)),
+        ("details", lambda **flag: limiter.charge("api", "ann", 1, **flag)),
+        ("lasting", lambda **flag: limiter.grant("api", "ann", 1, **flag)),
+        ("blocked", lambda **flag: list(limiter.keys("api", **flag))),
+        ("follow", lambda **flag: list(limiter.notices(**flag))),
+    ]:
+        for name in names.split():
+            with pytest.raises(InvalidCall, match=f"'{name}' is .*: use True or False"):
+                call(**{name: value})
+    assert mock.requests == []
