@@ -71,7 +71,7 @@ export class Client {
   deleteKey(rule: string, key: string, options?: ChangeOptions): Promise<void>;
 
   /** Lists the keys that have usage of a quota, a plan, a block or terms. */
-  keys(rule: string, options?: KeysOptions): AsyncGenerator<KeyState & { key: string }, void>;
+  keys(rule: string, options?: KeysOptions): AsyncGenerator<KeyState, void>;
   /** Lists the rows of the bill: one for each key, period and window. By default they are of the current windows. */
   usage(rule: string, options?: UsageOptions): AsyncGenerator<Usage, void>;
   /** Lists the rows of one key, oldest first. By default they are all that are kept. */
@@ -456,6 +456,7 @@ export interface KeyChange {
 
 /** Times are RFC 3339 text. */
 export interface KeyState {
+  key: string;
   plan: string | null;
   planStored: boolean;
   /** When the plan ends, if an end is planned. */

@@ -191,3 +191,19 @@ test("a flag must be a boolean", async (t) => {
   }
   assert.deepEqual(node.calls, []);
 });
+
+test("a function 'cost' that returns nothing bills nothing, and fails", async (t) => {
+  const node = await mockNode(t);
+  const limit = rateLimitFetch(new Client(node.address, patient), { rule: "api", key: () => "ann", cost: () => {} });
+  await assert.rejects(
+    limit(new Request("http://localhost/"), () => new Response()),
+    invalid,
+  );
+  assert.deepEqual(node.calls, []);
+});
+
+test("a key's state has its key", async (t) => {
+  const client = new Client((await mockNode(t, () => ({ body: { limits: [] } }))).address, patient);
+  for (const call of ["keyState", "reset"])
+    assert.deepEqual(await client[call]("api", "a/b"), { key: "a/b", limits: [] });
+});

@@ -25,3 +25,9 @@ def test_a_flag_must_be_a_boolean(connect, mock, value):
             with pytest.raises(InvalidCall, match=f"'{name}' is .*: use True or False"):
                 call(**{name: value})
     assert mock.requests == []
+
+
+def test_middleware_without_proxies_names_the_missing_address(mock):
+    with pytest.raises(InvalidCall) as caught:
+        WSGIMiddleware(None, Client(mock.addresses), rule="api")
+    assert caught.value.code == "no-address"

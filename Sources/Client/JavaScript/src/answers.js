@@ -58,8 +58,11 @@ export function chargeOf(answer) {
 /** @type {(answer: Answer) => Refund} */
 export const refundOf = (answer) => ({ ...bodyOf(answer), replayed: isReplayed(answer) });
 
-/** @type {(answer: Answer) => KeyState | null} */
-export const changedKeyOf = (answer) => ("limits" in bodyOf(answer) ? answer.body : null);
+/** @type {(answer: Answer, key: string) => KeyState} */
+export const keyStateOf = (answer, key) => ({ ...bodyOf(answer), key });
+
+/** @type {(answer: Answer, key: string) => KeyState | null} */
+export const changedKeyOf = (answer, key) => ("limits" in bodyOf(answer) ? keyStateOf(answer, key) : null);
 
 /** @type {(refusal: Refusal) => string} */
 export const reasonFor = (refusal) => refusal.detail ?? `try again in ${refusal.retryAfterMs} ms`;

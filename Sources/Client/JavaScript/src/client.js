@@ -1,6 +1,6 @@
 // index.d.ts describes the methods. Options that a method does not know go to the node, which checks them.
 /** @import * as API from "millrace-client" */
-import { bodyOf, changedKeyOf, chargeOf, decisionOf, reasonFor, refundOf, refusalOf } from "./answers.js";
+import { bodyOf, changedKeyOf, chargeOf, decisionOf, keyStateOf, reasonFor, refundOf, refusalOf } from "./answers.js";
 import { Booking } from "./booking.js";
 import { Cluster } from "./cluster.js";
 import {
@@ -144,7 +144,7 @@ export class Client {
   async keyState(rule, key, options = {}) {
     const { signal, timeoutMs, ...fields } = checkOptions(options);
     const path = `/v1/key${query({ ...fields, ...subjectOf(rule, key) })}`;
-    return bodyOf(await this.#cluster.ask({ method: "GET", path, expects: ["limits"], signal, timeoutMs }));
+    return keyStateOf(await this.#cluster.ask({ method: "GET", path, expects: ["limits"], signal, timeoutMs }), key);
   }
 
   /** @type {API.Client["setKey"]} */
@@ -309,7 +309,7 @@ export class Client {
   /**
    * @param {string} method
    * @param {string} path
-   * @param {object} subject
+   * @param {{ rule: string, key: string }} subject
    * @param {object | undefined} body
    * @param {API.ChangeOptions} options
    * @returns {Promise<API.KeyState | null>}
@@ -317,6 +317,6 @@ export class Client {
   async #changeKey(method, path, subject, body, options) {
     const { call, fields } = splitChange(options);
     const request = { method, path: path + query({ ...fields, ...subject }), expects: ["limits", "changed"], body };
-    return changedKeyOf(await this.#cluster.ask({ ...request, ...call }));
+    return changedKeyOf(await this.#cluster.ask({ ...request, ...call }), subject.key);
   }
 }

@@ -60,7 +60,8 @@ export function permitFinder(options) {
     if (found === EXEMPT) return [];
     if (rule !== undefined) {
       const subject = { rule, key: key ? keyOf(found, visit) : addressOf(visit) };
-      return [{ ...subject, cost: await resolve(cost, visit), plan: await resolve(plan, visit) }];
+      const tokens = cost === undefined ? undefined : checkCount("cost", await resolve(cost, visit));
+      return [{ ...subject, cost: tokens, plan: await resolve(plan, visit) }];
     }
     if (Array.isArray(found) && found.length > 0)
       return found.map((each) => ({ ...each, key: keyOf(each.key, visit) }));

@@ -16,7 +16,7 @@ from ._errors import InvalidCall, Overloaded, Unavailable, log
 from ._labels import fitted
 from ._responses import Rejection, problem, refusal
 from ._steps import now
-from ._visitors import PROXIES_ADVICE, address_key, address_without_key
+from ._visitors import address_key, address_without_key, no_address
 
 
 class Exempt(Enum):
@@ -68,7 +68,7 @@ class Gate:
         elif not isinstance(self.rule, str):
             raise InvalidCall("""the middleware needs a 'rule', such as rule="api", or a function 'permits'""")
         elif self.key is None and self.proxies is None:
-            raise InvalidCall(f"to count visitors by address, the middleware needs 'proxies': {PROXIES_ADVICE}")
+            raise no_address("to count visitors by address, the middleware needs 'proxies'")
 
     async def _permits_for(self, request: Request) -> list[Permit]:
         """None are left if the request is exempt, or if it has passed a limiter that took the same permits."""

@@ -32,14 +32,14 @@ def address_key(request: Mapping[str, Any], proxies: int) -> str:
         return _key_of_connection(request, forwarded)
     entries = forwarded.split(",")
     if len(entries) < proxies or (key := _key_of(entries[-proxies].strip()[:100])) is None:
-        raise _no_address(f"'proxies' is {proxies}, but X-Forwarded-For does not end with that many addresses")
+        raise no_address(f"'proxies' is {proxies}, but X-Forwarded-For does not end with that many addresses")
     return key
 
 
 def address_without_key(request: Mapping[str, Any], proxies: int | None) -> str:
     """An application whose requests all have a key need not set `proxies`."""
     if proxies is None and _forwarded_for(request):
-        raise _no_address("a request without a key counts by its address, but 'proxies' is not set")
+        raise no_address("a request without a key counts by its address, but 'proxies' is not set")
     return address_key(request, proxies or 0)
 
 
@@ -56,11 +56,11 @@ def _key_of_connection(request: Mapping[str, Any], forwarded: str) -> str:
     else:
         host = request.get("REMOTE_ADDR") or ""
     if (key := _key_of(host[:100])) is None:
-        raise _no_address("the connection has no IP address, as on a Unix socket, so 'proxies' must be 1 or more")
+        raise no_address("the connection has no IP address, as on a Unix socket, so 'proxies' must be 1 or more")
     return key
 
 
-def _no_address(fault: str) -> InvalidCall:
+def no_address(fault: str) -> InvalidCall:
     return InvalidCall(f"{fault}: {PROXIES_ADVICE}", "no-address")
 
 
