@@ -207,3 +207,12 @@ test("a key's state has its key", async (t) => {
   for (const call of ["keyState", "reset"])
     assert.deepEqual(await client[call]("api", "a/b"), { key: "a/b", limits: [] });
 });
+
+test("a request that is too large for a proxy is not repeated", async (t) => {
+  for (const status of [413, 414, 431]) {
+    const node = await mockNode(t, inTurn({ status, body: "<html>Too large</html>" }, problem(404, "unknown-rule")));
+    const error = { name: "InvalidCall", code: "request-too-large" };
+    await assert.rejects(new Client(node.address, patient).keyState("api", "ann"), error);
+    assert.equal(node.calls.length, 1);
+  }
+});

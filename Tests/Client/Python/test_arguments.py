@@ -3,6 +3,7 @@
 import pytest
 
 from millrace_client import ASGIMiddleware, AsyncClient, Client, InvalidCall, Permit, WSGIMiddleware
+from mock_nodes import problem
 
 
 @pytest.mark.parametrize("value", ["false", 0])
@@ -31,3 +32,11 @@ def test_middleware_without_proxies_names_the_missing_address(mock):
     with pytest.raises(InvalidCall) as caught:
         WSGIMiddleware(None, Client(mock.addresses), rule="api")
     assert caught.value.code == "no-address"
+
+
+@pytest.mark.parametrize("status", [413, 414, 431])
+def test_a_request_that_is_too_large_for_a_proxy_is_not_repeated(connect, mock, status):
+    mock.answers = [(status, b"<html>Too large</html>"), problem(404, "unknown-rule")]
+    with pytest.raises(InvalidCall) as caught:
+        connect(mock.addresses).key_state("api", "ann")
+    assert (caught.value.code, caught.value.status, len(mock.requests)) == ("request-too-large", status, 1)

@@ -18,6 +18,8 @@ const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 1_000;
 /** Nodes let no call wait longer than this. */
 const HOUR_MS = 3_600_000;
+/** With these statuses, a proxy says that the body, the URL or the head is too large. A repeat would be too. */
+const TOO_LARGE = [413, 414, 431];
 
 /**
  * @typedef {object} Call
@@ -170,7 +172,7 @@ export class Cluster {
     receipt.unanswered++;
     try {
       const response = await this.#transport.send(node.url, request, timeoutMs, signal);
-      const body = parseObject(response.text);
+      const body = bodyIn(response, node);
       if (!hasVerdict(call, response.status, body)) {
         this.#nodes.note(node, Health.notReady);
         return `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`;
@@ -252,6 +254,17 @@ function encode(call, waitMs, timeoutMs, node) {
   return { method: call.method, path, headers, body: text ? utf8(text) : undefined, waitMs };
 }
 
+/** @type {(response: { status: number, text: string }, node: Node) => any} */
+function bodyIn({ status, text }, node) {
+  const body = parseObject(text);
+  if (!TOO_LARGE.includes(status) || problemIn(body) !== undefined) return body;
+  return {
+    type: "urn:millrace:problem:request-too-large",
+    detail: `${node.url.host} has refused the request as too large, with status ${status}`,
+    remedy: "use a shorter key or a smaller call, or raise the limit of the proxy",
+  };
+}
+
 /** @type {(text: string) => any} */
 function parseObject(text) {
   try {
@@ -266,7 +279,7 @@ function parseObject(text) {
 const problemIn = (body) => /^urn:millrace:problem:(.+)/.exec(body.type)?.[1];
 
 /**
- * Whether a node has decided. A proxy's own page is no verdict, whatever its status.
+ * Whether a node has decided. A proxy's own page is no verdict, unless `bodyIn` has made a problem of it.
  * @type {(call: Call, status: number, body: any) => boolean}
  */
 function hasVerdict(call, status, body) {

@@ -10,6 +10,8 @@ from ._errors import InvalidCall
 from ._http import Endpoint
 
 PROBLEM_PREFIX = "urn:millrace:problem:"
+TOO_LARGE = (413, 414, 431)
+"""With these statuses, a proxy says that the body, the URL or the head is too large. A repeat would be too."""
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -106,6 +108,12 @@ class Answer:
     def __post_init__(self) -> None:
         if isinstance(kind := self.body.get("type"), str) and kind.startswith(PROBLEM_PREFIX):
             self.problem = kind.removeprefix(PROBLEM_PREFIX)
+        elif self.status in TOO_LARGE:
+            self.problem = "request-too-large"
+            self.body = {
+                "detail": f"{self.node.endpoint.name} has refused the request as too large, with status {self.status}",
+                "remedy": "use a shorter key or a smaller call, or raise the limit of the proxy",
+            }
 
     def checked(self) -> dict[str, Any]:
         """The body, unless it describes a problem."""
