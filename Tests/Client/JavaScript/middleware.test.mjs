@@ -209,3 +209,16 @@ test("the middleware for fetch needs an address, refuses, and gives a turn back"
   assert.equal((await visiting).status, 499);
   await eventually(() => node.calls[1].isClosed);
 });
+
+test("requests without a key or 'proxies' get one warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  for (const [options, headers, warnings] of [
+    [{}, { "x-user": "ann" }, 0],
+    [{ proxies: 0 }, {}, 0],
+    [{}, {}, 1],
+  ]) {
+    const { visit } = await setUp(t, allowed(), options);
+    const statuses = [(await visit(headers)).status, (await visit(headers)).status];
+    assert.deepEqual([statuses, warn.mock.callCount()], [[200, 200], warnings]);
+  }
+});

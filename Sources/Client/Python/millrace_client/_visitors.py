@@ -38,8 +38,11 @@ def address_key(request: Mapping[str, Any], proxies: int) -> str:
 
 def address_without_key(request: Mapping[str, Any], proxies: int | None) -> str:
     """An application whose requests all have a key need not set `proxies`."""
-    if proxies is None and _forwarded_for(request):
-        raise no_address("a request without a key counts by its address, but 'proxies' is not set")
+    if proxies is None:
+        fault = "a request without a key counts by its address, but 'proxies' is not set"
+        if _forwarded_for(request):
+            raise no_address(fault)
+        warn_once(f"{fault}. Behind a proxy, all such visitors share one limit: {PROXIES_ADVICE}")
     return address_key(request, proxies or 0)
 
 
