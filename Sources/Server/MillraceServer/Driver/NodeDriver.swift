@@ -539,7 +539,7 @@ final class NodeDriver: @unchecked Sendable {
             logger.info("adopted the leader's snapshot", metadata: ["index": "\(index)"])
         case .digested(let digest):
             logger.debug("compared the state", metadata: ["index": "\(digest.entry)", "digest": "\(digest.checksum)"])
-            announce { $0.digested(digest) }
+            loggingDifference(to: logger) { announce { $0.digested(digest) } }
         case .unreadable(let what):
             logger.critical(
                 "cannot read what the cluster has committed", metadata: ["what": "\(what)"])
@@ -724,11 +724,13 @@ extension NodeDriver: PeerTransportDelegate {
     }
 
     func peerIntroduced(_ peer: NodeID, with introduction: ArraySlice<UInt8>?) -> String? {
-        knownNodes.withLock { knownNodes in
-            knownNodes.introduced(peer, with: introduction)
-            knownNodes.keep(transport.statistics.peers.keys)
-            return knownNodes.objection(to: peer)
+        loggingDifference(to: logger) {
+            knownNodes.withLock { knownNodes in
+                knownNodes.introduced(peer, with: introduction)
+                knownNodes.keep(transport.statistics.peers.keys)
+            }
         }
+        return knownNodes.withLock { $0.objection(to: peer) }
     }
 
     func peerDisconnected(_ peer: NodeID) {

@@ -1,3 +1,4 @@
+import Logging
 import MillraceBasics
 import MillraceLimiterCore
 import MillraceNodeRuntime
@@ -15,6 +16,16 @@ extension NodeDriver {
     func isDiskNearlyFull(at node: NodeID) -> Bool { knownNodes.withLock { $0[node]?.isDiskNearlyFull == true } }
 
     var comparison: ReplicaComparison? { knownNodes.withLock { $0.comparison } }
+
+    /// Learns a digest, and logs a difference that it shows. The status forgets that difference after the repair.
+    func loggingDifference(to logger: Logger, _ learn: () -> Void) {
+        let before: ReplicaComparison? = comparison
+        learn()
+        guard let found = comparison, found != before, !found.different.isEmpty else { return }
+        logger.error(
+            "nodes have different states: 'millrace status' names the repair",
+            metadata: ["index": "\(found.entry)", "equal": "\(found.equal)", "different": "\(found.different)"])
+    }
 
     /// What Redis clients have sent to these nodes in vain, in sentences for operators. Each request is named once.
     func unsupportedNotices(at nodes: [NodeID]) -> [String] {
