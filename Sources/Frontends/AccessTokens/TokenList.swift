@@ -22,6 +22,9 @@ public struct TokenList: Equatable, Sendable {
         guard text.utf8.count <= TokenList.maximumBytes else {
             throw InvalidTokenFile("the file is longer than \(TokenList.maximumBytes) bytes")
         }
+        guard !text.utf8.contains(0) else {
+            throw InvalidTokenFile("the file has bytes of 0: save it as UTF-8, not as UTF-16")
+        }
         for (i, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
             // Files that were joined may have a byte order mark in any line.
             let words = line.trimmingPrefix("\u{FEFF}").split(whereSeparator: \.isWhitespace)

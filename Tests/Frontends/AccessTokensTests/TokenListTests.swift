@@ -91,4 +91,10 @@ import Testing
         let line: String = TokenList.line(of: AccessToken(name: "a", secret: "x", scopes: [.read])) + "\r\n"
         #expect(try TokenList("\u{FEFF}# tokens\r\n\u{FEFF}" + line) == TokenList(line))
     }
+
+    @Test func aFileInUTF16IsRefusedWithItsCause() {
+        let text = String(decoding: [0xFF, 0xFE, 0x61, 0, 0x20, 0], as: UTF8.self)
+        let error = #expect(throws: InvalidTokenFile.self) { try TokenList(text) }
+        #expect(error?.reason.contains("UTF-16") == true)
+    }
 }

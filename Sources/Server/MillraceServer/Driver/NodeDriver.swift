@@ -520,7 +520,8 @@ final class NodeDriver: @unchecked Sendable {
             logger.info(
                 "members", metadata: ["are": "\(members.map { "\($0.node)=\($0.address)" }.joined(separator: ","))"])
         case .upgraded(let format):
-            logger.info("the log has switched to a new format", metadata: ["format": "\(format.rawValue)"])
+            // A node also gets here when it replays an old switch.
+            logger.info("reading the log in this format", metadata: ["format": "\(format.rawValue)"])
         case .removed:
             logger.warning(
                 "this node was removed from the cluster, and loses its connections in 30 s: stop it, and delete its data folder"
