@@ -36,6 +36,7 @@ test("a visitor who hangs up during an earlier middleware gets no free pass", as
   const limit = rateLimit(new Client((await mockNode(t)).address, patient), {
     rule: "api",
     key: (request) => request.ip,
+    proxies: 0,
     failOpen: true,
   });
   const passed = [];

@@ -4,6 +4,9 @@ import { eventually, serve } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
 import { Client, express, Overloaded, rateLimit, rateLimitFetch, Unavailable } from "./support/package.mjs";
 
+/** A limiter that may have others behind it first looks at its rule: see stacking.test.mjs. */
+const takings = (node) => node.calls.filter((call) => call.body.cost !== 0);
+
 /** An application with one middleware for each of `settings`, and a node that gives this answer. */
 async function setUp(t, answer, ...settings) {
   const node = await mockNode(t, typeof answer === "function" ? answer : () => answer);
@@ -27,7 +30,7 @@ test("a request passes with the fields of all its rules, and none of its own fie
   const { status, headers } = await visit({ "x-user": "ann", "Idempotency-Key": "free", Authorization: "Bearer me" });
   assert.deepEqual([status, headers.get("ratelimit"), headers.get("server")], [200, '"api";r=4, "llm";r=4', null]);
   assert.equal(served[0].remaining, 4);
-  assert.deepEqual(node.calls[1].body, { rule: "llm", key: "ann", cost: 7, plan: "pro" });
+  assert.deepEqual(takings(node)[1].body, { rule: "llm", key: "ann", cost: 7, plan: "pro", details: true });
   for (const call of node.calls) assert.deepEqual([call.id, call.headers.authorization], [undefined, undefined]);
 });
 
@@ -179,7 +182,10 @@ test("the middleware for fetch passes the context and the decision on, and copes
   const response = await limit(new Request("http://a.test/"), next, { user: "ann" });
   assert.deepEqual([response.status, response.headers.get("location")], [307, "http://a.test/4"]);
   assert.equal(numbersOf(response), "5 of 50");
-  assert.deepEqual(node.calls[0].body, { rule: "5", key: "ann", cost: 14 });
+  assert.deepEqual(
+    takings(node).map(({ body }) => [body.rule, body.key, body.cost]),
+    [["5", "ann", 14]],
+  );
 });
 
 test("the middleware for fetch needs an address, refuses, and gives a turn back", async (t) => {
@@ -196,7 +202,7 @@ test("the middleware for fetch needs an address, refuses, and gives a turn back"
   const refusal = await visit({ headers });
   assert.deepEqual([refusal.status, refusal.headers.get("content-type")], [429, "application/problem+json"]);
   assert.deepEqual(
-    node.calls.map((call) => call.body.key),
+    takings(node).map((call) => call.body.key),
     ["192.0.2.7"],
   );
 
@@ -204,21 +210,8 @@ test("the middleware for fetch needs an address, refuses, and gives a turn back"
   const visitor = new AbortController();
   const request = new Request("http://a.test", { headers, signal: visitor.signal });
   const visiting = limit(request, assert.fail);
-  await eventually(() => node.calls.length === 2);
+  await eventually(() => takings(node).length === 2);
   visitor.abort();
   assert.equal((await visiting).status, 499);
-  await eventually(() => node.calls[1].isClosed);
-});
-
-test("requests without a key or 'proxies' get one warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {});
-  for (const [options, headers, warnings] of [
-    [{}, { "x-user": "ann" }, 0],
-    [{ proxies: 0 }, {}, 0],
-    [{}, {}, 1],
-  ]) {
-    const { visit } = await setUp(t, allowed(), options);
-    const statuses = [(await visit(headers)).status, (await visit(headers)).status];
-    assert.deepEqual([statuses, warn.mock.callCount()], [[200, 200], warnings]);
-  }
+  await eventually(() => takings(node)[1].isClosed);
 });

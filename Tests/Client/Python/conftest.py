@@ -8,6 +8,7 @@ import pytest
 from archives import Postgres
 from millrace_client import AsyncClient, AsyncReservation, AsyncSlot, Client, _backlog
 from millrace_client._errors import warn_once
+from millrace_client._stacking import Stacking
 from mock_nodes import MockNodes
 from real_nodes import RealNodes
 
@@ -108,7 +109,8 @@ def database(postgres):
 
 
 @pytest.fixture(autouse=True)
-def _forget_warnings():
+def _begin_like_a_new_process():
+    Stacking.limiters = 0
     warn_once.cache_clear()
 
 

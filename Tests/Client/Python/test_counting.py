@@ -42,7 +42,7 @@ def test_a_mistake_in_count_if_counts_the_call_and_warns_once(web, mock, caplog,
 
 
 def test_a_refusal_undoes_an_earlier_limiter_without_count_if(web, mock):
-    mock.answers = [ALLOWED, REFUSED]
+    mock.answers = [lambda request: ALLOWED if request.body["rule"] == "outer" else REFUSED]
     client = web.client(mock.addresses, exactly_once=True, timeout=90, attempt_timeout=30)
     app = web.middleware(limited(web, mock.addresses, rule="inner"), client, rule="outer", proxies=0)
     assert web.call(app).status == 429

@@ -64,7 +64,7 @@ def test_the_references_stream_refuses_with_429_and_bills_what_it_sends(mock):
     async def visit():
         sent = asyncio.Queue()
         scope = {"type": "http", "method": "POST", "path": "/answer", "headers": [], "query_string": b""}
-        await app(scope, asyncio.Event().wait, sent.put)
+        await names["app"](scope, asyncio.Event().wait, sent.put)
         head, *parts = (sent.get_nowait() for _ in range(sent.qsize()))
         return head["status"], dict(head["headers"]).get(b"retry-after"), b"".join(part["body"] for part in parts)
 
@@ -73,10 +73,10 @@ def test_the_references_stream_refuses_with_429_and_bills_what_it_sends(mock):
             return [await visit(), await visit()]
 
     mock.answers = [REFUSED, RESERVED, SETTLED]
-    app, limiter = fastapi.FastAPI(), AsyncClient(mock.addresses, timeout=90, attempt_timeout=30)
+    limiter = AsyncClient(mock.addresses, timeout=90, attempt_timeout=30)
     code = re.search(
         r"### Streams\n.*?```python\n(.*?)```", (ROOT / "docs/reference/clients.md").read_text(), re.DOTALL
     )
-    exec(code[1], {**vars(fastapi.responses), "app": app, "limiter": limiter, "model": model})
+    exec(code[1], names := {**vars(fastapi.responses), "FastAPI": fastapi.FastAPI, "limiter": limiter, "model": model})
     assert asyncio.run(visit_twice()) == [(429, b"3", b""), (200, None, b"word word ")]
     assert mock.requests[-1].body == {"actual": 5}

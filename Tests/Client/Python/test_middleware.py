@@ -163,7 +163,7 @@ class TestWithMocks:
             assert [get(port, user)[0] for user in ("x" * 5000, "ann")] == [400, 500]
 
     def test_a_request_without_a_key_counts_by_its_address(self, serve, mock):
-        with serve(mock.addresses, rule="api", timeout=90) as port:
+        with serve(mock.addresses, rule="api", proxies=0, timeout=90) as port:
             assert get(port, None)[:2] == (200, "4 left")
         assert mock.requests[0].body["key"] == "address:127.0.0.1"
 

@@ -152,7 +152,8 @@ def with_fields(answer, rule, remaining):
     ("outer", "inner", "verdict", "shown"), [(2, 10, ALLOWED, 2), (10, 2, ALLOWED, 2), (2, 10, REFUSED, 10)]
 )
 def test_two_limiters_show_the_nearer_limit_once(web, mock, outer, inner, verdict, shown):
-    mock.answers = [with_fields(ALLOWED, "outer", outer), with_fields(verdict, "inner", inner)]
+    answers = {"api": with_fields(ALLOWED, "outer", outer), "inner": with_fields(verdict, "inner", inner)}
+    mock.answers = [lambda request: answers[request.body["rule"]]]
     reply = web.call(limited(web, mock.addresses, limited(web, mock.addresses, rule="inner")))
     singles = [reply.values(f"X-RateLimit-{name}") for name in ("Limit", "Remaining", "Reset")]
     assert singles == [[f"{shown}0"], [f"{shown}"], [f"{shown}"]]

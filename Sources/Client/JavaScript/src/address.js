@@ -3,7 +3,7 @@
 import { checkCount, checkNoOthers, checkOptions } from "./encoding.js";
 import { InvalidCall } from "./errors.js";
 
-export const PROXIES_ADVICE =
+const PROXIES_ADVICE =
   "write { proxies: 0 } if visitors connect to this server directly, or { proxies: 1 } behind one proxy that adds to " +
   "X-Forwarded-For (in nginx: proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;)";
 

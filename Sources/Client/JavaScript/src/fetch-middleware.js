@@ -7,6 +7,14 @@ import { InvalidCall } from "./errors.js";
 import { gate } from "./gate.js";
 import { addFields } from "./responses.js";
 
+const { AsyncLocalStorage } = Reflect.get(globalThis, "process")?.getBuiltinModule?.("node:async_hooks") ?? globalThis;
+
+/**
+ * The request whose handler is running, as its first limiter has got it. Middleware in between may have copied it.
+ * @type {{ getStore(): Request | undefined, run<T>(request: Request, work: () => T): T } | undefined}
+ */
+const enclosing = AsyncLocalStorage && new AsyncLocalStorage();
+
 /** @type {typeof API.rateLimitFetch} */
 export function rateLimitFetch(client, options) {
   const { address, ...others } = checkOptions(options);
@@ -19,11 +27,14 @@ export function rateLimitFetch(client, options) {
     );
   }
   return async (request, next, context) => {
+    const outer = enclosing?.getStore();
+    // A handler may dispatch other requests, which count on their own.
+    const original = outer?.url === request.url && outer.method === request.method ? outer : request;
     /** @type {Outcome} */
     let outcome;
     try {
       const peer = () => address?.(request, /** @type {any} */ (context));
-      outcome = await decide({ given: [request, context], peer, whenGone: () => request.signal });
+      outcome = await decide({ given: [request, context], original, peer, whenGone: () => request.signal });
     } catch (error) {
       // Nobody reads this response, but a server would log an error. nginx's logs use this status too.
       if (request.signal.aborted && error === request.signal.reason) return new Response(null, { status: 499 });
@@ -33,7 +44,8 @@ export function rateLimitFetch(client, options) {
     if (rejection) return withFields(new Response(rejection.body, { status: rejection.status }), outcome);
     let status = 500;
     try {
-      const response = withFields(await next(/** @type {any} */ (decision)), outcome);
+      const handle = () => next(/** @type {any} */ (decision));
+      const response = withFields(await (enclosing ? enclosing.run(original, handle) : handle()), outcome);
       status = response.status;
       return admission && options.countIf && response.body ? watched(response, admission, request.signal) : response;
     } catch (thrown) {

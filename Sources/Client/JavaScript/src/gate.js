@@ -6,10 +6,12 @@ import { InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
 import { fitted } from "./labels.js";
 import { permitFinder, resolve } from "./permits.js";
 import { problem, refusal } from "./responses.js";
+import { Stacking } from "./stacking.js";
 
 /**
  * @typedef {object} Visit
  * @property {[request: any, context?: any]} given What the application's functions get.
+ * @property {object} original The request as the first limiter has got it. The given one may be a copy.
  * @property {() => string | undefined} peer The address of the connection.
  * @property {() => AbortSignal} whenGone Aborts when the visitor has hung up.
  *
@@ -38,13 +40,14 @@ export function gate(client, options) {
   }
   const permitsOf = permitFinder(options);
   const counts = countIf && forgiving(countIf);
+  const stacking = new Stacking(client);
   const warnOfOutage = warnOnce();
 
   /** @type {(visit: Visit) => Promise<Outcome>} */
   async function decide(visit) {
     const [request] = visit.given;
     const wanted = await permitsOf(visit);
-    const earlier = admissionsOf(request);
+    const earlier = admissionsOf(visit.original);
     const [first, ...more] = wanted.filter((permit) => !earlier.some((admission) => admission.covers(permit)));
     if (!first) return { decision: wanted.length > 0 ? earlier.at(-1)?.decision : undefined, fields: {} };
     const noted = fitted(await resolve(labels, visit));
@@ -59,7 +62,7 @@ export function gate(client, options) {
     }
     const fields = decision.headers;
     const outcome = decision.allowed
-      ? { decision, fields, admission: new Admission(request, [first, ...more], decision, counts) }
+      ? { decision, fields, admission: new Admission(visit.original, [first, ...more], decision, counts) }
       : { decision, fields, rejection: refusal(decision, first.rule) };
     if (counts && hasOnlyRates(decision) && !(await counts(200))) {
       throw new InvalidCall(
@@ -76,14 +79,24 @@ export function gate(client, options) {
    * @param {API.Labels | undefined} labels
    * @param {AbortSignal | undefined} signal
    */
-  function acquire(first, more, labels, signal) {
-    const settings = {
-      priority,
-      timeoutMs,
-      labels,
-      failFast: true,
-      ...(counts && { exactlyOnce: true, details: true }),
-    };
+  async function acquire(first, more, labels, signal) {
+    if (counts) return call(first, more, { labels, exactlyOnce: true, details: true }, signal);
+    if (labels || !stacking.isPossible) return call(first, more, { labels }, signal);
+    const look = () => call({ ...first, cost: 0 }, [], { details: true }, signal);
+    if (await stacking.needsId(first, more, look)) return call(first, more, { exactlyOnce: true }, signal);
+    const decision = await call(first, more, { details: true }, signal);
+    stacking.learn(first.rule, decision);
+    return decision;
+  }
+
+  /**
+   * @param {API.Permit} first
+   * @param {API.Permit[]} more
+   * @param {API.AcquireAllOptions} options
+   * @param {AbortSignal | undefined} signal
+   */
+  function call(first, more, options, signal) {
+    const settings = { priority, timeoutMs, failFast: true, ...options };
     const { rule, key, ...terms } = first;
     if (more.length === 0) return client.acquire(rule, key, { ...terms, ...settings, waitMs, signal });
     return /** @type {Required<API.Acquirer>} */ (client).acquireAll([first, ...more], settings);
@@ -110,7 +123,7 @@ export function gate(client, options) {
       return outcome;
     } finally {
       // A request that one limiter stops is billed by none.
-      if (!passes) for (const admission of admissionsOf(visit.given[0])) admission.undo();
+      if (!passes) for (const admission of admissionsOf(visit.original)) admission.undo();
     }
   };
 }

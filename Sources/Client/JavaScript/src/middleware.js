@@ -18,6 +18,7 @@ export function rateLimit(client, options) {
   async function admit(request, response) {
     const outcome = await decide({
       given: [request],
+      original: request,
       peer: () => request.socket?.remoteAddress,
       whenGone: () => whenClosed(request, response),
     });

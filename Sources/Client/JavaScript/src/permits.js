@@ -1,7 +1,7 @@
 // Finds the permits that a request needs.
 /** @import * as API from "millrace-client" */
 /** @import { Visit } from "./gate.js" */
-import { forwardedFor, noAddress, PROXIES_ADVICE, visitorOf } from "./address.js";
+import { forwardedFor, noAddress, visitorOf } from "./address.js";
 import { checkCount } from "./encoding.js";
 import { InvalidCall, warnOnce } from "./errors.js";
 
@@ -31,15 +31,14 @@ export function permitFinder(options) {
 
   /** @type {(visit: Visit) => string} */
   function addressOf({ given: [request], peer, whenGone }) {
-    if (proxies === undefined) {
-      const fault = "a request without a key counts by its address, but 'proxies' is not set";
-      if (forwardedFor(request).length > 0) throw noAddress(fault);
-      warn(`${fault}. Behind a proxy, all such visitors share one limit: ${PROXIES_ADVICE}`);
-    } else if (proxies === 0 && forwardedFor(request).length > 0) {
+    // A proxy need not reveal itself, so no guess is safe.
+    if (proxies === undefined)
+      throw noAddress("a request without a key counts by its address, but 'proxies' is not set");
+    if (proxies === 0 && forwardedFor(request).length > 0) {
       warn("'proxies' is 0, so X-Forwarded-For is ignored. If a proxy has sent it, its visitors share one limit");
     }
     try {
-      return visitorOf(request, proxies ?? 0, proxies ? undefined : peer());
+      return visitorOf(request, proxies, proxies ? undefined : peer());
     } catch (error) {
       // A closed connection has no address.
       whenGone().throwIfAborted();

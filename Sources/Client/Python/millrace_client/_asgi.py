@@ -59,7 +59,8 @@ class ASGIMiddleware(Gate):
         try:
             if isinstance(self.client, Client):
                 raise InvalidCall("ASGIMiddleware needs an AsyncClient, and not a Client")
-            self._check()
+            self._set_up()
+            self._stacking.expects_others = _has_mounts(self.app)
         except InvalidCall as mistake:
             # Starlette makes its middleware inside the server's first call. uvicorn would take an exception there for
             # an application without a lifespan, and start all the same. So the startup must report the mistake.
@@ -130,6 +131,13 @@ async def _reject(rejection: Rejection, scope: Scope, send: Send) -> None:
 
 def _encoded(headers: Iterable[tuple[str, str]]) -> list[tuple[bytes, bytes]]:
     return [(name.lower().encode("latin-1"), value.encode("latin-1")) for name, value in headers]
+
+
+def _has_mounts(app: object) -> bool:
+    """Starlette makes the middleware of a mounted application only when its first request arrives."""
+    while not hasattr(app, "routes") and hasattr(app, "app"):
+        app = app.app
+    return any(hasattr(getattr(route, "app", None), "routes") for route in getattr(app, "routes", ()))
 
 
 def _is_in_event_loop() -> bool:

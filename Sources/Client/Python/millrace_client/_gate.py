@@ -15,6 +15,7 @@ from ._encoding import checked_count, checked_flag
 from ._errors import InvalidCall, Overloaded, Unavailable, log
 from ._labels import fitted
 from ._responses import Rejection, problem, refusal
+from ._stacking import Stacking
 from ._steps import now
 from ._visitors import address_key, address_without_key, no_address
 
@@ -53,7 +54,8 @@ class Gate:
     labels: object
     _warned_at = -math.inf
 
-    def _check(self) -> None:
+    def _set_up(self) -> None:
+        self._stacking = Stacking()
         for name in ("key", "permits", "count_if"):
             if not (getattr(self, name) is None or callable(getattr(self, name))):
                 raise InvalidCall(f"'{name}' must be a function")
@@ -118,9 +120,18 @@ class Gate:
         return admission or refusal(decision, permits[0].rule)
 
     async def _acquire(self, permits: list[Permit], labels: dict[str, str] | None) -> Decision:
-        options = {"priority": self.priority, "labels": labels, "timeout": self.timeout, "fail_fast": True}
         if self.count_if:
-            options |= {"exactly_once": True, "details": True}
+            return await self._call(permits, labels=labels, exactly_once=True, details=True)
+        if labels or not self._stacking.is_possible:
+            return await self._call(permits, labels=labels)
+        if await self._stacking.needs_id(permits, lambda permit: self._call([replace(permit, cost=0)], details=True)):
+            return await self._call(permits, exactly_once=True)
+        decision = await self._call(permits, details=True)
+        self._stacking.learn(permits[0].rule, decision)
+        return decision
+
+    async def _call(self, permits: list[Permit], **options: object) -> Decision:
+        options |= {"priority": self.priority, "timeout": self.timeout, "fail_fast": True}
         if len(permits) > 1:
             answer = self.client.acquire_all(permits, **options)
         else:

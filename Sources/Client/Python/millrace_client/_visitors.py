@@ -9,7 +9,7 @@ from typing import Any
 from ._encoding import checked_count
 from ._errors import InvalidCall, warn_once
 
-PROXIES_ADVICE = (
+_PROXIES_ADVICE = (
     "write proxies=0 if visitors connect to this server directly, or proxies=1 behind one proxy that adds to "
     "X-Forwarded-For (in nginx: proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;)"
 )
@@ -37,13 +37,10 @@ def address_key(request: Mapping[str, Any], proxies: int) -> str:
 
 
 def address_without_key(request: Mapping[str, Any], proxies: int | None) -> str:
-    """An application whose requests all have a key need not set `proxies`."""
+    """An application whose requests all have a key need not set `proxies`. A proxy need not reveal itself."""
     if proxies is None:
-        fault = "a request without a key counts by its address, but 'proxies' is not set"
-        if _forwarded_for(request):
-            raise no_address(fault)
-        warn_once(f"{fault}. Behind a proxy, all such visitors share one limit: {PROXIES_ADVICE}")
-    return address_key(request, proxies or 0)
+        raise no_address("a request without a key counts by its address, but 'proxies' is not set")
+    return address_key(request, proxies)
 
 
 def _key_of_connection(request: Mapping[str, Any], forwarded: str) -> str:
@@ -64,7 +61,7 @@ def _key_of_connection(request: Mapping[str, Any], forwarded: str) -> str:
 
 
 def no_address(fault: str) -> InvalidCall:
-    return InvalidCall(f"{fault}: {PROXIES_ADVICE}", "no-address")
+    return InvalidCall(f"{fault}: {_PROXIES_ADVICE}", "no-address")
 
 
 def _forwarded_for(request: Mapping[str, Any]) -> str:

@@ -21,9 +21,9 @@ class WSGIMiddleware(Gate):
     """Limits a WSGI application, such as Flask's or Django's. Each request takes `cost` tokens under `rule`.
 
     Without `key`, it counts each visitor's address, and needs `proxies`: see `address_key`. A function `key` may find
-    another key. If that returns None, the address counts; if it returns `EXEMPT`, the request is not limited. `cost`,
-    `plan` and `labels` may be functions too. In place of `rule`, `key`, `cost` and `plan`, a function `permits` may
-    return several `Permit`s, which are taken all or none.
+    another key. If that returns None, the address counts, which needs `proxies` too. If it returns `EXEMPT`, the
+    request is not limited. `cost`, `plan` and `labels` may be functions too. In place of `rule`, `key`, `cost` and
+    `plan`, a function `permits` may return several `Permit`s, which are taken all or none.
 
     With `fail_open`, requests pass while the cluster is unavailable; otherwise they get 503. `wait`, `priority` and
     `timeout` are those of `acquire`. The application finds the decision in `environ["millrace.decision"]`.
@@ -54,7 +54,7 @@ class WSGIMiddleware(Gate):
         for name in ("key", "permits", "cost", "plan", "labels", "count_if"):
             if _is_async(getattr(self, name)):
                 raise InvalidCall(f"'{name}' is async, and WSGIMiddleware cannot await it: use a plain function")
-        self._check()
+        self._set_up()
 
     def __call__(self, environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
         with undoing_on_error(environ):
