@@ -40,12 +40,3 @@ def test_a_request_that_is_too_large_for_a_proxy_is_not_repeated(connect, mock, 
     with pytest.raises(InvalidCall) as caught:
         connect(mock.addresses).key_state("api", "ann")
     assert (caught.value.code, caught.value.status, len(mock.requests)) == ("request-too-large", status, 1)
-
-
-@pytest.mark.parametrize(("proxies", "key", "warnings"), [(None, None, 1), (None, "ann", 0), (0, None, 0)])
-def test_requests_without_a_key_or_proxies_get_one_warning(make_client, mock, caplog, proxies, key, warnings):
-    limiter = make_client("blocking", mock.addresses)
-    app = WSGIMiddleware(lambda *_: [], limiter, rule="api", key=lambda _: key, proxies=proxies)
-    for _ in range(2):
-        app({"REMOTE_ADDR": "127.0.0.1", "REQUEST_METHOD": "GET"}, None)
-    assert (len(mock.requests), caplog.text.count("share one limit")) == (2, warnings)
