@@ -51,8 +51,8 @@ function drawChart(box, chart) {
   showTip(box, x(near.at), [clock(near.at), ...values, caveat(near)]);
 }
 
-// Draws `bars` into `box`, oldest first. Each is {start, end, value, part, limit, isOpen, label, tip}. `part` is the
-// top of the value, in another colour. The axis is the time up to `now`, so a window without usage leaves a gap.
+// Draws `bars` into `box`, oldest first. Each is {start, end, value, parts, limit, isOpen, label, tip}. `parts` are the
+// top of the value, by their tones. The axis is the time up to `now`, so a window without usage leaves a gap.
 function drawBars(box, bars, now) {
   box.redraw = () => drawBars(box, bars, now);
   const svg = box.firstElementChild, last = bars.at(-1), add = penOf(svg);
@@ -74,8 +74,12 @@ function drawBars(box, bars, now) {
     const [start, end] = [x(bar.start), x(bar.end)], gap = 0.15 * (end - start), middle = (start + end) / 2;
     const column = (low, high, tone) => add('rect', {class: `stack ${tone}${bar.isOpen ? ' open' : ''}`,
       x: start + gap, width: Math.max(2, end - start - 2 * gap), y: y(high), height: y(low) - y(high)});
-    column(0, bar.value - bar.part, 'allowed');
-    if (bar.part > 0) column(bar.value - bar.part, bar.value, 'credits');
+    let low = bar.value - sum(Object.values(bar.parts), size => size);
+    column(0, low, 'allowed');
+    for (const [tone, size] of Object.entries(bar.parts)) {
+      if (size > 0) column(low, low + size, tone);
+      low += size;
+    }
     if (bar.limit > 0 && y(bar.limit) >= top) add('path', {class: 'quota', d: `M${start},${y(bar.limit)}H${end}`});
     const half = 3.7 * bar.label.length, centre = Math.min(middle, right - half);
     if (centre + half + 10 > labelled || centre - half < 0) continue;

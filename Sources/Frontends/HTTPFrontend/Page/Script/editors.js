@@ -6,7 +6,7 @@ const stillBlocked = status => status.blockedUntil ? ' It is still blocked: choo
 function downgradeQuestion(after, status, rule, when) {
   const before = limitsUnder(rule, status.plan, status.quota);
   if (!isLower(after, before)) return undefined;
-  const spent = !when && quotasOf(status).find(({per, used}) => after.quota.some(
+  const spent = !when && !after.overage && quotasOf(status).find(({per, used}) => after.quota.some(
     quota => quota.per === per && quota.tokens <= used));
   return {confirm: 'Downgrade', lines: ['This is a downgrade.', `${when ? 'Before' : 'So far'}: ${inWords(before)}.`,
     `${when ?? 'From now on'}: ${inWords(after)}.`, spent && `It has used ${exact(spent.used)} already, so it will be `
@@ -30,6 +30,15 @@ function quotaEditor(status, rule) {
     },
   };
 }
+
+const capEditor = (status, rule) => ({
+  title: 'Cap the overage', submit: 'Store',
+  about: `${sentence(allowedOverage(status, rule))}. A cap only lowers that, and stays when the plan changes.`,
+  fields: [{name: 'cap', label: 'The most overage in a window; empty for no cap', isNumber: true,
+    value: status.cap === undefined ? '' : exact(status.cap)}],
+  change: ({cap}) => ({body: {cap: cap ? wholeNumber(cap) : null},
+    done: cap ? 'The cap is stored.' : 'It has no cap.'}),
+});
 
 const calendarAbout = 'The open window keeps its end. The next one may be shorter, and then has fewer tokens.';
 
@@ -109,9 +118,10 @@ function resetEditor(status) {
   const usage = quotasOf(status).map(({used, per}) => `${plural(used, 'token')} ${inWindowOf(per)}`).join(' and ');
   return {
     title: 'Reset the usage?', submit: 'Reset', isDangerous: true,
-    about: (usage ? `It has used ${usage}. ` : '') + 'A reset drops the usage and the grants of the current windows, '
-      + 'refills the rate and ends a block. That usage is never billed, but the list of changes keeps the number.',
-    change: () => ({method: 'POST', suffix: '/reset', done: 'Its usage is reset, and it is not blocked.'}),
+    about: (usage ? `It has used ${usage}. ` : '') + 'A reset begins new windows with a whole quota, refills the rate '
+      + 'and ends a block. Grants expire. The usage so far stays on the bill: to take it off, use “Refund”.',
+    change: () => ({method: 'POST', suffix: '/reset', isOnce: true,
+      done: 'Its usage is reset, and it is not blocked.'}),
   };
 }
 

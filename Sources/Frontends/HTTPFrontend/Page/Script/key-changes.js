@@ -3,7 +3,8 @@
 const fewChanges = 8, mostChanges = 200;
 
 const planName = plan => plan ? 'the plan ' + plan : 'no stored plan';
-const newWindowOf = ({thenNewWindow}) => thenNewWindow ? ' in a new window' : '';
+const newWindowOf = ({thenNewWindow}) => thenNewWindow ? ' in a new window'
+  : thenNewWindow === false ? ' in the same window' : '';
 const endInWords = (until, zone) => until === 'windowEnd' ? 'with the window'
   : until.includes('T') ? 'on ' + dayAndClock(until, zone) : 'after ' + lasting(until);
 
@@ -20,6 +21,7 @@ function describeChange({action, tokens, plan, per, until, ...change}, zone) {
     case 'timeZone': return change.timeZone ? 'Set the time zone to ' + change.timeZone : 'Removed its time zone';
     case 'quota': return change.quota ? 'Gave it its own ' + inWords(limitsUnder({}, null, change.quota))
       : 'Removed its own quota';
+    case 'cap': return change.cap === undefined ? 'Removed its cap' : 'Capped its overage at ' + exact(change.cap);
     case 'used': return `Set the usage to ${exact(tokens)}${per ? ' per ' + period(per) : ''}${was}`;
     case 'grant': return 'Granted ' + plural(tokens, 'token');
     case 'credit': return (tokens < 0 ? 'Took back ' : 'Added ') + plural(Math.abs(tokens), 'credit');

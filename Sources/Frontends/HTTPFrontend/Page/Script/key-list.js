@@ -56,6 +56,9 @@ function startList() {
   offer($('find-only'), only);
   if (!only.some(([, value]) => value === found.only)) found.only = '';
   for (const name of ['rule', 'prefix', 'only', 'sort']) $('find-' + name).value = found[name] ?? '';
+  const periods = periodsOf(rule ?? {});
+  offer($('export-per'), [...periods.map(per => [sentence(period(per)), per]), ['All periods', 'all']]);
+  $('export-per').parentNode.hidden = periods.length < 2;
   put('export-result', '');
   $('export-details').hidden = !rule;
   if (rule) readKeys();
@@ -68,8 +71,9 @@ function rowOfKey(status) {
   const quota = found.sort === 'percent' && quotas.find(quota => quota.usedPercent === status.rank) || quotas[0];
   const notes = [status.blockedUntil && 'blocked', status.plan && 'plan ' + status.plan,
     status.until && 'until ' + dayAndClock(status.until, zoneOf(ruleNamed(found.rule) ?? {}, status)),
-    status.quota && 'its own quota', status.credits && plural(status.credits, 'credit')];
-  if (quota) fillBar(bar, quota.used / quota.tokens, toneOf(quota));
+    status.quota && 'its own quota', status.credits && plural(status.credits, 'credit'),
+    status.overage && exact(status.overage) + ' overage'];
+  if (quota) fillBar(bar, shareOf(quota), toneOf(quota));
   return make('tr', '',
     make('td', '', link(shownKey(status.key), placeOfKey(status.key, found.rule)),
       make('span', 'note', notes.filter(Boolean).join(', '))),
@@ -101,8 +105,8 @@ function showKeyList() {
 // Saves a file only if all pages have arrived.
 async function downloadUsage() {
   const {rule} = found, which = $('export-window').value, since = $('export-since').value;
-  const query = new URLSearchParams(
-    {format: 'spreadsheet', top: 5000, ...which === 'since' ? {since} : {window: which}});
+  const query = new URLSearchParams({format: 'spreadsheet', top: 5000, per: $('export-per').value,
+    partial: $('export-partial').value, ...which === 'since' ? {since} : {window: which}});
   // Without this mark, Excel does not read UTF-8.
   const parts = ['\ufeff'];
   let next = '', isIncomplete, restored, missingUntil = '';

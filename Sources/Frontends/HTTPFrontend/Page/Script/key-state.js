@@ -38,7 +38,8 @@ function whyNoPath(key) {
 function followedTokens() {
   const {state} = followed, status = followedStatus();
   if (status?.blockedUntil || hasAccounts(followedRule() ?? {})) {
-    const [nearest] = [...status?.limits ?? []].sort((a, b) => a.remaining - b.remaining);
+    const [nearest] = (status?.limits ?? []).filter(limit => !neverRefuses(limit))
+      .sort((a, b) => a.remaining - b.remaining);
     return nearest && {tokens: status.remaining, limit: nearest.limit};
   }
   return state && !doubtAbout(state) ? {tokens: Math.max(0, state.tokens), limit: state.limit} : undefined;
@@ -96,7 +97,7 @@ function takeStatus(subject, status, statusReason) {
 async function loadPast(subject) {
   if (!subject.status) return;
   const {rule, key, edits} = subject, read = path => get(path).catch(error => ({reason: error.message}));
-  const usagePath = pathOf(subject, '/usage');
+  const usagePath = pathOf(subject, '/usage') + '&partial=true';
   const [changes, ...usage] = await Promise.all([
     read('/v1/keys/history?' + new URLSearchParams({rule, key, top: mostChanges})),
     // Each period is kept for another time, so each is asked for by itself.
@@ -126,7 +127,7 @@ async function findRules(subject) {
   const answers = await Promise.all(probed.map(async rule => {
     const there = {rule: rule.name, key}, status = await read(pathOf(there));
     const isKnown = status && (!isBlank(status) || isNamed(rule)
-      || hasWindows(rule) && (await read(pathOf(there, '/usage')))?.usage.length > 0);
+      || hasWindows(rule) && (await read(pathOf(there, '/usage') + '&per=all&partial=true'))?.usage.length > 0);
     return isKnown ? [[rule.name, status]] : [];
   }));
   subject.elsewhere = new Map(answers.flat());

@@ -7,13 +7,19 @@ const inWindowOf = per => per === 'day' ? 'today' : /^\d/.test(per) ? 'in this w
 let usesOtherToken = false;
 const mayChangeKeys = rule => usesOtherToken || mayChange('keys', rule);
 
+function allowedOverage(status, rule) {
+  const {overage} = limitsUnder(rule, status.plan);
+  return 'its plan allows ' + (overage ? overageInWords(overage) : 'no overage');
+}
+
 // The rows that apply to a key in this rule. Each is {name, value, note, buttons: {text: editor}}.
 function termsOf(status, rule) {
   const zone = zoneOf(rule, status), windows = quotasOf(status).filter(quota => !quota.sliding);
   const month = calendarOf(rule, status, 'month'), origin = isOwn => isOwn ? 'its own' : 'from its plan or rule';
   return [
     rule.plans && {name: 'Plan', value: status.plan ?? 'none', buttons: {Change: planEditor},
-      note: status.until ? `until ${dayAndClock(status.until, zone)}, then ${planName(status.then)}` + newWindowOf(status)
+      note: status.until ? `until ${dayAndClock(status.until, zone)}, then ${planName(status.then)}`
+          + newWindowOf(status)
         : !status.plan ? 'the rule’s own limits apply' : status.planStored ? '' : 'by its address'},
     hasWindows(rule) && {name: 'Credits', value: exact(status.credits ?? 0), note: 'last until they are spent',
       buttons: {Add: creditEditor, ...status.credits && {'Take back': takeBackEditor}}},
@@ -23,6 +29,8 @@ function termsOf(status, rule) {
       value: limitsUnder(rule, status.plan, status.quota).quota.toSorted((a, b) => lengthOf(b.per) - lengthOf(a.per))
         .map(quota => `${exact(quota.tokens)} per ${period(quota.per)}`).join('\n') || 'none',
       buttons: {...windows.length > 0 && {Grant: grantEditor}, Change: quotaEditor}},
+    (hasOverage(rule) || status.cap !== undefined) && {name: 'Overage cap', buttons: {Change: capEditor},
+      value: status.cap === undefined ? 'none' : exact(status.cap), note: allowedOverage(status, rule)},
     month && {name: 'Billing day', value: String(status.startDay ?? month.startDay), note: origin(status.startDay),
       buttons: {Change: startDayEditor}},
     calendarOf(rule, status) && {name: 'Time zone', value: zone, note: origin(status.timeZone),

@@ -12,12 +12,20 @@ function labelOf({start, end, per}, zone) {
 
 const rangeOf = (row, zone) => [dayAndClock(row.start, zone), 'to ' + dayAndClock(row.end, zone)];
 
-function barOf(row, zone, now) {
-  const [start, end] = [row.start, row.end].map(Date.parse);
-  const used = exact(row.used) + (row.limit === null ? '' : ' of ' + exact(row.limit)) + ' used';
-  return {start, end, value: row.used, part: row.fromCredits, limit: row.limit ?? 0, isOpen: end > now,
-    label: labelOf(row, zone), tip: [...rangeOf(row, zone), used + (end > now ? ' so far' : ''),
-      row.fromCredits > 0 && `${exact(row.fromCredits)} from credits`, row.plan && 'Plan ' + row.plan]};
+// The parts of a row's usage that its quota has not paid for.
+const unpaidOf = ({fromCredits, overage}) =>
+  [fromCredits > 0 && exact(fromCredits) + ' credits', overage > 0 && exact(overage) + ' overage'].filter(Boolean);
+
+// The bar of one window, which has a row for each plan that has counted in it.
+function barOf(rows, zone, now) {
+  const last = rows.at(-1), [start, end] = [last.start, last.end].map(Date.parse);
+  const [value, credits, overage] = ['used', 'fromCredits', 'overage'].map(name => sum(rows, row => row[name]));
+  const used = exact(value) + (last.limit === null ? '' : ' of ' + exact(last.limit)) + ' used';
+  const plans = rows.length === 1 ? [last.plan && 'Plan ' + last.plan]
+    : rows.map(row => `${exact(row.used)} under ${planName(row.plan)}`);
+  return {start, end, value, parts: {credits, overage}, limit: last.limit ?? 0, isOpen: end > now,
+    label: labelOf(last, zone), tip: [...rangeOf(last, zone), used + (end > now ? ' so far' : ''),
+      credits > 0 && `${exact(credits)} from credits`, overage > 0 && `${exact(overage)} overage`, ...plans]};
 }
 
 // The cluster's time, by which windows end. The reader's clock may differ.
@@ -34,15 +42,17 @@ function showUsage() {
   const {usage: rows = [], missingUntil, reason} = answers[periods.indexOf(chosen)];
   list($('periods'), periods, per => per, per => Object.assign(make('button', '', 'By ' + period(per)), {value: per}),
     (button, per) => button.ariaPressed = String(per === chosen));
-  const now = clusterTime(status), bars = rows.map(row => barOf(row, zone, now));
+  const now = clusterTime(status), windows = new Map();
+  for (const row of rows) windows.set(row.start, [...windows.get(row.start) ?? [], row]);
+  const bars = [...windows.values()].map(rows => barOf(rows, zone, now));
   $('usage-figures').hidden = rows.length === 0;
   drawBars($('usage-chart'), bars, now);
-  $('legend-credits').hidden = !$('usage-chart').querySelector('.credits');
-  $('legend-quota').hidden = !$('usage-chart').querySelector('.quota');
-  $('legend-open').hidden = !$('usage-chart').querySelector('.open');
+  for (const part of ['credits', 'overage', 'quota', 'open']) {
+    $('legend-' + part).hidden = !$('usage-chart').querySelector('.' + part);
+  }
   list($('usage'), rows.toReversed(), row => zone + JSON.stringify(row), row => make('tr', '',
     make('td', '', ...rangeOf(row, zone).map((text, i) => make('span', i ? 'note' : '', text))),
-    make('td', 'n', exact(row.used), make('span', 'note', row.fromCredits ? exact(row.fromCredits) + ' credits' : '')),
+    make('td', 'n', exact(row.used), make('span', 'note', unpaidOf(row).join(', '))),
     make('td', 'n', row.limit === null ? '–' : exact(row.limit), make('span', 'note', row.plan ?? ''))));
   put('usage-note', reason ? `The usage could not be read: ${shown(reason)}.`
     : (rows.length === 0 ? 'No usage is kept for this key. ' : '')

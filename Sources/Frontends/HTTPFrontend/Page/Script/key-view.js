@@ -36,7 +36,7 @@ function showRulesOfKey(status) {
   $('other-rule').hidden = others.length === 0;
 }
 
-const isAboutToBeBlocked = status => followedRule()?.blockFor && status?.limits.some(limit => limit.remaining === 0);
+const isAboutToBeBlocked = status => followedRule()?.blockFor && status?.limits.some(isUsedUp);
 
 function hintAbout(status) {
   if (status?.visitorKey) return 'Behind a reverse proxy, visitors from this address have the key';
@@ -75,6 +75,9 @@ function endOf(limit) {
 
 const reservedOf = ({reserved}) => reserved && `${exact(reserved)} of the used tokens only reserved`;
 
+const overageOf = ({overage, overageLimit}) => overage !== undefined
+  && (overageLimit === undefined ? exact(overage) : `${exact(overage)} of ${exact(overageLimit)}`) + ' overage used';
+
 const nameOfQuota = quota => `Quota per ${period(quota.per)}${quota.sliding ? ', sliding' : ''}`;
 
 // The view leads with the longest quota, since that is what a customer pays for. A key without one leads with its rate.
@@ -91,12 +94,12 @@ function showStanding(status) {
   else put('followed-tokens', doubt ? 'Tokens unknown' : 'Looking …', 'unknown');
   put('followed-share', quota?.usedPercent === undefined ? '' : quota.usedPercent + ' %', quota ? toneOf(quota) : '');
   $('followed-bar').hidden = !(quota?.tokens > 0);
-  if (quota) fillBar($('followed-bar'), quota.used / quota.tokens, toneOf(quota));
+  if (quota) fillBar($('followed-bar'), shareOf(quota), toneOf(quota));
   put('follow-note', !quota ? doubt : [
     quota.tokens === 0 ? exact(quota.used) + ' used'
       : exact(quota.remaining) + ' left' + (quota.credits ? `, ${exact(quota.credits)} of them credits` : ''),
     quota.tokens > 0 && quota.fromCredits && `credits have paid for ${exact(quota.fromCredits)}`, reservedOf(quota),
-    endOf(quota),
+    overageOf(quota), endOf(quota),
   ].filter(Boolean).join(' · '));
 }
 
@@ -111,9 +114,9 @@ function showLimits(status) {
     set(name, limit !== rate ? nameOfQuota(limit) : !speed || followedRule().overrides?.[followed.key] ? 'Rate'
       : `Rate, ${exact(speed.tokens)} per ${period(speed.per)}`);
     set(figure, `${exact(limit.used)} of ${exact(tokens)} used`);
-    fillBar(bar, limit.used / tokens, toneOf(limit));
+    fillBar(bar, shareOf(limit), toneOf(limit));
     set(note, sentence(limit === rate ? 'its bucket is ' + endOf(limit)
-      : [reservedOf(limit), endOf(limit)].filter(Boolean).join(' · ')));
+      : [reservedOf(limit), overageOf(limit), endOf(limit)].filter(Boolean).join(' · ')));
   });
 }
 
@@ -124,7 +127,7 @@ function showKeyTraffic(status) {
     + `${count(state.refusedPerSecond)} requests refused/s` + (hasAccounts(followedRule() ?? {}) ? ''
     : `. Owned by node ${state.owner} (range ${state.range})`
       + (state.holders > 0 ? `, ${plural(state.holders, 'allowance')} lent` : '')));
-  $('followed-chart').hidden = status?.limits.length === 0;
+  $('followed-chart').hidden = Boolean(status?.limits.every(neverRefuses));
   drawChart($('followed-chart'), {points, ms: 60000, least: Math.max(1, left?.limit ?? state?.limit ?? 0),
     series: [{label: 'Tokens left', tone: 'allowed', value: point => point.tokens}]});
 }

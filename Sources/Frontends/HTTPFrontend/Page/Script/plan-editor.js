@@ -13,7 +13,8 @@ function planEditor(status, rule) {
   const isNow = ({begins}) => begins !== 'windowEnd', others = otherRulesWithPlans();
   return {
     title: 'Change the plan', submit: 'Store',
-    about: status.quota ? 'This key has its own quota, which holds under every plan.' : '',
+    about: [status.quota && 'This key has its own quota, which holds under every plan.',
+      status.cap !== undefined && 'Its cap on overage holds under every plan.'].filter(Boolean).join(' '),
     fields: [
       {name: 'plan', label: 'Plan', ...plans, value: status.planStored ? status.plan : ''},
       {name: 'begins', label: 'Begins', note: begins => beginnings[begins], options: [['Now', 'now'],
@@ -30,8 +31,9 @@ function planEditor(status, rule) {
         when: values => isNow(values) && values.ends === 'date'},
       {name: 'next', label: 'Then', ...plans, value: status.then ?? '',
         when: values => isNow(values) && values.ends !== 'never'},
-      {name: 'thenNewWindow', type: 'checkbox', label: 'Then begin a new window', value: Boolean(status.thenNewWindow),
-        note: () => 'What the key has used until then stays apart, as for a trial.',
+      {name: 'thenNewWindow', type: 'checkbox', label: 'Then begin a new window',
+        value: !status.until || Boolean(status.thenNewWindow),
+        note: () => 'The next plan then begins with a whole quota, as after a trial.',
         when: values => isNow(values) && hasWindows(rule) && !['never', 'windowEnd'].includes(values.ends)},
       ...others.map(other => alsoField(other, status.plan)),
     ],
@@ -50,7 +52,7 @@ function planChange({plan, begins, ends, days, date, next, thenNewWindow}, statu
     body.until = ends === 'days' ? wholeNumber(days, 1) + 'd' : ends === 'date' ? startOfDay(date, zone)
       : ends === 'planned' ? status.until : ends;
     body.then = next || null;
-    if (thenNewWindow && ends !== 'windowEnd' && hasWindows(rule)) body.thenNewWindow = true;
+    if (ends !== 'windowEnd' && hasWindows(rule)) body.thenNewWindow = thenNewWindow;
   }
   if (begins === 'newWindow') {
     body.newWindow = true;
