@@ -24,8 +24,10 @@ extension Model {
         case startDay(Int?)
         case timeZone(String?)
         case quota(Quota?)
+        case cap(Int?)
         case used(Int, per: Period?)
-        case until(End?, then: String?, newWindow: Bool = false)
+        /// With nil, a new window begins unless the plan ends with its window.
+        case until(End?, then: String?, newWindow: Bool? = nil)
         case refund(Int)
         /// Several fields of one request, which acts whole or not at all.
         case all([Change])
@@ -148,7 +150,7 @@ extension Model {
         package var journal: [Line] = []
         /// What the model has counted for each permit.
         var counted: [Reservation] = []
-        /// For an export, `used` and `fromCredits` of each line that has any usage.
+        /// For an export, `used`, `fromCredits` and `overage` of each line that has any usage.
         package var lines: Set<[Int]> = []
         package var past: PastUsage?
         package var notices: [Notice] = []
@@ -223,11 +225,14 @@ extension Model {
             package var end: Double
             package var used: Int
             package var fromCredits: Int
-            /// The model names only a plan that was stored for the key.
+            package var overage: Int
             package var plan: String?
+            /// Only the model says it.
+            var windowEnd: Double = 0
 
-            package init(end: Double, used: Int, fromCredits: Int, plan: String?) {
-                (self.end, self.used, self.fromCredits, self.plan) = (end, used, fromCredits, plan)
+            package init(end: Double, used: Int, fromCredits: Int, overage: Int, plan: String?) {
+                (self.end, self.used, self.plan) = (end, used, plan)
+                (self.fromCredits, self.overage) = (fromCredits, overage)
             }
         }
 
@@ -285,10 +290,18 @@ extension Model {
             package var end: Double?
             /// The part of `used` that open reservations hold. Nil if the protocol does not say.
             package var reserved: Int?
+            /// The same for its overage, under a plan that allows some, and for what takes nothing of its quota.
+            package var overage: Int?
+            package var exempt: Int?
+            /// Whether `used` lacks that part, as in the embedded client.
+            package var omitsExempt: Bool = false
 
-            package init(limit: Int, used: Int, previousUsed: Int, end: Double?, reserved: Int? = nil) {
+            package init(
+                limit: Int, used: Int, previousUsed: Int, end: Double?, reserved: Int? = nil, overage: Int? = nil,
+                exempt: Int? = nil
+            ) {
                 (self.limit, self.used, self.previousUsed, self.end) = (limit, used, previousUsed, end)
-                self.reserved = reserved
+                (self.reserved, self.overage, self.exempt) = (reserved, overage, exempt)
             }
         }
 

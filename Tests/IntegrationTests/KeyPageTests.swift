@@ -93,6 +93,7 @@ extension SystemTests {
                     #expect(try desk.state(of: "ann")["until"] == nil)
 
                     try browser.edit("Plan: Change", ["ends": "After", "days": "2", "next": "starter"])
+                    try browser.click("#field-thenNewWindow")
                     try browser.click("#editor-submit")
                     try browser.wait(for: "When the plan ends", in: "#editor-question")
                     try browser.submit(expecting: "The plan pro is stored")
@@ -131,7 +132,7 @@ extension SystemTests {
                     try browser.wait(for: "It has used 1,234", in: "#editor-about")
                     #expect(try desk.state(of: path)["blockedUntil"] is String)
                     try browser.submit(expecting: "Its usage is reset")
-                    try browser.wait(for: "Reset the usage. It was ", in: "#changes")
+                    try browser.wait(for: "Reset the usage", in: "#changes")
 
                     try browser.click("#erase")
                     try browser.wait(for: "erase it there: exports", in: "#editor-about")

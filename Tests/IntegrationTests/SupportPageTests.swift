@@ -65,13 +65,53 @@ extension SystemTests {
                     try browser.type("ann\n", into: "#follow-key")
                     try browser.wait(for: "30 of the used tokens only reserved", in: "#follow-note")
                     try browser.edit("Plan: Change", ["plan": "trial", "ends": "After", "next": "No"])
-                    try browser.click("#field-thenNewWindow")
                     try browser.expectAccessible()
                     try browser.submit(expecting: "The plan trial is stored")
                     #expect(try desk.state(of: "ann", in: "chat")["thenNewWindow"] as? Bool == true)
                     for part in ["#terms", "#changes"] {
                         try browser.wait(for: "then no stored plan in a new window", in: part)
                     }
+                    #expect(try browser.console() == [])
+                }
+            }
+        }
+
+        @Test("It shows overage by the included amount and a row for each plan, and sets a cap")
+        func overage() throws {
+            let rules: String = """
+                {"rules":[{"name":"api","quota":"100/month","usageBy":"day",
+                           "plans":{"pro":{"quota":"1000/month","overage":"unlimited"}}}]}
+                """
+            try SupportDesk.run(rules: rules) { desk in
+                try desk.spend(60, of: "ann")
+                try desk.send("PUT /v1/rules/api/keys/ann", #"{"plan":"pro"}"#)
+                try desk.spend(1_440, of: "ann")
+                try desk.open("#key=ann") { browser in
+                    try browser.wait(for: "1,500 of 1,000 used", in: "#followed-tokens")
+                    try browser.wait(for: "150 %", in: "#followed-share")
+                    try browser.wait(for: "· 500 overage used", in: "#follow-note")
+                    #expect(try browser.run("return $('followed-alarm').textContent") as? String == "")
+                    try browser.click("#usage-details summary")
+                    try browser.wait(for: "1,440\n500 overage", in: "#usage")
+                    let counts: String =
+                        "return [$('usage').rows.length, $('usage-chart').querySelectorAll('rect').length]"
+                    // The window has one bar, with the overage on top.
+                    #expect(try browser.run(counts) as? [Int] == [2, 2])
+                    try browser.expectAccessible()
+
+                    try browser.edit("Overage cap: Change", ["cap": "500"])
+                    try browser.submit(expecting: "The cap is stored")
+                    try browser.wait(for: "its overage is used up", in: "#followed-alarm")
+                    try browser.wait(for: "1,500 of 1,000 used", in: "#followed-tokens")
+                    try browser.wait(for: "Capped its overage at 500", in: "#changes")
+                    #expect(try desk.state(of: "ann")["cap"] as? Int == 500)
+
+                    try browser.click("#to-list")
+                    try browser.wait(for: "500 overage", in: "#found")
+                    try browser.click("#export-details summary")
+                    try browser.click("#download")
+                    let table: String = browser.download("usage-api-current.csv")
+                    #expect(table.contains("\nann,pro,month,") && !table.contains(",day,"))
                     #expect(try browser.console() == [])
                 }
             }

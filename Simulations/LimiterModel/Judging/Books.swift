@@ -4,13 +4,12 @@ extension Model.PastUsage {
     /// An export has only rows of the model. It lacks one only if it says so, and if the rule need not keep it.
     func agrees(with expected: Model.PastUsage, within seconds: Double) -> Bool {
         func isSame(_ row: Row, _ other: Row) -> Bool {
-            (row.used, row.fromCredits) == (other.used, other.fromCredits) && abs(row.end - other.end) <= seconds
-                && row.plan == other.plan ?? row.plan
+            (row.used, row.fromCredits, row.overage) == (other.used, other.fromCredits, other.overage)
+                && abs(row.end - other.end) <= seconds && row.plan == other.plan
         }
         return missingUntil ?? 0 <= expected.missingUntil! + seconds
-            && rows.allSatisfy { $0.end > expected.since - seconds }
-            && rows.isSubsequence(of: expected.rows, by: isSame) {
-                $0.end <= max(missingUntil ?? 0, expected.since) + seconds
+            && rows.isSubsequence(of: expected.rows.filter { $0.windowEnd > expected.since - seconds }, by: isSame) {
+                $0.windowEnd <= max(missingUntil ?? 0, expected.since) + seconds
             }
     }
 }

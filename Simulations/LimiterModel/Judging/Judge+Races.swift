@@ -6,6 +6,7 @@ extension Judge {
         var name: Model.Name
         var counter: Model.Period.Counter
         var opened: Double
+        var plan: String?
         var tokens: Int
         var credits: Int
     }
@@ -50,7 +51,7 @@ extension Judge {
             for (counter, window) in key.windows {
                 let old: Model.Window? = earlier[name].windows[counter]
                 var empty: Model.Window = window
-                (empty.used, empty.fromCredits) = (0, 0)
+                empty.bill = Model.Bill()
                 let before: Model.Window? = counter.slides || old?.opened == window.opened ? old : empty
                 returned.model[name].windows[counter] = before
                 // A sliding quota may have lost older tokens meanwhile.
@@ -58,7 +59,8 @@ extension Judge {
                 guard case let tokens = new ?? window.used - (before?.used ?? 0), tokens > 0 else { continue }
                 kept.lateReturns.insert(
                     LateReturn(
-                        name: name, counter: counter, opened: window.opened, tokens: tokens,
+                        name: name, counter: counter, opened: window.opened, plan: window.bill.rows.last!.plan,
+                        tokens: tokens,
                         credits: window.fromCredits - (before?.fromCredits ?? 0)))
             }
         }
@@ -71,9 +73,12 @@ extension Judge {
         kept.lateReturns = []
         var returned: Judge = kept
         for late in lateReturns {
-            returned.model[late.name].windows[late.counter]?
-                .giveBack(late.tokens, credits: late.credits, toWindowOpened: late.opened)
-            returned.model[late.name].credits += late.credits
+            let holds: [Model.Bill.Hold] = model.holds(of: late.name, in: late.counter, opened: late.opened)
+            let hasCredits: Bool = returned.model[late.name].credits > 0
+            let credits: Int? = returned.model[late.name].windows[late.counter]?.giveBack(
+                late.tokens, of: .some(late.plan), paid: late.credits, hasCredits: hasCredits, holds: holds,
+                toWindowOpened: late.opened)
+            returned.model[late.name].regain(credits: credits ?? late.credits)
         }
         return lateReturns.isEmpty ? [kept] : [kept, returned]
     }
@@ -81,7 +86,8 @@ extension Judge {
     /// Takes in another judge if that differs only in its doubts. Returns whether it did.
     mutating func merge(_ other: Judge) -> Bool {
         guard model.reservations == other.model.reservations, model.pastReservations == other.model.pastReservations,
-            lateReturns == other.lateReturns, doubts.homes.hasSameRules(as: other.doubts.homes),
+            model.expired == other.model.expired, lateReturns == other.lateReturns,
+            doubts.homes.hasSameRules(as: other.doubts.homes),
             Set(model.keys.keys).union(other.model.keys.keys).allSatisfy({ model[$0] == other.model[$0] })
         else { return false }
         doubts.merge(other.doubts)

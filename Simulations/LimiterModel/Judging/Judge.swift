@@ -41,20 +41,28 @@ package struct Judge {
         ends += model.keys.values.compactMap(\.planEnd?.until)
         ends += model.reservations.values.filter { $0.dueAt > $0.takenAt }.map(\.dueAt)
         ends += model.reservations.flatMap { $0 > 0 ? Array($1.finalAt.values) : [] }
+        ends += model.expired.values.flatMap(\.finalAt.values)
         ends += model.keys.values.flatMap { $0.ids.values.flatMap { $0.counted.flatMap(\.finalAt.values) } }
         // Reservations and ids age by steady time, which stands still while no node leads.
         return (ends + [(time / 60).rounded() * 60]).contains { abs($0 - time) < margin }
             || lateBlocks.contains { (0..<1 + margin).contains(time - $0) }
-            || model.reservations.contains { $0 > 0 && (-margin..<30).contains(time - $1.deadline) }
+            || model.reservations.contains {
+                $0 > 0
+                    && ((-margin..<30).contains(time - $1.deadline)
+                        || (-margin..<90).contains(time - $1.deadline - Model.undoTime))
+            }
+            || model.expired.values.contains { (-margin..<90).contains(time - $0.deadline) }
             || model.reservations.values.contains { $0.isErased && mayHaveName($0.permit.name, at: time) }
             || model.keys.values.contains { $0.ids.values.contains { $0.mayJustEnd(at: time, margin: margin) } }
     }
 
-    /// When those reservations may expire that bill their progress, or whose key's plan will end: at their deadlines,
-    /// or later by the restarts. It matters that the cluster notices these in time.
+    /// When those reservations may expire that bill their progress, hold credits, or whose key's plan will end: at
+    /// their deadlines, or later by the restarts. It matters that the cluster notices these in time.
     var expiries: [Double] {
-        model.reservations.filter { $0 > 0 && ($1.progress != nil || model[$1.permit.name].planEnd != nil) }
-            .flatMap { [$1.deadline, $1.deadline + pause] }
+        model.reservations.filter {
+            $0 > 0 && ($1.progress != nil || $1.credits > 0 || model[$1.permit.name].planEnd != nil)
+        }
+        .flatMap { [$1.deadline, $1.deadline + pause] }
     }
 
     /// The log keeps a name in steps of about two seconds, so it outlasts its block by up to one step.
@@ -337,8 +345,11 @@ extension Model.Answer {
             && (-seconds...seconds + late).contains((state.blockedUntil ?? 0) - (other.blockedUntil ?? 0))
             && (state.rateRemaining == nil) == (other.rateRemaining == nil)
             && state.quotas.elementsEqual(other.quotas) {
-                ($0.limit, $0.previousUsed) == ($1.limit, $1.previousUsed) && (0...lent).contains($0.used - $1.used)
+                ($0.limit, $0.previousUsed) == ($1.limit, $1.previousUsed)
+                    && (0...lent).contains($0.used - $1.used + ($0.omitsExempt ? $1.exempt ?? 0 : 0))
                     && isNear($0.end, $1.end) && $0.reserved ?? $1.reserved == $1.reserved
+                    && $0.overage ?? $1.overage == $1.overage
+                    && (0...lent).contains(($0.exempt ?? $1.exempt ?? 0) - ($1.exempt ?? 0))
             }
     }
 }

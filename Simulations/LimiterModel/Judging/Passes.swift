@@ -26,6 +26,8 @@ struct Passes {
     mutating func add(_ taken: Witness.Taken, within moment: ClosedRange<Double>, underOneOf limits: [Model.Limits]) {
         let rates: [Model.Rate] = limits.compactMap(\.rate)
         guard !rates.isEmpty, rates.count == limits.count else { return }
+        // A rate forgets the part of a charge that it cannot owe.
+        if taken.isCharge, rates.contains(where: { taken.dueIn >= $0.longestDebt - 10 }) { return }
         // A charge's tokens are used at once, and are paid for when its debt ends.
         let pass = Pass(
             ticket: taken.ticket, id: taken.id, heldUntil: moment.upperBound + taken.dueIn + taken.life,

@@ -1,13 +1,14 @@
 /// What a key has spent of its quotas and credits, and the promises about that:
 ///
-/// - No window admits more than its quota, the grants and the credits that were paid.
+/// - No window admits more than its quota, the grants, its overage and the credits that were paid.
 /// - A window's usage has all tokens that were taken and have not come back. A refund returns only spent ones.
-/// - Credits come only from an operator, and leave only with a call or by an operator.
+/// - Credits come only from an operator, and leave only with a call or by an operator. What was taken back stays gone.
+/// - Credits pay only for what a quota cannot, in whatever order reservations end.
 ///
 /// It knows no calendar. It judges a window from the first answer that shows the window's end.
 struct Spending {
     /// A quota in the answer to a look or a change.
-    typealias Shown = (counter: Model.Period.Counter, used: Int, end: Double?)
+    typealias Shown = (counter: Model.Period.Counter, used: Int, end: Double?, limit: Int, reserved: Int?)
 
     private struct Entry {
         var ticket: Witness.Ticket?
@@ -20,6 +21,16 @@ struct Spending {
         var admitted: Int
         /// The quotas that have admitted it.
         var limits: [Model.Period.Counter: Int]
+        /// The smallest of those quotas, and the most overage, if its plan is not certain.
+        var least: [Model.Period.Counter: Int]
+        var overage: Int
+    }
+
+    /// A look at a key with one quota, after which nothing but calls under that quota has happened.
+    private struct Start {
+        var quota: Model.Quota
+        var shown: Shown
+        var credits: Int
     }
 
     var granted: Int = 0
@@ -29,12 +40,17 @@ struct Spending {
     /// All credits that operators have given, and those of them that nothing can have taken.
     private var given: Int = 0
     private var untouched: Int = 0
+    /// What take-backs since the last purchase have left of ``given``.
+    private var kept: Int = 0
+    private var start: Start?
     /// The last answer with the key's state.
     private var look: (time: Double, quotas: [Shown], credits: Int)?
 
     // MARK: Events
 
     mutating func add(_ taken: Witness.Taken, underOneOf limits: [Model.Limits]) {
+        // Nothing settles the credits of a turn that has passed.
+        if taken.dueIn > 0, !taken.isCharge { start = nil }
         guard !limits.isEmpty, limits.allSatisfy({ !$0.quotas.isEmpty }) else { return }
         let quotas: [Model.Period.Counter: [Int]] = Dictionary(grouping: limits.flatMap(\.quotas), by: \.period.counter)
             .mapValues { $0.map(\.tokens) }
@@ -43,7 +59,8 @@ struct Spending {
                 ticket: taken.ticket, id: taken.id, time: taken.time,
                 spentAt: taken.time + (taken.isCharge ? 0 : taken.dueIn + taken.life), tokens: taken.tokens,
                 admitted: taken.isCharge ? 0 : taken.tokens,
-                limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! }))
+                limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! },
+                least: quotas.mapValues { $0.min()! }, overage: limits.compactMap(\.overage).max() ?? 0))
     }
 
     /// Ends a reservation or a turn, which has used so many tokens. A commit that has failed may have left it open.
@@ -82,18 +99,32 @@ struct Spending {
 
     mutating func addCredits(_ tokens: Int) {
         (given, untouched) = (given + max(0, tokens), max(0, untouched + tokens))
+        kept = tokens < 0 ? max(0, kept + tokens) : given
     }
 
     /// Credits that were paid before may still come back.
-    mutating func setCredits(_ tokens: Int) { (given, untouched) = (given + tokens, tokens) }
+    mutating func setCredits(_ tokens: Int) { (given, kept, untouched) = (given + tokens, given + tokens, tokens) }
 
-    /// Notes a call that was not refused.
-    mutating func mayPay(_ cost: Int) { untouched = max(0, untouched - cost) }
+    /// Notes a call that was not refused. It has no limits if they are not known.
+    mutating func mayPay(_ cost: Int, underOneOf limits: [Model.Limits]) {
+        untouched = max(0, untouched - cost)
+        if limits.count != 1 || limits[0].quotas != start.map({ [$0.quota] }) { start = nil }
+    }
 
-    mutating func show(_ quotas: [Shown], credits: Int, at time: Double) {
+    /// Notes a change of the key or of its rule.
+    mutating func interrupt() { start = nil }
+
+    /// `quota` is the key's only one, if it has one for certain.
+    mutating func show(_ quotas: [Shown], of quota: Model.Quota?, credits: Int, at time: Double) {
         look = (time, quotas, credits)
-        for case (let counter, _, let end?) in quotas where !counter.slides && windows[counter]?.contains(time) != true
-        {
+        if let old = start, old.quota != quota || old.shown.end != quotas[0].end || old.shown.limit != quotas[0].limit {
+            start = nil
+        }
+        if start == nil, let quota, quotas[0].end != nil {
+            start = Start(quota: quota, shown: quotas[0], credits: credits)
+        }
+        for case (let counter, _, let end?, _, _) in quotas
+        where !counter.slides && windows[counter]?.contains(time) != true {
             windows[counter] = time..<max(time, end)
         }
     }
@@ -104,11 +135,17 @@ struct Spending {
     /// window's end, nobody knows whether the window has ended.
     func excess(at time: Double, margin: Double) -> String? {
         let look = look.flatMap { $0.time == time ? $0 : nil }
-        if let credits = look?.credits, credits > given { return "has \(credits) credits, but was given \(given)" }
+        if let credits = look?.credits, credits > kept { return "has \(credits) credits, but was left \(kept)" }
         if let credits = look?.credits, credits < untouched {
             return "has \(credits) credits, but has not spent \(untouched)"
         }
-        for (counter, used, _) in look?.quotas ?? [] {
+        if let start, let look, case let shown = look.quotas[0], shown.reserved == 0, time < shown.end! - margin,
+            start.credits - look.credits > max(0, shown.used - shown.limit)
+        {
+            return
+                "has spent \(start.credits - look.credits) credits, but has used only \(shown.used) of \(shown.limit)"
+        }
+        for (counter, used, _, _, _) in look?.quotas ?? [] {
             let taken: Int = entries(of: counter, at: time, margin: margin).total(\.tokens)
             if used < taken { return "has used \(used) of its \(counter.text), but has kept \(taken) tokens" }
         }
@@ -123,8 +160,15 @@ struct Spending {
         for start in [-.infinity, time] {
             let judged: [Entry] = all.filter { $0.time >= start && $0.limits[counter] != nil }
             guard let limit = judged.map({ $0.limits[counter]! }).max() else { continue }
-            let earlier: Int = all.filter { $0.time < start }.total(\.tokens)
-            let (admitted, allowed): (Int, Int) = (judged.total(\.admitted), max(0, limit + granted - earlier) + paid)
+            // What an earlier plan's quota has not paid for takes nothing of this one.
+            let earlier: Int = all.filter { $0.time < start }.reduce(0) { sum, entry in
+                let most: Int = counter.slides ? .max : entry.least[counter] ?? .max
+                return max(sum, min(sum + entry.tokens, most))
+            }
+            let overage: Int = judged.map(\.overage).max()!
+            let (admitted, allowed): (Int, Int) = (
+                judged.total(\.admitted), max(0, limit + granted - earlier) + paid + overage
+            )
             if admitted > allowed {
                 return "passes \(admitted) tokens, and its \(counter.text) and its credits allow \(allowed)"
             }

@@ -18,6 +18,8 @@ struct Witness {
     private var keys: [Model.Name: Key] = [:]
     /// The open reservations that bill their progress, with the highest that was confirmed for each permit.
     private var streams: [Int: (deadline: Double, used: [Int])] = [:]
+    /// The permits of all reservations, and when each expires.
+    private var reserved: [Int: (deadline: Double, permits: [Model.Permit])] = [:]
     /// How far a call's time may be from the one that the witness is told, in seconds.
     private let precision: Double
 
@@ -30,6 +32,7 @@ struct Witness {
         for call in calls where call.answer?.status != .invalid {
             noteReturns(of: call.call, at: moment, mayStayOpen: call.answer?.status != .ok)
         }
+        for call in calls { noteLateCommit(call.call, at: moment) }
         for (id, stream) in streams where stream.deadline <= moment.upperBound {
             noteReturns(of: .commit(id: id, actual: stream.used), at: moment)
             streams[id] = nil
@@ -74,6 +77,14 @@ struct Witness {
         }
     }
 
+    /// A commit after the expiry may charge tokens.
+    private mutating func noteLateCommit(_ call: Model.Call, at moment: ClosedRange<Double>) {
+        guard case .commit(let id, _) = call.plain, let (deadline, permits) = reserved[id],
+            deadline <= moment.upperBound
+        else { return }
+        for permit in permits { keys[permit.name]?.spending.mayPay(permit.cost, underOneOf: []) }
+    }
+
     /// An undo gives a rate only the tokens of a reservation, or of a turn that still waits.
     private mutating func noteUndo(_ call: Model.Call, at moment: ClosedRange<Double>) {
         guard case .undo(let id, let undone, _) = call else { return }
@@ -93,7 +104,7 @@ struct Witness {
             var limits: [Model.Limits] = limits(of: permit.name, plan: permit.plan)
             if case .throttle(_, let rate, _) = call { limits = [Model.Limits(rate: rate)] }
             var key: Key = keys[permit.name] ?? Key()
-            if answer?.status != .refused { key.spending.mayPay(permit.cost) }
+            if answer?.status != .refused { key.spending.mayPay(permit.cost, underOneOf: limits) }
             if let answer, answer.status == .ok, !answer.isReplayed, rules[permit.rule]?.isShadow != true {
                 var taken = Taken(tokens: permit.cost, time: time, dueIn: answer.dueIn ?? 0)
                 if case .once(let id, _, _) = call { taken.id = id }
@@ -113,6 +124,7 @@ struct Witness {
             let later: [Model.Limits] = key.plans.count > 1 ? self.limits(of: permit.name, plan: nil) : []
             keys[permit.name]!.passes.mayDrain(underOneOf: limits + later)
         }
+        if case .reserve(let id, let permits, let life, _) = call.plain { reserved[id] = (time + life, permits) }
         guard let answer, answer.status == .ok else { return }
         switch call.plain {
         case .put(let rule): put(rule)
@@ -149,6 +161,7 @@ struct Witness {
         for name in keys.keys where name.rule == rule.name {
             let plans: [String?] = [nil] + rule.plans.keys.map(Optional.some)
             keys[name]!.passes.mayDrain(underOneOf: plans.map { rule.limits(of: name.key, plan: $0) })
+            keys[name]!.spending.interrupt()
             if !keepsPeriods { keys[name]!.spending.forgetUsage() }
         }
     }
@@ -163,8 +176,9 @@ struct Witness {
         case .plan(let plan): key.plans = [plan]
         case .until(_, let then, let newWindow):
             key.plans.append(then)
-            if newWindow { key.spending.forgetUsage() }
+            if newWindow != false { key.spending.forgetUsage() }
         case .quota(let quota): key.terms.quota = quota
+        case .cap(let tokens): key.terms.cap = tokens
         case .grant(let tokens): key.spending.granted += tokens
         case .credit(let tokens): key.spending.addCredits(tokens)
         case .setCredits(let tokens): key.spending.setCredits(tokens)
@@ -175,6 +189,7 @@ struct Witness {
             key.passes = Passes()
         case .erase: key = Key(wasErased: true)
         }
+        key.spending.interrupt()
         keys[name] = key
         let limits: [Model.Limits] = limits(of: name, plan: nil)
         keys[name]!.passes.mayDrain(underOneOf: limits)
@@ -187,9 +202,12 @@ struct Witness {
             // The first call opens a window by the calendar of its own plan.
             let calendars: Set<Model.Period> = Set(rule.allQuotas.map(\.period).filter { $0.counter == counter })
             let end: Double? = quota.end.map { min($0, state.planEnd?.newWindow == true ? state.planEnd!.until : $0) }
-            return (counter, quota.used, quota.used > 0 || calendars.count == 1 ? end : nil)
+            return (
+                counter, quota.used, quota.used > 0 || calendars.count == 1 ? end : nil, quota.limit, quota.reserved
+            )
         }
-        keys[name]!.spending.show(shown, credits: state.credits, at: time)
+        let isCertain: Bool = quotas.count == 1 && shown.count == 1 && keys[name]!.plans.count == 1 && !rule.isShadow
+        keys[name]!.spending.show(shown, of: isCertain ? quotas[0] : nil, credits: state.credits, at: time)
     }
 }
 

@@ -10,6 +10,10 @@ extension Double {
 
 private func mapping(_ fields: [String?]) -> String { "{" + fields.compactMap(\.self).joined(separator: ", ") + "}" }
 
+private func field(ofOverage tokens: Int) -> String {
+    "overage: " + (tokens == Model.unlimited ? "unlimited" : "\(tokens)")
+}
+
 extension Model.Rate {
     fileprivate var fields: String {
         "rate: \(tokens)/\(Double(seconds).text)" + (burst == tokens ? "" : ", burst: \(burst)")
@@ -29,8 +33,11 @@ extension Model.Quota {
         case .sliding(let seconds): fields += ["per: \(seconds.text)", "sliding: true"]
         case .calendar(let unit, let zone, let day):
             let days: [String] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"]
-            fields += ["per: \(unit)", zone == "UTC" ? nil : "timeZone: \(zone)"]
-            if day > 1 { fields.append("startDay: " + (unit == .week ? days[day - 1] : "\(day)")) }
+            // A plan's quota would inherit what it does not name.
+            fields += ["per: \(unit)", "timeZone: \(zone)"]
+            if unit == .week || unit == .month {
+                fields.append("startDay: " + (unit == .week ? days[day - 1] : "\(day)"))
+            }
         }
         return mapping(fields + [countsRefused ? "countsRefused: true" : nil])
     }
@@ -44,7 +51,7 @@ extension Model.Period {
 extension Model.Plan {
     fileprivate var text: String {
         mapping([
-            rate?.fields, quotas?.field, isUnlimited ? "unlimited: true" : nil,
+            rate?.fields, quotas?.field, overage.map(field(ofOverage:)), isUnlimited ? "unlimited: true" : nil,
             network.map { "addresses: [\($0).0.0.0/8]" },
         ])
     }
@@ -54,6 +61,7 @@ extension Model.Rule {
     /// A rules file with this rule.
     package var file: String {
         var fields: [String?] = ["name: \(name)", rate?.fields, quotas.isEmpty && rate != nil ? nil : quotas.field]
+        fields.append(overage.map(field(ofOverage:)))
         if !plans.isEmpty {
             fields.append("plans: " + mapping(plans.keys.sorted().map { "\($0): \(plans[$0]!.text)" }))
         }
@@ -103,11 +111,12 @@ extension Model.Change {
         case .startDay(let day): #""startDay":\#(day?.description ?? "null")"#
         case .timeZone(let zone): #""timeZone":\#(json(zone))"#
         case .quota(let own): #""quota":\#(json(own.map { "\($0.tokens)/\($0.period.text)" }))"#
+        case .cap(let tokens): #""cap":\#(tokens?.description ?? "null")"#
         case .used(let tokens, nil): #""used":\#(tokens)"#
         case .used(let tokens, let per?): #""used":{"\#(per.text)":\#(tokens)}"#
         case .until(nil, _, _): #""until":null"#
         case .until(let end?, let then, let newWindow):
-            #""until":"\#(end.text)","then":\#(json(then))"# + (newWindow ? #","thenNewWindow":true"# : "")
+            #""until":"\#(end.text)","then":\#(json(then))"# + (newWindow.map { #","thenNewWindow":\#($0)"# } ?? "")
         case .newWindow: #""newWindow":true"#
         case .all(let changes): changes.map(\.fields).joined(separator: ",")
         case .look, .reset, .grant, .credit, .refund, .erase: preconditionFailure("\(self) has a route of its own")
@@ -135,7 +144,7 @@ extension Model.Call: CustomStringConvertible {
         case .acquire(let permits, let isCritical):
             return "POST /v1/acquire {\(permits.fields)\(isCritical ? #","priority":"critical""# : "")}"
         case .reserve(let id, let permits, let life, let billsProgress):
-            let onExpiry: String = billsProgress ? #","onExpiry":"progress""# : ""
+            let onExpiry: String = billsProgress ? "" : #","onExpiry":"all""#
             return #"ID\#(id) = POST /v1/reserve {\#(permits.fields),"ttlMs":\#(Int(life * 1_000))\#(onExpiry)}"#
         case .commit(let id, let actual): return #"POST /v1/reserve/ID\#(id)/commit {"actual":\#(actual.json)}"#
         case .progress(let id, let used): return #"POST /v1/reserve/ID\#(id)/progress {"used":\#(used.json)}"#
@@ -144,7 +153,7 @@ extension Model.Call: CustomStringConvertible {
         case .undo(let id, let call, let attempt):
             return "POST /v1/undo {\(call.permits.fields)} with Idempotency-Key: \(id), Millrace-Attempt: \(attempt)"
         case .journal(let rule): return #"millrace journal | grep '"rule":"\#(rule)"'"#
-        case .usage(let rule, let key): return "millrace usage \(rule) | grep ^\(key),"
+        case .usage(let rule, let key): return "millrace usage \(rule) --per all | grep ^\(key),"
         case .pastUsage(let rule, let key, let per, let seconds):
             return "millrace usage \(rule) --key \(key) --per \(per.text) --since $(date -Is -d-\(Int(seconds))sec)"
         case .notices(let rule): return "GET /v1/notices?rule=\(rule)"
@@ -185,9 +194,9 @@ extension Model.Answer: CustomStringConvertible {
         parts += journal.map {
             "\($0.kind) of \($0.tokens) for \($0.key) with \($0.id) \($0.labels["try"] ?? "and no label")"
         }
-        parts += lines.map { "\($0[0]) used, \($0[1]) from credits" }.sorted()
+        parts += lines.map { "\($0[0]) used, \($0[1]) from credits, \($0[2]) overage" }.sorted()
         parts += (past?.rows ?? []).map {
-            "\($0.used) used (\($0.fromCredits) from credits) under \($0.plan ?? "no plan") until @\(Int($0.end))"
+            "\($0.used) used (\($0.fromCredits) from credits, \($0.overage) overage) under \($0.plan ?? "no plan") until @\(Int($0.end))"
         }
         if let time = past?.missingUntil { parts.append("missing until @\(Int(time))") }
         parts += notices.map { notice in
@@ -204,6 +213,8 @@ extension Model.Answer: CustomStringConvertible {
         for quota in state?.quotas ?? [] {
             let end: String = quota.end.map { " until @\(Int($0))" } ?? ""
             parts.append("\(quota.used) of \(quota.limit) used\(end) (\(quota.previousUsed) before)")
+            if let overage = quota.overage, overage > 0 { parts.append("\(overage) overage") }
+            if let exempt = quota.exempt, exempt > 0 { parts.append("\(exempt) exempt") }
             if let reserved = quota.reserved, reserved > 0 { parts.append("\(reserved) reserved") }
         }
         return parts.joined(separator: ", ")

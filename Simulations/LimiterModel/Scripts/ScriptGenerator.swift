@@ -48,7 +48,7 @@ package struct ScriptGenerator {
             chance(50)
             ? (chance(75) ? lastWord() : lastTokens()) + looks
             : chance(40) ? returnBelowQueue() : chance(60) ? deadTurns() : lateCommit()
-        return start + end + returns() + (chance(40) ? jobs() : [])
+        return start + end + returns() + (chance(40) ? jobs() : []) + (chance(40) ? month() : [])
     }
 
     private var looks: [ScriptStep] { ["r", "s"].map { .call(.key(rule: $0, key: "k", .look)) } }
@@ -222,7 +222,7 @@ package struct ScriptGenerator {
         return pick([
             .startDay(pick([2, 17, 31, nil])), .timeZone(pick(["Asia/Tokyo", "America/Los_Angeles", nil])),
             .quota(chance(80) ? Model.Quota(pick([0, 5, 60]), per: period) : nil),
-            .used(pick([0, 4, 200]), per: pick([period, nil])),
+            .used(pick([0, 4, 200]), per: pick([period, nil])), .cap(pick([0, 4, 30, nil, -1])),
         ])
     }
 
@@ -230,7 +230,8 @@ package struct ScriptGenerator {
         let later: Double = Model.Period.calendar(unit).length * pick([1, 5]) / 10
         let ends: [Model.End?] = [.windowEnd, .windowEnd, .after(seconds: pick([5, 30])), .after(seconds: later)]
         let end: Model.Change = .until(
-            pick(chance(85) ? ends : [nil, .longAgo]), then: pick(["a", "b", nil]), newWindow: chance(30))
+            pick(chance(85) ? ends : [nil, .longAgo]), then: pick(["a", "b", nil]),
+            newWindow: pick([nil, nil, true, false]))
         return chance(50) ? end : .all([.plan(pick(["a", "b"])), end])
     }
 
@@ -282,6 +283,7 @@ package struct ScriptGenerator {
             if chance(anew + 25) { rule.rate = chance(70) ? rate() : nil }
             if chance(anew) { rule.quotas = quotas() }
             for plan in ["a", "b"] where chance(anew) { rule.plans[plan] = chance(55) ? self.plan() : nil }
+            if chance(anew) { rule.overage = overage() }
             if chance(anew) { rule.blockFor = chance(30) ? pick([3, 30, 3_600]) : nil }
             if chance(anew) { rule.overrides = chance(10) ? ["k": rate()] : [:] }
             if chance(anew) { rule.delay = chance(10) ? 2 : nil }
@@ -312,6 +314,7 @@ package struct ScriptGenerator {
         var plan = Model.Plan()
         plan.isUnlimited = chance(10)
         if !plan.isUnlimited { (plan.rate, plan.quotas) = (chance(50) ? rate() : nil, chance(60) ? quotas() : nil) }
+        if !plan.isUnlimited { plan.overage = overage() }
         if chance(20) { plan.network = 10 }
         return plan
     }
@@ -336,6 +339,8 @@ package struct ScriptGenerator {
             unit, zone: pick(["UTC", "UTC", "Pacific/Auckland", "America/New_York", "Asia/Kolkata"]),
             startDay: unit == .month ? pick([1, 1, 15, 20, 31]) : unit == .week ? pick([1, 4, 7]) : 1)
     }
+
+    private mutating func overage() -> Int? { chance(25) ? pick([0, 5, 20, Model.unlimited]) : nil }
 
     private mutating func tokens() -> Int { pick([3, 10, 10, 20, 40, 100]) }
     mutating func chance(_ percent: Int) -> Bool { random.next(below: 100) < percent }
@@ -380,6 +385,8 @@ extension Model.Rule {
 
     mutating func dropWhatNeedsWindows() {
         if !hasWindows { (keepWindows, countsDays, notifyAt, notifyAtCredits, journal) = (nil, false, [], [], nil) }
+        if !quotas.allowOverage { overage = nil }
+        for (name, plan) in plans where !(plan.quotas ?? quotas).allowOverage { plans[name]!.overage = nil }
     }
 
     /// Whether a rules file may have it.
@@ -388,10 +395,16 @@ extension Model.Rule {
         let lists: [[Model.Quota]] = [quotas] + plans.values.compactMap(\.quotas)
         guard lists.allSatisfy({ Set($0.map(\.period.counter)).count == $0.count }),
             !lists.joined().contains(where: \.countsRefused) || !lists.joined().contains(where: \.period.slides),
+            overage == nil || quotas.allowOverage,
+            plans.values.allSatisfy({ $0.overage == nil || ($0.quotas ?? quotas).allowOverage }),
             plans.values.count(where: { $0.network != nil }) < 2, delay == nil || criticalPercent == 0,
             !has("planFrom") || !plans.isEmpty, !has("concurrency") || !isShadow,
             hasWindows || keepWindows == nil && !countsDays && notifyAt.isEmpty && notifyAtCredits.isEmpty
         else { return false }
         return rate != nil || !quotas.isEmpty && delay == nil && criticalPercent == 0
     }
+}
+
+extension [Model.Quota] {
+    fileprivate var allowOverage: Bool { contains { !$0.period.slides } && !contains(where: \.countsRefused) }
 }

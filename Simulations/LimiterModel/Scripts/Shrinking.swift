@@ -61,11 +61,14 @@ extension Model.Rule {
             { $0.otherFields = [] }, { $0.overrides = [:] }, { $0.delay = nil }, { $0.isShadow = false },
             { $0.criticalPercent = 0 }, { $0.blockFor = nil }, { $0.rate = nil }, { $0.rememberIdsFor = 3_600 },
             { $0.keepWindows = nil }, { $0.countsDays = false }, { $0.notifyAt = [] }, { $0.notifyAtCredits = [] },
-            { $0.journal = nil },
+            { $0.journal = nil }, { $0.overage = nil },
         ]
         edits += quotas.indices.map { i in { $0.quotas.remove(at: i) } }
         for plan in plans.keys.sorted() {
-            edits += [{ $0.plans[plan] = nil }, { $0.plans[plan]!.rate = nil }, { $0.plans[plan]!.quotas = nil }]
+            edits += [
+                { $0.plans[plan] = nil }, { $0.plans[plan]!.rate = nil }, { $0.plans[plan]!.quotas = nil },
+                { $0.plans[plan]!.overage = nil },
+            ]
         }
         return edits.compactMap { edit in
             var rule: Model.Rule = self

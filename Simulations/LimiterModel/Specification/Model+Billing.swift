@@ -5,8 +5,9 @@ extension Model {
         guard let limits = limits(of: name, plan: nil) else { return Answer(.invalid) }
         var answer = Answer(.ok)
         for (period, tokens) in limits.periods where !period.slides {
-            let window: Window = window(of: name, period, tokens: tokens)
-            if window.used > 0 { answer.lines.insert([window.used, window.fromCredits]) }
+            for row in exported(name, period, tokens: tokens).bill.rows where row.used > 0 {
+                answer.lines.insert([row.used, row.fromCredits, row.overage])
+            }
         }
         return answer
     }
@@ -14,13 +15,48 @@ extension Model {
     func export(_ name: Name, per: Period.Counter, since: Double) -> Answer {
         guard let (period, tokens) = limits(of: name, plan: nil)?.periods.first(where: { $0.period.counter == per })
         else { return Answer(.invalid) }
-        let missing: Double = max(now - rules[name.rule]!.keptTime(of: per)!, forgottenUntil[name.rule]?[per] ?? 0)
+        let kept: Double = min(
+            rules[name.rule]!.keptTime(of: per)!, name.key.first!.isNumber ? per.briefTime : .infinity)
+        let missing: Double = max(now - kept, forgottenUntil[name.rule]?[per] ?? 0)
         var answer = Answer(.ok)
-        var window: Window = window(of: name, period, tokens: tokens)
-        window.plan = rules[name.rule]!.known(self[name].storedPlan)
-        answer.past = PastUsage(rows: window.rows, missingUntil: missing)
+        answer.past = PastUsage(rows: exported(name, period, tokens: tokens).rows, missingUntil: missing)
         answer.past!.since = since
         return answer
+    }
+
+    /// A window under the plan that its key has while no call names one.
+    private func exported(_ name: Name, _ period: Period, tokens: Int?) -> Window {
+        let usual: Limits = usualLimits(of: name)!
+        var window: Window = window(of: name, period, tokens: tokens)
+        window.follow(usual.plan, tokens: usual.periods.first { $0.period.counter == period.counter }!.tokens, at: now)
+        return window
+    }
+
+    /// Puts a key's plan on the bills of its open windows.
+    mutating func followPlan(of name: Name) {
+        guard let limits = usualLimits(of: name) else { return }
+        for (period, tokens) in limits.periods
+        where self[name].windows[period.counter] == window(of: name, period, tokens: tokens) {
+            self[name].windows[period.counter]!.follow(limits.plan, tokens: tokens, at: now)
+        }
+    }
+
+    /// What open reservations and the turns in a key's queue hold of the window that was opened at this time.
+    func holds(of name: Name, in counter: Period.Counter, opened: Double) -> [Bill.Hold] {
+        reservations.filter { id, held in
+            held.permit.name == name && !held.isSpent && held.windows[counter] == opened
+                && (id > 0 || self[name].bucket.turns.contains { $0.id == id })
+        }.values.map { ($0.plan, $0.permit.cost, $0.paidIn == counter ? $0.credits : 0) }
+    }
+
+    /// Takes tokens off a window, and returns the credits that the key must get; nil if the window is gone. `part` is
+    /// the call that has counted them; nil for a refund.
+    mutating func giveBack(
+        _ tokens: Int, paid: Int, of part: Reservation?, to name: Name, _ counter: Period.Counter, opened: Double
+    ) -> Int? {
+        let (holds, hasCredits) = (holds(of: name, in: counter, opened: opened), part != nil && self[name].credits > 0)
+        return self[name].windows[counter]?.giveBack(
+            tokens, of: part.map(\.plan), paid: paid, hasCredits: hasCredits, holds: holds, toWindowOpened: opened)
     }
 
     /// Whether a rule exists, or was deleted.
@@ -44,7 +80,7 @@ extension Model {
         return answer
     }
 
-    /// A call with an id has one line for each key whose usage in its journal's period it has changed.
+    /// A call with an id has one line for each key and plan whose usage in its journal's period it has changed.
     mutating func noteLines(of call: Call, labels: [String: String], since before: Model) {
         let kind: String? =
             switch call.plain {
@@ -56,11 +92,13 @@ extension Model {
             }
         for name in Set(names(of: call)) {
             guard let kind, let per = rules[name.rule]?.journalPeriod else { continue }
-            let totals: [Int] = [before, self].map { $0[name].windows[per]?.rows.reduce(0) { $0 + $1.used } ?? 0 }
-            guard totals[1] != totals[0] else { continue }
-            let line = Line(
-                key: name.key, kind: kind, id: call.idempotencyKey!, labels: labels, tokens: totals[1] - totals[0])
-            self[name].lines = (self[name].lines + [line]).sorted()
+            var changes: [String?: Int] = [:]
+            for row in self[name].windows[per]?.rows ?? [] { changes[row.plan, default: 0] += row.used }
+            for row in before[name].windows[per]?.rows ?? [] { changes[row.plan, default: 0] -= row.used }
+            let lines: [Line] = changes.values.filter { $0 != 0 }.map {
+                Line(key: name.key, kind: kind, id: call.idempotencyKey!, labels: labels, tokens: $0)
+            }
+            self[name].lines = (self[name].lines + lines).sorted()
         }
     }
 }

@@ -76,6 +76,14 @@ extension Model {
             if dueIn > 0 { addTurn(id, of: tokens, dueIn: dueIn) }
         }
 
+        /// Takes as many of a charge's tokens as the rate can owe. Returns how long it is then in debt.
+        mutating func owe(_ tokens: Int, at rate: Rate) -> Double {
+            let before: Double = ahead - Double(rate.burst)
+            let taken: Double = max(0, min(Double(tokens), rate.longestDebt * rate.perSecond - before))
+            used += taken
+            return max(0, (before + taken) / rate.perSecond)
+        }
+
         mutating func addTurn(_ id: Int?, of tokens: Int, dueIn: Double) {
             let followsChange: Bool = !isAtOwner && turns.contains(where: \.followsChange)
             turns.append(Turn(id: id, tokens: tokens, burst: burst, dueIn: dueIn, followsChange: followsChange))

@@ -4,7 +4,13 @@ extension Model {
     /// Makes a change whole or not at all. Most changes answer with the key's state.
     mutating func make(_ change: Change, to name: Name, plan: String?) -> Answer {
         var (changed, answer): (Model, Answer) = (self, Answer(.ok))
-        guard changed.perform(change, on: name, plan: plan, &answer) else { return Answer(.invalid) }
+        let steps: [Change] = if case .all(let changes) = change { changes } else { [change] }
+        // A window that is about to end keeps the plan that it has now.
+        if steps.contains(.newWindow) { changed.followPlan(of: name) }
+        for (i, step) in steps.enumerated() {
+            guard changed.perform(step, on: name, plan: plan, &answer) else { return Answer(.invalid) }
+            if step != .look, !steps[(i + 1)...].contains(.newWindow) { changed.followPlan(of: name) }
+        }
         self = changed
         if change != .look { review(name) }
         if change.showsKey { answer.state = state(of: name, limits(of: name, plan: plan)!) }
@@ -22,24 +28,29 @@ extension Model {
         let hasWindows: Bool = periods.contains { !$0.slides }
         switch change {
         case .look: break
-        case .all(let changes): return changes.allSatisfy { perform($0, on: name, plan: plan, &answer) }
         case .block(let seconds): self[name].blockedUntil = seconds.map { now + $0 } ?? 0
         case .plan(let new) where rule.known(new) == new: store(plan: new, for: name)
         case .until(nil, _, _): self[name].planEnd = nil
-        case .until(_, _, newWindow: true) where !hasWindows: return false
+        case .until(_, _, newWindow: true?) where !hasWindows: return false
         case .until(.after(let seconds), let then, let newWindow) where rule.known(then) == then:
-            self[name].planEnd = PlanEnd(until: now + seconds, then: then, newWindow: newWindow)
+            self[name].planEnd = PlanEnd(until: now + seconds, then: then, newWindow: newWindow ?? hasWindows)
         case .until(.windowEnd, let then, let newWindow) where rule.known(then) == then:
             guard let quota = limits.quotas.first(where: { $0.period == limits.longest }) else { return false }
             let end: Double = window(of: name, quota.period, tokens: quota.tokens).end
-            self[name].planEnd = PlanEnd(until: end, then: then, newWindow: newWindow)
+            self[name].planEnd = PlanEnd(until: end, then: then, newWindow: newWindow ?? false)
         case .grant(let tokens) where !limits.fixedQuotas.isEmpty:
             for quota in limits.fixedQuotas {
-                self[name].windows[quota.period.counter] = window(of: name, quota.period, tokens: quota.tokens)
-                self[name].windows[quota.period.counter]!.granted += tokens
+                var window: Window = window(of: name, quota.period, tokens: quota.tokens)
+                window.granted += tokens
+                window.follow(limits.plan, tokens: quota.tokens, at: now)
+                self[name].windows[quota.period.counter] = window
             }
-        case .credit(let tokens) where hasWindows: setCredits(of: name, to: max(0, self[name].credits + tokens))
+        case .credit(let tokens) where hasWindows && tokens < 0:
+            if self[name].hasHadCredits { self[name].owed += max(0, -tokens - self[name].credits) }
+            self[name].credits = max(0, self[name].credits + tokens)
+        case .credit(let tokens) where hasWindows: setCredits(of: name, to: self[name].credits + tokens)
         case .setCredits(let tokens) where hasWindows: setCredits(of: name, to: tokens)
+        case .cap(let tokens) where tokens == nil || hasWindows && tokens! >= 0: self[name].terms.cap = tokens
         case .startDay(let day) where day == nil || periods.contains(.calendar(.month)): self[name].terms.startDay = day
         case .timeZone(let zone) where zone == nil || Unit.allCases.contains { periods.contains(.calendar($0)) }:
             self[name].terms.zone = zone
@@ -48,9 +59,10 @@ extension Model {
             let only: Period? = limits.fixedQuotas.count == 1 ? limits.longest : nil
             guard let (period, tokens) = limits.periods.first(where: { $0.period.counter == per ?? only?.counter })
             else { return false }
-            var window: Window = window(of: name, period, tokens: tokens)
+            var window: Window = window(of: name, period, tokens: tokens, under: limits)
+            let holds: [Bill.Hold] = holds(of: name, in: period.counter, opened: window.opened)
             unbillReservations(of: name, in: window, period)
-            window.set(used: used, at: now)
+            window.set(used: used, isFree: limits.quotas.isEmpty, holds: holds, at: now)
             self[name].windows[period.counter] = window
             arm(name, replaced: [period.counter])
         case .newWindow where hasWindows: beginWindows(of: name, limits)
@@ -73,40 +85,43 @@ extension Model {
     mutating func endPlan(of name: Name, as end: PlanEnd) {
         store(plan: end.then, for: name)
         if end.newWindow == true, let limits = usualLimits(of: name) { beginWindows(of: name, limits) }
+        followPlan(of: name)
     }
 
     /// Ends the open windows now, and begins whole ones. Reservations stay with the windows that have counted them.
     private mutating func beginWindows(of name: Name, _ limits: Limits) {
         for (period, tokens) in limits.periods where !period.slides {
-            var old: Window = window(of: name, period, tokens: tokens)
+            let old: Window = window(of: name, period, tokens: tokens)
             // Only a call opens the window of a period that the key's plan lacks.
-            guard tokens != nil || self[name].windows[period.counter] == old else { continue }
-            updateCounted(of: name) { [old, now] _, counted in
-                if counted.isIn(old, period) { counted.finalAt[period.counter]? -= old.end - now }
-            }
-            old.plan = rules[name.rule]!.known(old.plan)
-            (self[name].windows[period.counter], self[name].told[period.counter]) = (old.cut(period, at: now), nil)
+            if tokens != nil || self[name].windows[period.counter] == old { end(old, of: name, period) }
         }
     }
 
-    /// Takes spent tokens off the open windows, credits first. Returns the most that any window gave.
+    private mutating func end(_ old: Window, of name: Name, _ period: Period) {
+        updateCounted(of: name) { [now] _, counted in
+            if counted.isIn(old, period) { counted.finalAt[period.counter]? -= old.end - now }
+        }
+        (self[name].windows[period.counter], self[name].told[period.counter]) = (old.cut(period, at: now), nil)
+    }
+
+    /// Takes spent tokens off the open windows, those of the latest plans first. Returns the most that any window gave.
     private mutating func refund(_ cost: Int, to name: Name, _ limits: Limits) -> Int {
         var most: (tokens: Int, credits: Int) = (0, 0)
         for (period, tokens) in limits.periods where !period.slides {
-            var window: Window = window(of: name, period, tokens: tokens)
+            let window: Window = window(of: name, period, tokens: tokens, under: limits)
             let open: [Reservation] = held(of: name, in: window, period).values.filter { !$0.isSpent }
             let back: Int = min(cost, window.used - open.map(\.permit.cost).reduce(0, +))
             guard back > 0 else { continue }
-            let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }
-            let credits: Int = min(back, paid, cost - most.credits)
-            window.giveBack(back, credits: credits, toWindowOpened: window.opened)
             self[name].windows[period.counter] = window
+            let credits: Int = giveBack(
+                back, paid: max(0, cost - most.credits), of: nil, to: name, period.counter, opened: window.opened)!
             most = (max(most.tokens, back), most.credits + credits)
         }
-        self[name].credits += most.credits
+        self[name].regain(credits: most.credits)
         return most.tokens
     }
 
+    /// Lets a key start again. What its windows have used stays on the bill.
     private mutating func reset(_ name: Name, _ rule: Rule, _ limits: Limits) {
         self[name].blockedUntil = 0
         if rule.hasRates { self[name].bucket.reset() }
@@ -117,7 +132,11 @@ extension Model {
             self[name].windows[.calendar(.month)] = month.afterReset(at: now)
         }
         for (period, tokens) in limits.periods {
-            let window: Window = window(of: name, period, tokens: tokens)
+            var window: Window = window(of: name, period, tokens: tokens)
+            if window.used > 0, !period.slides {
+                end(window, of: name, period)
+                window = self[name].windows[period.counter]!
+            }
             unbillReservations(of: name, in: window, period)
             self[name].windows[period.counter] = window.afterReset(at: now)
         }
@@ -152,6 +171,7 @@ extension Model {
     /// Changes a key's reservations and turns, and the calls that an undo may take back. Those have the number 0.
     private mutating func updateCounted(of name: Name, _ change: (Int, inout Reservation) -> Void) {
         for (id, held) in reservations where held.permit.name == name { change(id, &reservations[id]!) }
+        for (id, held) in expired where held.permit.name == name { change(id, &expired[id]!) }
         for (id, first) in self[name].ids {
             for i in first.counted.indices { change(0, &self[name].ids[id]!.counted[i]) }
         }

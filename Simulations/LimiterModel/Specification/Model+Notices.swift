@@ -15,18 +15,15 @@ extension Model {
         return answer
     }
 
-    /// Follows each count and each change of a key. It puts the key's plan on the rows of its open windows, and tells
-    /// of each share above the last one that the key has spent. Reserved tokens and turns are not spent yet.
+    /// Follows each count and each change of a key. It tells of each share above the last one that the key has spent.
+    /// Reserved tokens and turns are not spent yet.
     ///
     /// A notice that a change of the rule has made due is optional until the key's next review.
     mutating func review(_ name: Name, nextCall: Double = 0, isOptional: Bool = false) {
         guard let rule = rules[name.rule], let limits = usualLimits(of: name) else { return }
         if !isOptional { arm(name, under: limits) }
         for (period, tokens) in limits.periods where !period.slides {
-            let window: Window = window(of: name, period, tokens: tokens)
-            if !isOptional, self[name].windows[period.counter] == window {
-                self[name].windows[period.counter]!.plan = rule.known(self[name].storedPlan)
-            }
+            let window: Window = window(of: name, period, tokens: tokens, under: limits)
             guard let tokens, !rule.notifyAt.isEmpty || !rule.notifyAtCredits.isEmpty else { continue }
             var notice = Notice(key: name.key, per: period.text, end: window.end, percent: 0)
             notice.isCertain = !isOptional && min(window.end, self[name].planEnd?.until ?? .infinity) > nextCall
@@ -35,6 +32,7 @@ extension Model {
                 tell(name, ofSharesUpTo: 100 * spent(of: name, in: window, period) / notice.limit, period, as: notice)
             }
             if period == limits.longest {
+                if !isOptional { armLevels(of: name) }
                 tell(name, ofCreditsDownTo: self[name].credits + heldCredits(of: name), as: notice)
             }
         }
@@ -45,13 +43,16 @@ extension Model {
     mutating func noteRefusal(of cost: Int, for name: Name, _ limits: Limits) {
         for quota in limits.fixedQuotas {
             let (period, takesCredits): (Period, Bool) = (quota.period, quota.period == limits.longest)
-            var window: Window = window(of: name, period, tokens: quota.tokens)
-            for open in held(of: name, in: window, period).values where !open.isSpent {
-                let credits: Int = open.paidIn == period.counter ? open.credits : 0
-                window.giveBack(open.permit.cost, credits: credits, toWindowOpened: window.opened)
+            let window: Window = window(of: name, period, tokens: quota.tokens, under: limits)
+            let open: [Reservation] = held(of: name, in: window, period).values.filter { !$0.isSpent }
+            let (counted, spent): (Int, Int) = (window.used - window.bill.exempt, spent(of: name, in: window, period))
+            let paid: Int = open.filter { $0.paidIn == period.counter }.reduce(window.fromCredits) { $0 - $1.credits }
+            var room: Int = max(0, window.limit(quota.tokens) - max(0, spent - max(0, paid)))
+            if takesCredits {
+                let overage: Int = min(limits.overage ?? 0, overageLeft(in: window, limits) + counted - spent)
+                room += self[name].credits + heldCredits(of: name) + overage
             }
-            guard cost > window.room(quota.tokens) + (takesCredits ? self[name].credits + heldCredits(of: name) : 0)
-            else { continue }
+            guard cost > room else { continue }
             var refusing: Limits = limits
             refusing.periods.removeAll { $0.period.counter != period.counter }
             arm(name, under: refusing)
@@ -59,13 +60,13 @@ extension Model {
             (notice.isCertain, notice.isOptional) = (!mayHaveLoans, mayHaveLoans)
             (notice.limit, notice.isRefusal) = (window.limit(quota.tokens), true)
             if notice.limit > 0 { tellOfRefusal(name, by: period, as: notice) }
-            guard takesCredits, !self[name].wasRefusedCredits, let level = rules[name.rule]!.notifyAtCredits.last,
-                level < self[name].armedBelow
+            guard takesCredits, self[name].hasHadCredits, !self[name].hasHadLastNotice,
+                let level = rules[name.rule]!.notifyAtCredits.last
             else { continue }
             notice.credits = level
             doubt(&notice, of: name) { $0.credits == level }
             add(notice, to: name) { $0.credits != nil }
-            self[name].wasRefusedCredits = !notice.isOptional
+            self[name].hasHadLastNotice = !notice.isOptional
         }
     }
 
@@ -75,7 +76,7 @@ extension Model {
         keepOptionalNotices(of: name) { notice in notice.credits == nil && replaced.contains { $0.text == notice.per } }
         guard !self[name].told.isEmpty, let limits = asked ?? usualLimits(of: name) else { return }
         for (period, tokens) in limits.periods {
-            let window: Window = window(of: name, period, tokens: tokens)
+            let window: Window = window(of: name, period, tokens: tokens, under: limits)
             guard let told = self[name].told[period.counter], told.end == window.end,
                 case let limit = tokens.map(window.limit) ?? told.limit,
                 limit > told.limit || replaced.contains(period.counter)
@@ -85,14 +86,27 @@ extension Model {
         }
     }
 
-    /// An operator who raises a balance arms the levels below it.
+    /// An operator who raises a balance arms the levels below it, and forgives what no open call holds. One who sets it
+    /// to 0 also takes those credits back.
     mutating func setCredits(of name: Name, to balance: Int) {
         if balance > self[name].credits {
             keepOptionalNotices(of: name) { $0.credits != nil }
             self[name].armedBelow = balance + heldCredits(of: name)
-            self[name].wasRefusedCredits = false
+            self[name].hasHadLastNotice = false
         }
-        self[name].credits = balance
+        let (owed, held): (Int, Int) = (self[name].owed, heldCredits(of: name))
+        (self[name].credits, self[name].owed) = (balance, balance == 0 ? max(owed, held) : min(owed, held))
+        if balance > 0 { self[name].hasHadCredits = true }
+    }
+
+    /// Credits that come back arm the levels below them, too.
+    private mutating func armLevels(of name: Name) {
+        guard let lowest = rules[name.rule]!.notifyAtCredits.last,
+            case let balance = self[name].credits + heldCredits(of: name),
+            balance > self[name].armedBelow
+        else { return }
+        if (self[name].armedBelow..<balance).contains(lowest) { self[name].hasHadLastNotice = false }
+        self[name].armedBelow = balance
     }
 
     /// The limits that a key goes by while no call names a plan.
@@ -105,7 +119,8 @@ extension Model {
     }
 
     private func spent(of name: Name, in window: Window, _ period: Period) -> Int {
-        held(of: name, in: window, period).values.reduce(window.used) { $0 - ($1.isSpent ? 0 : $1.permit.cost) }
+        let open: [Reservation] = held(of: name, in: window, period).values.filter { !$0.isSpent }
+        return max(0, open.reduce(window.used - window.bill.exempt) { $0 - $1.permit.cost })
     }
 
     /// The credits of its open reservations, and of the turns in its queue. A reset empties the queue.
@@ -159,7 +174,9 @@ extension Model {
             var notice: Notice = blank
             notice.credits = level
             add(notice, to: name) { $0.credits == level }
-            if !notice.isOptional { self[name].armedBelow = level }
+            guard !notice.isOptional else { continue }
+            self[name].armedBelow = level
+            if level == rules[name.rule]!.notifyAtCredits.last { self[name].hasHadLastNotice = true }
         }
     }
 

@@ -23,7 +23,10 @@ extension Model {
     mutating func apply(_ call: Call, once id: String, by attempt: String?) -> Answer {
         var (trial, names): (Model, [Name]) = (self, names(of: call))
         if case .commit(let number, _) = call {
-            names = parts(of: number).map { reservations[$0]!.permit.name } + [Name(rule: "", key: "#\(number)")]
+            names =
+                (parts(of: number).map { reservations[$0]! } + expiredParts(of: number)).map(\.permit.name) + [
+                    Name(rule: "", key: "#\(number)")
+                ]
         }
         let invocation: String? = call.canBeUndone ? attempt : nil
         var known: [Remembered] = names.compactMap { self[$0].ids[id] }
@@ -51,7 +54,8 @@ extension Model {
             return replay(first, of: call)
         }
         // A commit of too many tokens has ended its reservation all the same.
-        let hasActed: Bool = answer.status == .ok || trial.reservations.count < reservations.count
+        let hasActed: Bool =
+            answer.status == .ok || trial.reservations.count < reservations.count || trial.expired.count < expired.count
         let whole: Call = .once(id: id, call, attempt: attempt)
         var first = Remembered(
             call: call.essence, status: answer.status, settled: answer.settled, since: now, until: now,
@@ -96,7 +100,10 @@ extension Model {
         case .acquire(let permits, let isCritical):
             permits.allSatisfy { rule(of: $0)?.rejects($0, isCritical: isCritical) == false }
         case .reserve(_, let permits, _, _): isValid(.acquire(permits))
-        case .charge(let permits): permits.allSatisfy { rule(of: $0)?.rejects(charge: $0) == false }
+        case .charge(let permits):
+            permits.allSatisfy { permit in
+                rule(of: permit).map { isBilled(permits) || !$0.rejects(charge: permit) } == true
+            }
         case .key(let rule, _, _, .erase): hasHad(rule)
         case .key(let rule, let key, let plan, _): limits(of: Name(rule: rule, key: key), plan: plan) != nil
         default: true

@@ -6,16 +6,23 @@ extension Model {
 
     func parts(of id: Int) -> [Int] { (0..<16).map { part($0, of: id) }.filter { reservations[$0] != nil } }
 
+    func expiredParts(of id: Int) -> [Reservation] { (0..<16).compactMap { expired[part($0, of: id)] } }
+
+    mutating func forgetExpired(_ id: Int) { for i in 0..<16 { expired[part(i, of: id)] = nil } }
+
     /// Ends a reservation, even if a permit has used more than it has reserved. A list of the wrong length does not.
+    /// For an hour after its expiry, a commit still bills its number.
     mutating func commit(_ id: Int, actual: [Int]) -> Answer {
         let parts: [Int] = parts(of: id)
-        guard !parts.isEmpty else { return notOpen(id) }
-        guard actual.count == 1 || actual.count == parts.count else { return Answer(.invalid) }
-        let held: [Reservation] = parts.map { reservations[$0]! }
-        let used: [Int] = parts.indices.map { actual[$0 % actual.count] }
+        let held: [Reservation] = parts.map { reservations[$0]! } + expiredParts(of: id)
+        guard !held.isEmpty else { return notOpen(id) }
+        guard actual.count == 1 || actual.count == held.count else { return Answer(.invalid) }
+        let used: [Int] = held.indices.map { actual[$0 % actual.count] }
         for part in held where id > 0 { arm(part.permit.name) }
         if id > 0 { pastReservations[id] = PastReservation(ending: used.contains { $0 > 0 } ? .committed : .cancelled) }
-        let all: [Settled] = zip(parts, used).map { settle($0, actual: $1) }
+        forgetExpired(id)
+        let all: [Settled] =
+            parts.isEmpty ? zip(held, used).map { settleLate($0, actual: $1) } : settle(parts, actual: used)
         for part in held where id > 0 { review(part.permit.name) }
         // A permit that a shadow rule has not counted has no rest of its own, and cannot use too much. Nor can
         // that of an erased key.
@@ -54,10 +61,19 @@ extension Model {
             return
         }
         let billed: [Int] = parts.compactMap { reservations[$0]!.progress }
-        for (part, tokens) in zip(parts, billed) { _ = settle(part, actual: tokens) }
+        for part in parts {
+            var late: Reservation = reservations[part]!
+            (late.deadline, late.progress) = (late.deadline + Model.undoTime, late.progress ?? late.permit.cost)
+            // Its tokens are spent now, so they come back only as those of an undo do.
+            for counter in late.finalAt.keys { late.finalAt[counter]! -= max(0, counter.length / 2 - 3_660) }
+            expired[part] = late
+        }
+        if !billed.isEmpty || parts.contains(where: { reservations[$0]!.credits > 0 }) {
+            _ = settle(parts, actual: parts.map { expired[$0]!.progress! })
+        }
         for part in parts { reservations[part] = nil }
         pastReservations[id] = PastReservation(
-            ending: billed.max() == 0 ? .cancelled : .expired, billed: billed.isEmpty ? nil : billed)
+            ending: .expired, billed: billed.isEmpty ? nil : billed)
     }
 
     /// A caller that comes too late learns what was billed, so that it can charge the rest.
@@ -67,19 +83,45 @@ extension Model {
         return answer
     }
 
-    /// A permit's rest goes back to its credits first, to its windows that are not final, and to the rate.
-    private mutating func settle(_ id: Int, actual: Int) -> Settled {
-        let reservation: Reservation = reservations.removeValue(forKey: id)!
+    /// Charges what an expiry has not billed, or takes back what it has billed too much.
+    private mutating func settleLate(_ part: Reservation, actual: Int) -> Settled {
+        var late: Reservation = part
+        let billed: Int = min(part.progress!, part.permit.cost)
+        let settled = Settled(returned: max(0, part.permit.cost - actual))
+        guard part.isCounted, !part.isErased, let rule = rules[part.permit.rule] else { return settled }
+        let (name, more): (Name, Int) = (part.permit.name, min(actual, part.permit.cost) - billed)
+        late.permit.cost = abs(more)
+        if more > 0 {
+            var limits: Limits = rule.limits(
+                of: name.key, plan: rule.known(self[name].storedPlan) ?? rule.known(part.plan), terms: self[name].terms)
+            limits.askedPlan = part.plan
+            charge(late.permit, under: limits, isBilled: true)
+        }
+        guard more < 0 else { return settled }
+        late.credits = max(0, part.credits - (part.permit.cost - billed))
+        return Settled(returned: settled.returned, isAfterFinalBill: takeBack([late], turn: nil) == .final)
+    }
+
+    private mutating func settle(_ parts: [Int], actual: [Int]) -> [Settled] {
+        let ended: [Reservation] = parts.map { reservations.removeValue(forKey: $0)! }
+        return parts.indices.map { settle(ended[$0], numbered: parts[$0], actual: actual[$0]) }
+    }
+
+    /// A permit's rest goes back to its windows that are not final, and to the rate.
+    private mutating func settle(_ reservation: Reservation, numbered id: Int, actual: Int) -> Settled {
         let (name, rest) = (reservation.permit.name, max(0, reservation.permit.cost - actual))
         self[name].bucket.giveBack(rest, ofReservation: id)
         func isFinal(_ counter: Period.Counter) -> Bool { now >= reservation.finalAt[counter] ?? .infinity }
-        // A turn that stays on a final bill stays paid.
-        let credits: Int = id < 0 && reservation.paidIn.map(isFinal) == true ? 0 : min(rest, reservation.credits)
-        self[name].credits += credits
-        for (counter, opened) in reservation.windows where !isFinal(counter) {
-            self[name].windows[counter]?.giveBack(
-                rest, credits: counter == reservation.paidIn ? credits : 0, toWindowOpened: opened)
+        // Its own credits come back even without their window. But a turn that stays on a final bill stays paid.
+        var credits: Int = id < 0 && reservation.paidIn.map(isFinal) == true ? 0 : min(rest, reservation.credits)
+        var others: Int = 0
+        for (counter, opened) in reservation.windows where !isFinal(counter) && (rest > 0 || reservation.credits > 0) {
+            let isPayer: Bool = counter == reservation.paidIn
+            let back: Int? = giveBack(
+                rest, paid: isPayer ? credits : 0, of: reservation, to: name, counter, opened: opened)
+            if isPayer { credits = back ?? credits } else { others += back ?? 0 }
         }
+        self[name].regain(credits: credits + others)
         // Its answer speaks of the quotas of the plan that has admitted it.
         let quotas: [Quota] =
             rules[name.rule].map { $0.limits(of: name.key, plan: $0.known(reservation.plan), terms: self[name].terms) }?

@@ -59,6 +59,9 @@ extension Model {
             }
         }
 
+        /// For how long after its end a window of an address is kept by default.
+        var briefTime: Double { (length < 7 * 86_400 ? 1 : 3) * length }
+
         func window(at time: Double) -> Range<Double> {
             switch self {
             case .duration(let length), .sliding(let length): return time..<time + length
@@ -107,6 +110,8 @@ extension Model {
     package struct Plan: Hashable, Sendable {
         package var rate: Rate?
         package var quotas: [Quota]?
+        /// With nil, it keeps the rule's overage if it keeps the rule's quotas.
+        package var overage: Int?
         package var isUnlimited: Bool = false
         /// The first byte of the addresses that have it.
         package var network: Int?
@@ -120,19 +125,30 @@ extension Model {
         var askedPlan: String?
         var rate: Rate?
         var quotas: [Quota] = []
+        /// What it may use after its longest quota and its credits.
+        var overage: Int?
         /// The periods of all plans, with the tokens of those that this one has.
         var periods: [(period: Period, tokens: Int?)] = []
 
         /// The quotas that have windows, and the one after which credits are spent.
         var fixedQuotas: [Quota] { quotas.filter { !$0.period.slides } }
         var longest: Period? { fixedQuotas.map(\.period).max { $0.length < $1.length } }
+
+        /// The periods in which its calls count. A plan without quotas has nothing to slide.
+        var counting: [(period: Period, tokens: Int?)] {
+            quotas.isEmpty ? periods.filter { !$0.period.slides } : periods
+        }
     }
+
+    /// The overage of a plan that refuses nothing.
+    static let unlimited: Int = 1 << 60
 
     /// What a key has of its own, under any plan.
     struct Terms: Equatable {
         var startDay: Int?
         var zone: String?
         var quota: Quota?
+        var cap: Int?
 
         func adjusted(_ period: Period) -> Period {
             guard case .calendar(let unit, let usual, let day) = period else { return period }
@@ -145,6 +161,7 @@ extension Model {
         package var rate: Rate?
         package var quotas: [Quota]
         package var plans: [String: Plan]
+        package var overage: Int?
         package var blockFor: Double?
         package var overrides: [String: Rate] = [:]
         package var delay: Double?
@@ -187,7 +204,8 @@ extension Model {
                 countsDays && per == .calendar(.day)
                 ? [per, longest ?? per].max { $0.length < $1.length }
                 : allQuotas.first { $0.period.counter == per }?.period
-            return like.map { Double(keepWindows ?? ($0.length < 7 * 86_400 ? 1 : 3)) * $0.length }
+            let days: Double = keepWindows != nil || per.length < 86_400 ? 0 : per.length < 7 * 86_400 ? 40 : 400
+            return like.map { max(days * 86_400, keepWindows == nil ? $0.briefTime : Double(keepWindows!) * $0.length) }
         }
 
         /// A plan's name if the rule has that plan.
@@ -202,6 +220,9 @@ extension Model {
             var limits = Limits(plan: name)
             if plan?.isUnlimited != true {
                 (limits.rate, limits.quotas) = (overrides[key] ?? plan?.rate ?? rate, plan?.quotas ?? quotas)
+                limits.overage = (plan?.overage ?? (plan?.quotas == nil ? overage : nil)).map {
+                    min($0, terms.cap ?? $0)
+                }
             }
             let counted: [Quota] = allQuotas + (countsDays ? [Quota(0, per: .calendar(.day, zone: longest!.zone))] : [])
             if let own = terms.quota,
@@ -226,7 +247,7 @@ extension Model {
             isCritical ? rate.burst : max(1, rate.burst - (rate.burst * criticalPercent + 99) / 100)
         }
 
-        /// Whether a charge is too large, whatever its key's state is.
+        /// Whether a charge is too large for its rate, whatever its key's state is.
         func rejects(charge permit: Permit) -> Bool {
             !isShadow && !hasAccounts && !(overrides[permit.key] ?? rate!).canOwe(permit.cost)
         }

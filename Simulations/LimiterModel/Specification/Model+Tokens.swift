@@ -62,7 +62,7 @@ extension Model {
                 mayWait ? (lastTurn, delay + 60) : reserving.map { (part(i, of: $0.id), $0.life) }
             return admit(waits, keepingAs: kept, drained: drained[i] ?? [:])
         }
-        for waits in all where waits.longest == 0 && !waits.limits.quotas.isEmpty { review(waits.name) }
+        for waits in all where waits.longest == 0 && !waits.limits.counting.isEmpty { review(waits.name) }
         answer.dueIn = enforced.first?.turn ?? 0
         answer.remaining = permits.map { remaining(for: $0, isCritical: isCritical) }
         return answer
@@ -81,10 +81,12 @@ extension Model {
         for other in earlier { later.count(other.permit.cost, for: name, other.limits) }
         for quota in limits.quotas where permit.cost > later.room(of: name, in: quota, limits) {
             let window: Window = later.window(of: name, quota.period, tokens: quota.tokens)
+            let overage: Int = quota.period == limits.longest ? limits.overage ?? 0 : 0
             let credits: Int = quota.period == limits.longest ? self[name].credits : 0
             let mayPass: Bool =
-                quota.tokens == 0 || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits
-            let isPrepaid: Bool = quota.tokens == 0 && quota.period == limits.longest
+                quota.tokens == 0
+                || waits.quotaCost <= max(quota.tokens, window.limit(quota.tokens)) + credits + overage
+            let isPrepaid: Bool = quota.tokens == 0 && quota.period == limits.longest && waits.quotaCost > overage
             var time: Double = isPrepaid ? Answer.untilCredits : window.end(for: permit.cost, quota) - now
             // Reserved tokens may be back when the first of their reservations ends.
             let held: [Reservation] = reservations.filter { $0.key > 0 }.map(\.value).filter {
@@ -108,10 +110,17 @@ extension Model {
         return waits
     }
 
-    /// The tokens that a quota has left. Credits add to the longest one.
+    /// The tokens that a quota has left. Credits and overage add to the longest one.
     private func room(of name: Name, in quota: Quota, _ limits: Limits) -> Int {
-        window(of: name, quota.period, tokens: quota.tokens).room(quota.tokens)
-            + (quota.period == limits.longest ? self[name].credits : 0)
+        let window: Window = window(of: name, quota.period, tokens: quota.tokens, under: limits)
+        guard quota.period == limits.longest else { return window.room(quota.tokens) }
+        return min(Model.unlimited, window.room(quota.tokens) + self[name].credits + overageLeft(in: window, limits))
+    }
+
+    /// The overage under all plans of a window counts against that of the present one.
+    func overageLeft(in window: Window, _ limits: Limits) -> Int {
+        limits.overage == Model.unlimited
+            ? Model.unlimited : max(0, (limits.overage ?? 0) - window.bill.total(\.overage))
     }
 
     /// The tokens that the nearest limit of a permit's plan has left. Nil if none can refuse.
@@ -148,8 +157,9 @@ extension Model {
         let counted = Reservation(
             permit: waits.permit, isCounted: waits.longest == 0, takenAt: now, deadline: now + life,
             windows: windows.mapValues(\.opened),
-            credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter, plan: waits.limits.plan,
-            dueAt: now + waits.turn, isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty)
+            credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter,
+            plan: windows.isEmpty ? waits.limits.askedPlan : waits.limits.plan, dueAt: now + waits.turn,
+            isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty)
         if kept != nil { reservations[id] = counted }
         return counted
     }
@@ -188,30 +198,34 @@ extension Model {
         return drained
     }
 
-    /// Counts tokens in the periods of all plans, unless the key's plan has no quota. Returns the windows.
+    /// Counts tokens in the periods of all plans. Returns the windows.
     @discardableResult
     private mutating func count(_ cost: Int, for name: Name, _ limits: Limits) -> [Period.Counter: Window] {
         var counted: [Period.Counter: Window] = [:]
         if !limits.quotas.isEmpty { arm(name, under: limits) }
-        for (period, tokens) in limits.periods where !limits.quotas.isEmpty {
-            var window: Window = window(of: name, period, tokens: tokens)
-            let credits: Int =
-                period == limits.longest ? min(self[name].credits, max(0, cost - window.room(tokens!))) : 0
-            window.take(cost, paying: credits)
+        for (period, tokens) in limits.counting {
+            var window: Window = window(of: name, period, tokens: tokens, under: limits)
+            let credits: Int = window.take(
+                cost, credits: period == limits.longest ? self[name].credits : 0, isFree: limits.quotas.isEmpty)
             (self[name].credits, self[name].askedPlan) = (self[name].credits - credits, .some(limits.askedPlan))
             (self[name].windows[period.counter], counted[period.counter]) = (window, window)
         }
         return counted
     }
 
+    /// Whether a quota bills one of a charge's permits. Then it is never refused.
+    func isBilled(_ permits: [Permit]) -> Bool {
+        permits.contains { rules[$0.rule].map { !$0.isShadow && !$0.allQuotas.isEmpty } == true }
+    }
+
     /// Counts tokens that were used without asking, for all permits or for none. It answers with the longest debt.
     mutating func charge(_ permits: [Permit]) -> Answer {
-        for permit in permits {
-            guard limits(of: permit.name, plan: permit.plan) != nil else { return Answer(.invalid) }
-            guard !rules[permit.rule]!.rejects(charge: permit) else { return Answer(.refused) }
-        }
+        guard permits.allSatisfy({ limits(of: $0.name, plan: $0.plan) != nil }) else { return Answer(.invalid) }
+        guard isValid(.charge(permits)) else { return Answer(.refused) }
         var charged: Model = self
-        let answers: [Answer] = permits.map { charged.charge(one: $0) }
+        let answers: [Answer] = permits.map {
+            charged.charge($0, under: limits(of: $0.name, plan: $0.plan)!, isBilled: isBilled(permits))
+        }
         guard answers.allSatisfy({ $0.status == .ok }) else {
             // A permit puts its plan's rate in force even if its call is refused. One of several must fit the burst.
             for permit in permits {
@@ -223,17 +237,22 @@ extension Model {
             return Answer(.refused)
         }
         self = charged
-        for permit in permits where !limits(of: permit.name, plan: permit.plan)!.quotas.isEmpty { review(permit.name) }
+        for permit in permits where !limits(of: permit.name, plan: permit.plan)!.counting.isEmpty {
+            review(permit.name)
+        }
         return answers.max { $0.dueIn ?? -1 < $1.dueIn ?? -1 }!
     }
 
-    private mutating func charge(one permit: Permit) -> Answer {
-        let limits: Limits = limits(of: permit.name, plan: permit.plan)!
+    @discardableResult
+    mutating func charge(_ permit: Permit, under limits: Limits, isBilled: Bool) -> Answer {
         var answer = Answer(.ok)
         // A client charges what its job has used beyond its reservation. That must not bring an erased name back.
         let isLate: Bool = reservations.values.contains { $0.isErased && $0.permit.name == permit.name }
         guard !isLate || self[permit.name].hasName(at: now) else { return answer }
-        if let rate = limits.rate {
+        if let rate = limits.rate, isBilled || !limits.periods.isEmpty {
+            self[permit.name].bucket.follow(limits)
+            answer.dueIn = self[permit.name].bucket.owe(permit.cost, at: rate)
+        } else if let rate = limits.rate {
             var refusal = Answer(.refused)
             if rules[permit.rule]!.isShadow { (refusal.status, refusal.dueIn) = (.ok, 0) }
             guard rate.canOwe(permit.cost) else { return refusal }
@@ -262,7 +281,7 @@ extension Model {
         var window = Window(after: self[name].windows[counter], .duration(seconds), tokens: tokens, at: now)
         guard cost <= tokens else { return Answer(.neverPasses) }
         guard window.used + cost <= tokens else { return Answer(.refused, retryAfter: window.end - now) }
-        window.used += cost
+        window.take(cost)
         self[name].windows[counter] = window
         return Answer(.ok)
     }

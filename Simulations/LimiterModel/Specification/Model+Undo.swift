@@ -51,7 +51,7 @@ extension Model {
         guard first.invocations[attempt] != nil else { return .unknown }
         let past: PastReservation? = first.number.flatMap { pastReservations[$0] }
         if past?.ending == .cancelled { return .undone }
-        if past?.ending == .committed || past?.billed != nil { return .committed }
+        if past?.ending == .committed || past?.billed?.max() ?? 0 > 0 { return .committed }
         guard first.invocations.count == 1 else {
             for name in names { self[name].ids[id]!.invocations[attempt] = nil }
             return .replayed
@@ -60,12 +60,16 @@ extension Model {
             _ = commit(number, actual: [0])
             return .undone
         }
-        let outcome: Undo = takeBack(names.flatMap { self[$0].ids[id]!.counted }, turn: first.number)
+        if let number = first.number, number > 0 { forgetExpired(number) }
+        // An expiry without progress has billed nothing.
+        let outcome: Undo =
+            past?.billed != nil ? .undone : takeBack(names.flatMap { self[$0].ids[id]!.counted }, turn: first.number)
         for name in names where outcome == .undone { self[name].ids[id] = nil }
         return outcome
     }
 
-    private mutating func takeBack(_ counted: [Reservation], turn number: Int?) -> Undo {
+    @discardableResult
+    mutating func takeBack(_ counted: [Reservation], turn number: Int?) -> Undo {
         if let number, let turn = reservations.removeValue(forKey: number), !turn.isSpent {
             self[turn.permit.name].bucket.giveBack(turn.permit.cost, ofReservation: number)
         }
@@ -81,17 +85,16 @@ extension Model {
     /// A window gives only what is spent, as in a refund. A refund may have taken these very tokens.
     private mutating func takeOffBills(_ part: Reservation) {
         let name: Name = part.permit.name
+        var credits: Int = 0
         for (counter, opened) in openWindows(of: part) {
-            guard let (used, fromCredits) = self[name].windows[counter]?.usage(ofWindowOpened: opened) else { continue }
-            let open: [Reservation] = reservations.values.filter {
-                $0.permit.name == name && !$0.isSpent && $0.windows[counter] == opened
-            }
-            let tokens: Int = min(part.permit.cost, open.reduce(used) { $0 - $1.permit.cost })
-            let paid: Int = open.filter { $0.paidIn == counter }.reduce(fromCredits) { $0 - $1.credits }
-            let credits: Int = counter == part.paidIn ? max(0, min(part.credits, paid)) : 0
-            self[name].windows[counter]!.giveBack(max(0, tokens), credits: credits, toWindowOpened: opened)
-            self[name].credits += credits
+            guard let used = self[name].windows[counter]?.usage(ofWindowOpened: opened) else { continue }
+            let spent: Int = holds(of: name, in: counter, opened: opened).reduce(used) { $0 - $1.tokens }
+            let (tokens, paid): (Int, Int) = (
+                max(0, min(part.permit.cost, spent)), counter == part.paidIn ? part.credits : 0
+            )
+            credits += giveBack(tokens, paid: paid, of: part, to: name, counter, opened: opened) ?? 0
         }
+        self[name].regain(credits: credits)
     }
 
     /// The windows that have counted it, and are not final. A period that its rule has lost has no bill any more.

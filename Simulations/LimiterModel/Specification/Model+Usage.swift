@@ -1,15 +1,12 @@
 extension Model {
     /// What a key has used of a quota.
     struct Window: Equatable {
-        var used: Int = 0
-        var fromCredits: Int = 0
+        var bill = Bill()
         /// For a sliding quota, the tokens by the time at which they were taken.
         private(set) var taken: [Double: Int]?
         var granted: Int = 0
-        /// The plan that was stored for its key at its last count or change.
-        var plan: String?
         /// The windows that have ended, by when they were opened.
-        private var ended: [Double: PastUsage.Row] = [:]
+        private var ended: [Double: Ended] = [:]
         /// When it and the one before it were opened, which names them.
         private(set) var opened: Double
         var previousOpened: Double?
@@ -20,12 +17,18 @@ extension Model {
         private var wholeLength: Int = 1
         private var isReset: Bool = false
 
+        private struct Ended: Equatable {
+            var end: Double
+            var bill: Bill
+        }
+
         /// The window at `now`: the last one if that is still open, or else the next one by `period`.
         init(after last: Window?, _ period: Period, tokens: Int?, at now: Double) {
             if case .sliding(let length) = period {
                 let kept: [Double: Int] = (last?.taken ?? [:]).filter { $0.key + length > now && $0.value > 0 }
                 (opened, end) = (now, (kept.keys.max() ?? now) + length)
-                (taken, used) = (kept, kept.values.reduce(0, +))
+                taken = kept
+                bill.count(kept.values.reduce(0, +))
                 return
             }
             if let last, now < last.end, !last.isReset {
@@ -36,7 +39,7 @@ extension Model {
             (opened, end) = (now, whole.upperBound)
             guard let last else { return }
             ended = last.ended
-            if last.used > 0 { ended[last.opened] = last.row }
+            if last.used > 0 { ended[last.opened] = Ended(end: last.end, bill: last.bill) }
             // The last one can be billed until the next one ends, which a sliver has joined. Under another calendar,
             // that may be over before anybody has used it, so the bill stays for a period.
             let next: Range<Double> = period.window(at: last.end)
@@ -54,38 +57,67 @@ extension Model {
             }
         }
 
-        var previousUsed: Int { previousOpened.flatMap { ended[$0]?.used } ?? 0 }
+        var used: Int { bill.total(\.used) }
+        var fromCredits: Int { bill.total(\.fromCredits) }
+        var previousUsed: Int { previousOpened.flatMap { ended[$0]?.bill.total(\.used) } ?? 0 }
 
-        private var row: PastUsage.Row { PastUsage.Row(end: end, used: used, fromCredits: fromCredits, plan: plan) }
-
-        /// Its own row and those before it, if they have any usage.
-        var rows: [PastUsage.Row] { (ended.values + [row]).filter { $0.used > 0 }.sorted { $0.end < $1.end } }
+        /// Its own rows and those before it, if they have any usage.
+        var rows: [PastUsage.Row] {
+            (ended.sorted { $0.key < $1.key }.map(\.value) + [Ended(end: end, bill: bill)]).flatMap { window in
+                window.bill.rows.filter { $0.used > 0 }.map { row in
+                    var shown = PastUsage.Row(
+                        end: row.leftAt ?? window.end, used: row.used, fromCredits: row.fromCredits,
+                        overage: row.overage, plan: row.plan)
+                    shown.windowEnd = window.end
+                    return shown
+                }
+            }
+        }
 
         func limit(_ tokens: Int) -> Int { tokens * length / wholeLength + granted }
 
-        func room(_ tokens: Int) -> Int { max(0, limit(tokens) - used + fromCredits) }
+        /// What a quota has left. The window must ``follow(_:tokens:at:)`` that quota's plan.
+        func room(_ tokens: Int) -> Int { max(0, limit(tokens) - bill.total(\.included)) }
 
-        mutating func take(_ tokens: Int, paying credits: Int) {
-            (used, fromCredits) = (used + tokens, fromCredits + credits)
+        /// Puts the key's plan on its bill. A sliding quota has no bill.
+        mutating func follow(_ plan: String?, tokens: Int?, at now: Double) {
+            if taken == nil { bill.follow(plan, limit: tokens.map(limit), at: now) }
+        }
+
+        /// Returns how many of the `credits` have paid.
+        @discardableResult
+        mutating func take(_ tokens: Int, credits: Int = 0, isFree: Bool = false) -> Int {
             taken?[opened, default: 0] += tokens
+            return bill.count(tokens, credits: credits, isFree: isFree)
         }
 
-        mutating func giveBack(_ tokens: Int, credits: Int, toWindowOpened time: Double) {
-            taken?[time]? -= tokens
-            if time == opened { (used, fromCredits) = (used - tokens, fromCredits - credits) }
-            ended[time]?.used -= tokens
-            ended[time]?.fromCredits -= credits
+        /// Takes tokens off the window that was opened at `time`, and settles its bill. Returns the credits that go
+        /// back, or nil if the window is gone.
+        mutating func giveBack(
+            _ tokens: Int, of plan: String??, paid: Int, hasCredits: Bool, holds: [Bill.Hold],
+            toWindowOpened time: Double
+        ) -> Int? {
+            if taken != nil {
+                taken?[time]? -= tokens
+                return nil
+            }
+            func change(_ bill: inout Bill) -> Int {
+                bill.takeOff(tokens, of: plan, paid: paid, hasCredits: hasCredits, holds: holds)
+                    + bill.settle(holds: holds)
+            }
+            return time == opened ? change(&bill) : ended[time] == nil ? nil : change(&ended[time]!.bill)
         }
 
-        /// What it has, or an earlier window, or a sliding quota of that instant. Nil if that is gone.
-        func usage(ofWindowOpened time: Double) -> (used: Int, fromCredits: Int)? {
-            if let taken { return taken[time].map { ($0, 0) } }
-            return time == opened ? (used, fromCredits) : ended[time].map { ($0.used, $0.fromCredits) }
+        /// What it has used, or an earlier window, or a sliding quota at that instant. Nil if that is gone.
+        func usage(ofWindowOpened time: Double) -> Int? {
+            if let taken { return taken[time] }
+            return time == opened ? used : ended[time]?.bill.total(\.used)
         }
 
         /// What was reserved before does not come back to it.
-        mutating func set(used tokens: Int, at now: Double) {
-            (used, fromCredits, opened) = (tokens, max(0, fromCredits - max(0, used - tokens)), now)
+        mutating func set(used tokens: Int, isFree: Bool, holds: [Bill.Hold], at now: Double) {
+            bill.set(used: tokens, isFree: isFree, holds: holds)
+            opened = now
         }
 
         /// When it has room for `cost` more tokens.
@@ -101,17 +133,14 @@ extension Model {
         func cut(_ period: Period, at now: Double) -> Window {
             var next = Window(after: nil, period, tokens: nil, at: now)
             (next.ended, next.previousOpened) = (ended, used > 0 ? opened : previousOpened)
-            if used > 0 {
-                next.ended[opened] = PastUsage.Row(end: now, used: used, fromCredits: fromCredits, plan: plan)
-            }
+            if used > 0 { next.ended[opened] = Ended(end: now, bill: bill) }
             return next
         }
 
         /// A reset leaves no window open. What those before have used stays, for their bills.
         func afterReset(at now: Double) -> Window? {
             var window: Window = self
-            window.set(used: 0, at: now)
-            (window.fromCredits, window.granted, window.isReset) = (0, 0, true)
+            (window.bill, window.opened, window.granted, window.isReset) = (Bill(), now, 0, true)
             return ended.isEmpty ? nil : window
         }
     }

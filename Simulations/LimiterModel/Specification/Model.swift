@@ -19,6 +19,9 @@ package struct Model {
         var askedPlan: String??
         var terms = Terms()
         var credits: Int = 0
+        var hasHadCredits: Bool = false
+        /// What a take-back has missed. Credits that come back pay for it first.
+        var owed: Int = 0
         /// The calls that have succeeded, by their idempotency keys.
         var ids: [String: Remembered] = [:]
         var blockedUntil: Double = 0
@@ -30,9 +33,14 @@ package struct Model {
         var told: [Period.Counter: Told] = [:]
         /// The levels of credits below this have not had their notice yet.
         var armedBelow: Int = 0
-        var wasRefusedCredits: Bool = false
+        /// Whether it has had its last notice of credits: that of the lowest level, or of a refusal.
+        var hasHadLastNotice: Bool = false
         /// What its rule's journal must say of its calls, in ascending order.
         var lines: [Line] = []
+
+        mutating func regain(credits back: Int) {
+            (credits, owed) = (credits + max(0, back - owed), max(0, owed - back))
+        }
 
         /// Whether an export or a list of keys would have to name it.
         func hasName(at now: Double) -> Bool {
@@ -84,6 +92,8 @@ package struct Model {
     var forgottenUntil: [String: [Period.Counter: Double]] = [:]
     /// A call that may wait is here too, under a number below 0. Its caller cancels that by giving up.
     var reservations: [Int: Reservation] = [:]
+    /// The reservations that have expired, and can be committed until their `deadline`. Their `progress` is billed.
+    var expired: [Int: Reservation] = [:]
     var pastReservations: [Int: PastReservation] = [:]
     var lastTurn: Int = 0
     /// A judge sets it for a busy key. While tokens are lent, the cluster cannot know that a refusal is certain.
@@ -149,6 +159,7 @@ package struct Model {
             for held in spent.values { arm(held.permit.name) }
             for id in spent.keys { reservations[id]!.isSpent = true }
             for id in reservations.filter({ $1.deadline <= time }).keys.sorted() { expire(id) }
+            expired = expired.filter { $1.deadline > time }
             for (name, key) in keys {
                 let ended: PlanEnd? = key.planEnd.flatMap { $0.until <= time ? $0 : nil }
                 if let ended { endPlan(of: name, as: ended) }
@@ -186,6 +197,13 @@ package struct Model {
         Window(after: self[name].windows[period.counter], period, tokens: tokens, at: now)
     }
 
+    /// The same as the key's plan sees it.
+    func window(of name: Name, _ period: Period, tokens: Int?, under limits: Limits) -> Window {
+        var window: Window = window(of: name, period, tokens: tokens)
+        window.follow(limits.plan, tokens: tokens, at: now)
+        return window
+    }
+
     func state(of name: Name, _ limits: Limits) -> State {
         let quotas: [State.Quota] = limits.quotas.map { quota in
             let window: Window = window(of: name, quota.period, tokens: quota.tokens)
@@ -196,9 +214,13 @@ package struct Model {
             let open: [Int: Reservation] = held(of: name, in: window, quota.period).filter {
                 $0 > 0 && $1.windows[quota.period.counter].flatMap(window.usage(ofWindowOpened:)) != nil
             }
-            return State.Quota(
+            var shown = State.Quota(
                 limit: window.limit(quota.tokens), used: window.used, previousUsed: window.previousUsed,
                 end: isOpen ? window.end : nil, reserved: open.values.reduce(0) { $0 + $1.permit.cost })
+            let bill: Bill = self.window(of: name, quota.period, tokens: quota.tokens, under: limits).bill
+            shown.exempt = bill.exempt
+            shown.overage = limits.overage != nil && quota.period == limits.longest ? bill.total(\.overage) : 0
+            return shown
         }
         var state = State(
             plan: limits.plan, blockedUntil: self[name].blockedUntil > now ? self[name].blockedUntil : nil,

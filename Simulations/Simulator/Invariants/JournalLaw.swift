@@ -3,8 +3,8 @@ package import MillraceLimiterCore
 /// Checks a journal as its reader can: from the lines and an export alone.
 ///
 /// Lines are numbered without a gap. Each one continues the one before it, for its window and for its key's credits. A
-/// window's last `usedAfter` is its row in the export, and a key's last `creditsAfter` is its balance. Only a break or
-/// a gap that the reader is told of excuses a difference.
+/// window's last `usedAfter` is the sum of its rows in the export, each row is the sum of its plan's lines, and a
+/// key's last `creditsAfter` is its balance. Only a break or a gap that the reader is told of excuses a difference.
 package struct JournalLaw {
     /// What the lines since the last break say of a key.
     private struct Book {
@@ -12,6 +12,8 @@ package struct JournalLaw {
         var since: Int64
         var credits: Int64?
         var used: [Int64: Int64] = [:]
+        /// By plan, for the windows whose lines are all known and name their plans.
+        var rows: [Int64: [String: Int64]] = [:]
         /// The starts that two windows share, and whether a break has said that of the next line's.
         var twins: Set<Int64> = []
         var expectsTwin: Bool = false
@@ -83,6 +85,12 @@ package struct JournalLaw {
             if let credits = book.credits, credits + figures.credits != figures.creditsAfter {
                 return "does not continue a balance of \(credits)"
             }
+            if book.used[figures.window] == nil, figures.tokens == figures.usedAfter { book.rows[figures.window] = [:] }
+            if let plan = figures.plan {
+                book.rows[figures.window]?[plan, default: 0] += figures.tokens
+            } else {
+                book.rows[figures.window] = nil
+            }
             (book.used[figures.window], book.credits) = (figures.usedAfter, figures.creditsAfter)
             shelves[line.rule]!.books[key] = book
             lines.append(line)
@@ -131,10 +139,20 @@ package struct JournalLaw {
             if let credits = book.credits, credits != balance {
                 return "\(name) of \(rule) has \(balance) credits, and its lines end with \(credits)"
             }
-            let rows: [(Int64, Int64)] = usage.keys.filter { $0.key == key }.flatMap(\.usage).map {
-                (JournalLine.Figures.rounded($0.shownStart ?? $0.start), $0.used)
+            let rows: [Int64: [WindowUsage]] = Dictionary(
+                grouping: usage.keys.filter { $0.key == key }.flatMap(\.usage)
+            ) {
+                JournalLine.Figures.rounded($0.shownStart ?? $0.start)
             }
-            let exported: [Int64: Int64] = Dictionary(rows, uniquingKeysWith: { $1 })
+            let exported: [Int64: Int64] = rows.mapValues { $0.reduce(0) { $0 + $1.used } }
+            for (start, own) in rows.sorted(by: { $0.key < $1.key }) where !book.twins.contains(start) {
+                guard let sums = book.rows[start], let row = own.first(where: { sums[$0.plan ?? ""] != $0.used }) else {
+                    continue
+                }
+                return
+                    "\(name) of \(rule) has used \(row.used) under \(row.plan ?? "no plan") from @\(start / 1_000_000_000), "
+                    + "and its lines add up to \(sums[row.plan ?? ""] ?? 0)"
+            }
             for start in Set(exported.keys).union(book.used.keys).sorted() {
                 guard let used = book.usage(ofWindow: start), used != exported[start] ?? 0,
                     exported[start] != nil || start >= usage.missingUntil ?? .min

@@ -11,7 +11,8 @@ extension ScriptRun {
         guard case .listed(let page) = reply else { return Model.Answer(reply) }
         let rows: [Model.PastUsage.Row] = page.keys.flatMap(\.usage).map {
             Model.PastUsage.Row(
-                end: Double($0.end) / 1e9, used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan)
+                end: Double($0.end) / 1e9, used: Int($0.used), fromCredits: Int($0.fromCredits),
+                overage: Int($0.overage), plan: $0.plan)
         }
         var answer = Model.Answer(.ok)
         answer.past = Model.PastUsage(rows: rows, missingUntil: page.missingUntil.map { Double($0) / 1e9 })

@@ -96,9 +96,9 @@ extension ScriptRun {
         case .charge(let asked):
             let permits = try asked.map { one throws(Rejection) in
                 let look = try permit(Model.Permit(one.rule, one.key, cost: 0, plan: one.plan), .critical)
-                guard !look.bucket.rejects(charge: Int64(one.cost)) else { throw Rejection(status: .refused) }
                 return JointCall.Permit(bucket: look.bucket, key: look.key, cost: Int64(one.cost))
             }
+            guard directory.rejectedCharge(among: permits) == nil else { throw Rejection(status: .refused) }
             guard permits.count == 1 else { return Call(charging: permits) }
             return Call(charging: permits[0].cost, to: permits[0].bucket, key: permits[0].key)
         case .throttle(let name, let rate, let cost):

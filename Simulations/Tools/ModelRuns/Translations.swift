@@ -18,9 +18,11 @@ extension Model.Change {
         case .timeZone(let name): [.timeZone(name.flatMap(TimeZoneRules.named))]
         case .quota(let own):
             [.quotas(own.map { [try! Quota(tokens: Int64($0.tokens), per: Period($0.period))] } ?? [])]
+        case .cap(let tokens): [.cap(tokens.map(Int64.init))]
         case .used(let tokens, let period): [.used(Int64(tokens), per: period.map(Period.init))]
         case .until(nil, _, _): [.until(nil, then: nil)]
-        case .until(let end, let then, newWindow: true): Model.Change.until(end, then: then).actions + [.thenNewWindow]
+        case .until(let end, let then, let newWindow?):
+            Model.Change.until(end, then: then).actions + [newWindow ? .thenNewWindow : .thenSameWindow]
         case .until(.after(let seconds), let then, _): [.until(.after(Int64(seconds * 1e9)), then: then)]
         case .until(.windowEnd, let then, _): [.until(.windowEnd, then: then)]
         case .until(.longAgo, let then, _): [.until(.at(1_577_836_800 * ModelRun.second), then: then)]
@@ -110,12 +112,17 @@ extension Model.Answer {
             isReplayed = true
         case .listed(let page):
             self.init(.ok)
-            lines = Set(page.keys.flatMap(\.usage).filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits)] })
+            lines = Set(
+                page.keys.flatMap(\.usage).filter { $0.used > 0 }.map {
+                    [Int($0.used), Int($0.fromCredits), Int($0.overage)]
+                })
         case .done(let state?):
             let quotas: [Model.State.Quota] = state.limits.filter { $0.kind == .quota }.map {
-                Model.State.Quota(
+                var shown = Model.State.Quota(
                     limit: Int($0.limit), used: Int($0.used), previousUsed: Int($0.previousUsed),
                     end: $0.endsAt.map { Double($0) / 1e9 }, reserved: Int($0.reserved))
+                (shown.overage, shown.exempt) = (Int($0.overage?.used ?? 0), Int($0.exempt))
+                return shown
             }
             var shown = Model.State(
                 plan: state.plan, blockedUntil: state.blockedUntil.map { Double($0) / 1e9 },

@@ -29,7 +29,8 @@ extension Mutant {
             "model.expiry-ignores-progress",
             "An expiry bills all reserved tokens, although its reservation has asked for its progress (statement 16).",
             .expression(
-                "billed", becomes: "ActualCosts.each(reserved.parts.map(\\.cost))", within: "actual: billed",
+                "reserved.billedAtExpiry", becomes: "ActualCosts.each(reserved.parts.map(\\.cost))",
+                within: "actual: reserved.billedAtExpiry",
                 in: returnStep)),
     ]
 

@@ -70,8 +70,8 @@ extension Mutant {
             "model.last-quota-decides",
             "Of a key's quotas, only the last one can refuse (statement 1).",
             .expression(
-                "min(room, window.room.map { $0 + credits } ?? .max)",
-                becomes: "window.room.map { $0 + credits } ?? room",
+                "min(room, window.room.map { $0 + credits + window.overageLeft } ?? .max)",
+                becomes: "window.room.map { $0 + credits + window.overageLeft } ?? room",
                 in: "Sources/Core/Judge/Calls/QuotaSurvey.swift")),
         Mutant(
             "model.refused-permit-sets-no-rate",
@@ -114,7 +114,7 @@ extension Mutant {
         Mutant(
             "model.rest-goes-to-any-window",
             "A reservation's rest goes back to the window that is open at its end (statement 5).",
-            .expression("part.time", becomes: "now.time", within: "countedAt: part.time", in: reservations)),
+            .expression("part.time", becomes: "now.time", within: "count: rest, time: part.time", in: reservations)),
         Mutant(
             "model.rest-keeps-credits",
             "A reservation's rest does not bring back the credits that paid for it (statement 5).",

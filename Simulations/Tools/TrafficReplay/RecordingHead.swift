@@ -190,7 +190,7 @@ extension Rule {
     func with(_ overrides: [Override]) throws(RuleError) -> Rule {
         try Rule(name: name, limit: limit, onLimit: onLimit, onIsolation: onIsolation, exact: exact, shadow: shadow)
             .reserving(percentForCritical: reserveForCritical).overriding(overrides).limiting(to: concurrency)
-            .with(quotas: quotas, plans: plans, blockFor: blockFor)
+            .with(quotas: quotas, plans: plans, overage: overage, blockFor: blockFor)
     }
 
     /// The rate of the keys that have a plan, or none.

@@ -1,10 +1,15 @@
 import MillraceAccounts
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
 // A key's name is not only in the account of its rule. The rule's trials have counted it too, and earlier versions of
 // the rule may have had an override for it.
 
 extension ReplicatedState {
+    /// The last version of a rule that is deleted now.
+    package func deletedRule(named name: String) -> VersionedRule? {
+        deletedRules.entries.first { $0.rule.rule.name == name }?.rule
+    }
+
     /// Takes the keys that a batch has erased out of those places.
     mutating func finishErasing(_ requests: [KeyRequest]) -> [Effect] {
         let trials: [String: Set<String>] = trials(ofRules: Set(requests.map(\.rule)))

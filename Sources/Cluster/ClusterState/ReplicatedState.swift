@@ -247,11 +247,13 @@ public struct ReplicatedState: ~Copyable {
             lastLegacyEntry = applied
             for range in RangeID.all { ranges[range].beginMeasuring() }
         }
+        let beginsRows: Bool = self.format < .rows && format >= .rows
         let beginsRates: Bool = self.format < .rates && format >= .rates
         self.format = format
         accounts.semantics = Semantics(logFormat: format.rawValue)
         accounts.notePeriods(
             of: history.entries.compactMap(\.before) + (deletedRules.entries.map(\.rule) + rules).map(\.rule))
+        if beginsRows { followRules() }
         if beginsRates {
             moveRules(known: knownRules)
             if !domains.isEmpty { accounts.homes.move(RuleHomes.ownLimits, for: .ownLimit, at: applied) }

@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceLimiterCore
 
 /// The names of the rules that the limits of a ``Domain`` become: `envoy.DOMAIN.PATH`, as in `envoy.web.user_vip`.
 ///
@@ -6,7 +7,7 @@ import MillraceBasics
 /// it unique.
 extension Domain {
     /// The name prefix of all rules that come from domains.
-    public static let ruleNamePrefix = "envoy."
+    public static let ruleNamePrefix: String = AccountPolicy.prefixOfDomains
     /// The maximum length of a rule's name.
     static let maximumRuleNameLength = 64
     private static let maximumPartLength = 24

@@ -79,7 +79,7 @@ extension NodeRuntime {
         let (request, origin) = (keyRequests.open[own]!.request, keyRequests.open[own]!.origin)
         guard request.items[0].action.resetsRate, let rate = anyRate(for: request) else {
             // A request that only shows a key goes through the log too, so that it sees all earlier changes.
-            return submit(.change(request, by: origin), for: .keyRequest(own), now: now)
+            return submit(.change(state.accounts.fitted(request)!, by: origin), for: .keyRequest(own), now: now)
         }
         let reset = PendingRequest(bucket: rate, key: request.items[0].key, cost: 0, purpose: .reset, number: own)
         holder.submit(reset, sink: Holder.operatorSink, now: now)
@@ -89,6 +89,10 @@ extension NodeRuntime {
         if let fault = request.fault { return .refused(fault) }
         guard Rule.isName(request.rule) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
+        guard state.accounts.fitted(request) != nil else {
+            return .unavailable(
+                "not all nodes run this version yet, and the older ones do not know such changes: upgrade them first")
+        }
         guard keyRequests.open.count < KeyRequests.maximumCount, keyRequests.bytes < KeyRequests.maximumBytes else {
             return .unavailable("too many requests about keys are waiting: try again")
         }
@@ -108,7 +112,8 @@ extension NodeRuntime {
     /// One of the token buckets of the request's key; nil if no owner has any. They all share the owner's record. That
     /// of its own plan comes first, since a crash costs each rate another time.
     private func anyRate(for request: KeyRequest) -> RequestedBucket? {
-        guard let directory, let place = directory.rules.place(ofRule: request.rule), !directory.rules[place].isInLog
+        guard let directory = directory(for: request), let place = directory.rules.place(ofRule: request.rule),
+            !directory.rules[place].isInLog
         else { return nil }
         let policy: AccountPolicy = directory.policies[place]
         // A reset must not happen by half, so what the log would refuse does not reach the owner.
@@ -120,6 +125,14 @@ extension NodeRuntime {
         let tiers: [Int] = [own ?? 0] + policy.tiers.indices
         let tier: Int? = tiers.first { policy.tiers[$0].limit != nil } ?? (hasOverrides ? 0 : nil)
         return tier.map { directory.rate(ofRule: place, tier: $0, key: request.items[0].key) }
+    }
+
+    /// The rules in force, or else the deleted rule of a key that is erased: its bucket goes on if the rule comes back.
+    private func directory(for request: KeyRequest) -> RuleDirectory? {
+        guard let directory, request.items[0].action == .erase, state.home(ofRule: request.rule) == nil,
+            let deleted = state.deletedRule(named: request.rule)
+        else { return directory }
+        return RuleDirectory(rules: [deleted], hash: directory.hash, drift: directory.drift)
     }
 
     /// Takes the decision about a request's reset or look.

@@ -62,9 +62,17 @@ package struct AccountImage: Sendable {
         writer.write(clock.birth)
         books.rules.pastPeriods.encode(into: &writer)
         writer.write(each: books.rules.lastConverted.map { [$0] } ?? []) { $0.write($1) }
-        calls.ids.encodeClaims(into: &writer, at: clock)
+        calls.ids.encodeClaims(into: &writer, at: now)
         books.holds.encodeCallsAndProgress(into: &writer)
         books.journal.encode(into: &writer)
+        guard !now.semantics.lacksRows else { return }
+        books.store.splits.encode(into: &writer, at: clock)
+        books.expired.encode(into: &writer)
+        books.skippedEnds.encode(into: &writer)
+        writer.write(each: books.rules.briefUntil.sorted { $0.key < $1.key }) { writer, rule in
+            writer.write(rule.key)
+            writer.write(rule.value)
+        }
     }
 }
 
@@ -111,9 +119,17 @@ extension AccountTable {
         (books.now.clock.retentionLimit, books.now.clock.birth) = try (reader.readVarying(), reader.readTime())
         try books.rules.pastPeriods.read(from: &reader)
         if try reader.readCount(limit: 1, bytesEach: 16) == 1 { books.rules.lastConverted = try reader.readBucketID() }
-        try calls.ids.readClaims(from: &reader)
+        try calls.ids.readClaims(from: &reader, semantics)
         try books.holds.readCallsAndProgress(from: &reader)
         try books.journal.read(from: &reader)
+        guard !semantics.lacksRows else { return }
+        try books.store.splits.read(from: &reader)
+        try books.expired.read(from: &reader)
+        try books.skippedEnds.read(from: &reader)
+        for _ in 0..<(try reader.readCount(bytesEach: 16)) {
+            let rule: UInt64 = try reader.read()
+            books.rules.briefUntil[rule] = try reader.readTime()
+        }
     }
 }
 

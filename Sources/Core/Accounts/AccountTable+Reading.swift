@@ -94,6 +94,15 @@ extension AccountTable {
         if bucket.isAccount { books.store.keys.prefetch(bucket.id, isOfRule: bucket.ruleHash != 0, step) }
     }
 
+    /// A request in the log's format; nil if that lacks one of its changes.
+    package func fitted(_ request: KeyRequest) -> KeyRequest? {
+        guard semantics.lacksRows else { return request }
+        var fitted: KeyRequest = request
+        // That is what a planned end does by itself there.
+        fitted.items.removeAll { $0.action == .thenSameWindow }
+        return fitted.items.contains { if case .cap = $0.action { true } else { false } } ? nil : fitted
+    }
+
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.
     package func mayInherit(_ rule: UInt64) -> Bool { homes[rule]?.mayInherit(at: clock) ?? true }
 

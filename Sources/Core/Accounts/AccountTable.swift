@@ -134,8 +134,10 @@ package struct AccountTable: ~Copyable {
         books.now.advance(by: reading)
         if books.journal.owesBreaks { books.journal.addOwedBreaks(at: clock.time) }
         endPlans(since: before)
-        let expired: [Reserved] = books.holds.takeExpired(at: books.now)
-        for reserved in expired { ReturnStep.expire(reserved, &books, &calls) }
+
+        let expired: [(reserved: Reserved, time: Int64)] = books.holds.takeExpired(at: books.now)
+        for (reserved, time) in expired { ReturnStep.expire(reserved, at: time, &books, &calls) }
+        books.expired.sweep(at: books.now.clock)
         // About 250,000 values a second, and more than new keys can add.
         let steps: Int = 4 * operations + Int(min(1 << 18, (clock.time - before.time) >> 12))
         // About once an hour. Otherwise precedents would keep the shapes of windows that have ended.
@@ -146,7 +148,7 @@ package struct AccountTable: ~Copyable {
         if hasChangedRules { followChangedRules() }
         retention.continueReview(&books)
         // Tokens count as spent if nobody has returned them in time.
-        for reserved in expired { books.notify(ofEnd: reserved, actual: reserved.billedAtExpiry) }
+        for (reserved, _) in expired { books.notify(ofEnd: reserved, actual: reserved.billedAtExpiry) }
         guard awaitsLoans, before.steady >> 30 != clock.steady >> 30 else { return }
         let awaiting: [BucketID] = books.store.awaitingNotices.sorted()
         books.store.awaitingNotices = []
@@ -222,7 +224,9 @@ package struct AccountTable: ~Copyable {
         default:
             let changed: [BucketID] = books.rules.hasNotices ? accounts(of: operation) : []
             var ending: (reserved: Reserved, actual: ActualCosts)?
-            if !changed.isEmpty, case .end(let id, let actual, _) = operation { ending = (books.holds[id]!, actual) }
+            if !changed.isEmpty, case .end(let id, let actual, _) = operation {
+                ending = books.holds[id].map { ($0, actual) }
+            }
             outcomes.append(apply(other: operation, at: index, drift: drift))
             if let ending, !books.holds.contains(ending.reserved.id) {
                 return books.notify(ofEnd: ending.reserved, actual: ending.actual)
@@ -234,7 +238,7 @@ package struct AccountTable: ~Copyable {
     /// The accounts in which an operation counts.
     private func accounts(of operation: AccountOperation) -> [BucketID] {
         switch operation {
-        case .end(let id, _, _): books.holds[id]?.parts.map(\.account) ?? []
+        case .end(let id, _, _): books.reservation(id)?.parts.map(\.account) ?? []
         case .undo(let undo): undo.keys.map(\.account)
         default: operation.account.map { [$0] } ?? []
         }
@@ -273,7 +277,7 @@ package struct AccountTable: ~Copyable {
                 ?? .answer(AccountAnswer(.notYet))
         case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
         case .end(let id, let actual, let call):
-            return ReturnStep.end(reservation: id, actual: actual, once: call, &books, &calls)
+            return ReturnStep.end(reservation: id, actual: actual, once: call, drift: drift, &books, &calls)
         case .progress(let id, let used):
             if let obstacle = books.holds.obstacle(to: used, of: id) { return .notEnded(obstacle) }
             return .progressed(books.holds.noteProgress(used, of: id))
@@ -335,6 +339,7 @@ package struct AccountTable: ~Copyable {
         }
         let moved = { (time: Int64) -> Int64 in time.moved(by: old.part(of: step, forTimesFrom: time)) }
         books.holds.moveTimes(moved)
+        books.expired.moveTimes(moved)
         books.rules.pastPeriods.moveTimes(moved)
         calls.ids.moveTimes(moved)
         plain.move(by: step, from: old)
@@ -342,6 +347,7 @@ package struct AccountTable: ~Copyable {
         books.now.setClock(by: step)
         books.journal.noteStepOfClock(to: clock.time)
         guard step < 0, !semantics.dropsUsageEarly else { return }
+        undoSkippedEnds()
         for id in books.store.kept.cells.ids {
             guard var account = books.load(named: id) else { continue }
             Bookkeeper(at: books.now).reopenKeptWindows(of: &account)
@@ -353,12 +359,16 @@ package struct AccountTable: ~Copyable {
 
     /// Writes down the ends since the last batch, each as of its own time. Call it before anything is swept.
     private mutating func endPlans(since before: ClusterClock) {
+        if clock.retentionLimit == .max, !books.skippedEnds.isEmpty { books.skippedEnds = SkippedEnds() }
         guard books.store.planEnds.earliest ?? .max <= clock.time else { return }
         let now: ClusterClock = clock
         defer { books.now.clock = now }
         for _ in 0..<AccountTable.endedAtOnce {
             guard let id = books.store.planEnds.takeDue(at: now.time) else { return }
             let time: Int64 = max(before.time, books.store.planEnds.time(of: id))
+            if !semantics.losesPlansToLeaps, time > now.retentionTime, now.time - time > ClusterClock.tolerance {
+                books.skippedEnds.add(books.store.planEnds[id]!, of: books.store.plans[id]?.plan, for: id)
+            }
             books.now.clock.time = time
             books.now.clock.refill.time = max(before.refill.time, now.refill.time - (now.time - time))
             endPlanIfDue(of: id)
@@ -374,6 +384,20 @@ package struct AccountTable: ~Copyable {
         books.save(account)
         guard account.setting.home == nil, let rule = account.policy?.name, let key else { return }
         endedPlans.append(KeyRequest(rule: rule, key: key.array, action: .plan(entry.end.then)))
+    }
+
+    /// Takes back the ends that lie ahead again, now that an operator has set the clock back.
+    private mutating func undoSkippedEnds() {
+        for (id, end, plan) in books.skippedEnds.all(after: clock.time) {
+            var account: Account = books.load(id, rule: end.rule)
+            guard let policy = account.policy else { continue }
+            KeyChanges(at: books.now).undo(end, of: plan.map { StoredPlan(plan: $0, rule: end.rule) }, in: &account)
+            books.save(account)
+            guard account.setting.home == nil, let key = account.name?.key else { continue }
+            endedPlans.append(
+                KeyRequest(rule: policy.name, key: key.array, action: .plan(plan.flatMap(policy.name(of:)))))
+        }
+        books.skippedEnds = SkippedEnds()
     }
 
     // MARK: Rates that change or move

@@ -18,6 +18,8 @@ struct Books: Sendable {
     var rules = Rulebook()
     var store = AccountStore()
     var holds = Holds()
+    var expired = ExpiredReservations()
+    var skippedEnds = SkippedEnds()
     var notices = NoticeLog()
     var journal = Journal()
     private let inPlace = InPlace()
@@ -66,10 +68,13 @@ struct Books: Sendable {
 
     /// Tells a key what its reservations hold.
     func noteHolds(of account: inout Account) {
-        if holds.hasAny(of: account.id) {
-            account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held)
-        }
+        guard holds.hasAny(of: account.id) else { return }
+        account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held(in:since:))
+        if account.terms != nil || account.splits != nil { account.holds = holds.held(in: account) }
     }
+
+    /// A reservation that can be committed: an open one, or one that has lately expired.
+    func reservation(_ id: UInt64) -> Reserved? { holds[id] ?? expired[id]?.reserved }
 
     /// Call it before a loan, a turn or a `giveBack` returns tokens, so that they free none that reservations hold.
     func protectHolds(of account: inout Account) { if !now.semantics.returnsHeldTokens { noteHolds(of: &account) } }
@@ -84,6 +89,8 @@ struct Books: Sendable {
         for effect in account.effects {
             switch effect {
             case .notice(let notice): notices.add(notice)
+            case .keepBriefly(let end):
+                rules.briefUntil[account.setting.rule] = max(end, rules.briefUntil[account.setting.rule] ?? 0)
             case .changeHolds(let change):
                 holds.update(of: account.id) { [id = account.id] in $0.apply(change, to: id) }
             case .shareBill, .namePlan: break
@@ -118,7 +125,8 @@ struct Books: Sendable {
     mutating func addLines(of account: Account, _ cause: Journal.Cause) {
         guard account.policy?.journal != nil, cause.kind != .erase else { return }
         journal.add(
-            account, since: store.load(account.id, in: account.setting, counters: [], at: clock), cause, at: now)
+            account, since: store.load(account.id, in: account.setting, counters: [], at: clock), cause,
+            lostPlans: store.details.planNames, at: now)
     }
 
     /// A call keeps its reservation before it saves its keys. That does not count for what a key `isBefore`.
@@ -177,7 +185,7 @@ struct Books: Sendable {
             request.terms?.need != .optional, request.cost > 0, !now.semantics.notifiesOnlyOnce
         else { return }
         if holds.hasAny(of: account.id) {
-            account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held)
+            account.noteHolds(at: now, credits: holds.credits(of: account.id), holds.held(in:since:))
         }
         Notifier.notify(&account, of: ruling, cost: request.cost + ruling.answer.earlier, at: now)
     }

@@ -32,11 +32,20 @@ struct KeyListing {
             || policy.tiers.contains { books.store.keysByPlan[StoredPlan(plan: $0.id, rule: 0)] != nil }
         if case .since(let time)? = query.usage {
             let times: [Int64] = policy.periods.filter(query.wants).map {
-                retention.missingUntil(of: rule, counter: $0.counter, at: now.clock.retentionTime)
+                max(
+                    retention.missingUntil(of: rule, counter: $0.counter, at: now.clock.retentionTime),
+                    visitorsMissingUntil(in: $0))
             }
             page.missingUntil = times.filter { max(time, now.clock.birth) < $0 }.max()
         }
         return .listed(page)
+    }
+
+    /// Up to when the windows of the addresses that the question is for may be missing.
+    private func visitorsMissingUntil(in period: Period) -> Int64 {
+        guard let last = books.rules.briefUntil[rule], query.key.map({ VisitorKey(KeyBytes($0)) == .address }) ?? true
+        else { return 0 }
+        return min(last, now.clock.retentionTime - Bookkeeping.standard.span(of: period))
     }
 
     private func page(ofKey key: [UInt8]) -> KeyPage {
@@ -76,8 +85,8 @@ struct KeyListing {
     private func entry(of account: Account) -> KeyPage.Entry? {
         guard let name = account.name, mayList(account.id, name), !query.isBlockedOnly || account.block != nil,
             case let (tier, isStored) = account.tier(in: policy, requested: name.plan, at: now.time),
-            // An ended window may have had another plan.
-            query.plan ?? tier.name == tier.name || query.usage ?? .current != .current
+            // A row may be of an earlier plan.
+            query.plan ?? tier.name == tier.name || query.usage != nil
         else { return nil }
         var state = KeyState(plan: tier.name, isPlanStored: isStored, blockedUntil: account.block?.until, limits: [])
         (state.terms, state.planEnd) = (account.ownTerms ?? KeyTerms(), account.endOfPlan(after: now.time))
@@ -88,17 +97,24 @@ struct KeyListing {
                 state.limits.append(LimitStanding(quota: figures, window.particulars, after: 0, at: now.time))
             }
             guard let which = query.usage, query.wants(terms.period!) else { continue }
-            usage += rows(of: window, in: account, which).map { line($0, of: terms) }.datedApart
+            usage +=
+                windows(before: window, in: account, which).flatMap {
+                    rows(of: $0, present: window, in: account, showsEmpty: which == .current)
+                }.datedApart
         }
         if let plan = query.plan { usage.removeAll { $0.plan != plan } }
         return KeyPage.Entry(key: name.key.array, state: state, usage: usage)
     }
 
     /// The windows of one period that an export has, oldest first.
-    private func rows(of window: Window, in account: Account, _ which: KeyQuery.Window) -> [KeptWindow] {
+    private func windows(before window: Window, in account: Account, _ which: KeyQuery.Window) -> [KeptWindow] {
         let (counter, tally): (UInt64, Tally) = (window.terms.period!.counter, account[counter: window.terms.id])
         let bill: Bill = tally.bill(of: window, at: now.time)
-        let current = KeptWindow(counter: counter, used: window.counter.used, billed: bill.current)
+        var current = KeptWindow(counter: counter, used: window.counter.used, billed: bill.current)
+        if window.isOpen, !now.semantics.billsWholeWindows {
+            current.billed = tally.recorded(window).billed
+            current.billed.start = bill.current.start
+        }
         let previous = KeptWindow(counter: counter, used: window.counter.previousUsed, billed: bill.previous)
         switch which {
         case .current: return current.used > 0 || window.figures?.end ?? 0 > 0 ? [current] : []
@@ -111,18 +127,35 @@ struct KeyListing {
         }
     }
 
-    private func line(_ row: KeptWindow, of terms: CounterTerms) -> WindowUsage {
-        let (billed, period): (Bill.Window, Period) = (row.billed, terms.period!)
-        var line = WindowUsage(period: period, start: billed.start, end: billed.end, used: row.used)
-        (line.fromCredits, line.limit) = (billed.fromCredits, billed.limit < 0 ? nil : billed.limit)
-        line.plan =
-            policy.index(of: billed.plan).flatMap { policy.tiers[$0].name }
-            ?? books.store.details.planNames[billed.plan]
-        line.isFinal =
+    /// The rows of a window. The `present` one has the key's present plan.
+    private func rows(of window: KeptWindow, present: Window, in account: Account, showsEmpty: Bool) -> [WindowUsage] {
+        let (billed, period, second): (Bill.Window, Period, Int64) = (
+            window.billed, present.terms.period!, 1_000_000_000
+        )
+        var rows: WindowRows = Splitter.rows(of: window, in: account)
+        if billed.end == present.counter.end, !now.semantics.billsWholeWindows {
+            rows.follow(present.terms.plan, limit: present.limit, at: now.time)
+        }
+        let isFinal: Bool =
             now.closing.isClosedToReservations(billed.end, of: period, at: now.clock)
             || now.closing.isClosed(billed.end, of: period, at: now.clock)
-                && !books.holds.hasAny(in: terms.id, before: billed.end)
-        return line
+                && !books.holds.hasAny(in: present.terms.id, before: billed.end)
+        return rows.all.enumerated().compactMap { i, row in
+            let later = Int64(rows.all.count - 1 - i)
+            guard row.used > 0 || later == 0 && showsEmpty else { return nil }
+            var line = WindowUsage(
+                period: period, start: billed.start, end: later == 0 ? billed.end : row.leftAt, used: row.used)
+            (line.fromCredits, line.overage, line.limit, line.isFinal) = (
+                row.fromCredits, row.overage, row.limit, isFinal
+            )
+            // Nodes of the release before show the stored figure, even if a fault has put it above the usage.
+            if now.semantics.billsWholeWindows { line.fromCredits = billed.fromCredits }
+            line.plan = policy.name(of: row.plan) ?? books.store.details.planNames[row.plan]
+            // Each later row needs a second of its own before the window's end.
+            let latest: Int64 = JournalLine.Figures.rounded(billed.end) - later * second
+            if later > 0, period.length >= second, line.end > latest { line.shownEnd = latest }
+            return line
+        }
     }
 }
 

@@ -17,6 +17,29 @@ package struct Semantics: Equatable, Sendable {
     /// that no window is missing.
     package var forgetsLostQuotas: Bool = false
 
+    /// Customers' windows are kept no longer than those of visitors.
+    package var keepsFewWindows: Bool = false
+    /// A plan that a leap of the clock has ended stays ended.
+    package var losesPlansToLeaps: Bool = false
+
+    // MARK: Rows
+
+    /// A window has one row, with its last plan. Only the credits of the tokens that return come back, also after a
+    /// take-back. No line, receipt or turn names a plan.
+    package var billsWholeWindows: Bool = false
+    /// Requests under a plan without quotas are not counted.
+    package var skipsPlansWithoutQuotas: Bool = false
+    /// A charge is refused if a rate cannot owe it, even if a quota would bill it.
+    package var refusesLargeCharges: Bool = false
+    /// An expired reservation cannot be committed.
+    package var refusesLateCommits: Bool = false
+    /// A reset takes its usage off the bill.
+    package var resetsDropUsage: Bool = false
+    /// A planned end begins a new window only if its request says so.
+    package var keepsWindowAtPlanEnd: Bool = false
+    /// Only a purchase arms a level of credits, and a refusal gives no notice unless the lowest one is armed.
+    package var missesCreditNotices: Bool = false
+
     // MARK: Calls
 
     /// All rates are at the owners.
@@ -31,6 +54,8 @@ package struct Semantics: Equatable, Sendable {
     package var movesForHopelessCalls: Bool = false
     /// A refused call goes by the sum of a key's permits, even if credits pay for more or less under their plans.
     package var sumsAcrossPlans: Bool = false
+    /// If one of a key's permits is refused, its later ones go by the sum, even if they fit on top of it.
+    package var sumsAfterRefusal: Bool = false
     /// A block gives its key the plan that the refused request has named.
     package var blockNamesPlan: Bool = false
     /// A refused call shows in snapshots: the bills that it would have written are shared, and its buckets are written.
@@ -79,6 +104,8 @@ package struct Semantics: Equatable, Sendable {
     package var lacksCalls: Bool = false
     /// Snapshots lack what waiting calls have counted, the rules' past periods, the retention time and the journal.
     package var lacksLedger: Bool = false
+    /// Snapshots lack the rows of plans, caps, expired reservations and the plans that a leap has ended.
+    package var lacksRows: Bool = false
 
     package init() {}
 }

@@ -28,6 +28,9 @@ package struct JournalList: Codable, Equatable, Sendable {
         package var by: String?
         /// The start of the window, as in an export.
         package var window: String?
+        /// The plan of the row that the line changes, which is null for the rule's own limits. Lines without a window,
+        /// and those that version 0.5 has written, lack the field.
+        package var plan: Nullable<String>?
         /// The change of the window's usage, and the usage after it.
         package var tokens: Int64?
         package var usedAfter: Int64?

@@ -16,20 +16,22 @@ package struct KeyHistory: Codable, Equatable, Sendable {
         /// `\xff` stands for one byte.
         package var key: String
         /// `reset`, `block`, `unblock`, `plan`, `removePlan`, `until`, `removeUntil`, `newWindow`, `grant`, `credit`,
-        /// `setCredits`, `refund`, `startDay`, `timeZone`, `quota`, `used` or `delete`. Later versions may add more.
+        /// `setCredits`, `refund`, `startDay`, `timeZone`, `quota`, `cap`, `used` or `delete`. Later versions may add
+        /// more.
         package var action: String = ""
         package var blockFor: String?
         /// The plan that was stored, or the plan that follows at ``until``.
         package var plan: String?
         /// The planned end as the request named it: a duration, a time, or `windowEnd`.
         package var until: String?
-        /// True if a new window begins at ``until``; otherwise nil.
+        /// Whether a new window begins at ``until``; nil if the request has not said.
         package var thenNewWindow: Bool?
         package var tokens: Int64?
         /// The new terms. They are nil if the action has removed them.
         package var startDay: Int?
         package var timeZone: String?
         package var quota: [String]?
+        package var cap: Int64?
         /// The period whose usage was set, if the request named one.
         package var per: String?
         /// The usage that a reset has forgotten, by period.

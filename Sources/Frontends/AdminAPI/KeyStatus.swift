@@ -20,15 +20,21 @@ package struct KeyStatus: Codable, Equatable, Sendable {
     package var visitorKey: String?
     /// Nil from nodes of version 0.2.
     package var credits: Int64?
+    /// The overage of the current window; nil unless the key's plan allows overage.
+    package var overage: Int64?
     /// The key's own terms, if it has any.
     package var startDay: Int?
     package var timeZone: String?
     package var quota: [String]?
+    package var cap: Int64?
+    /// Only in the answer to a change of the plan or its end: the key's own terms that still override the plan, of
+    /// `quota` and `cap`. Nil for none.
+    package var keptTerms: [String]?
 
     /// Whether it has no usage, stored plan, block or terms, like a key that was mistyped.
     package var isBlank: Bool {
         !planStored && blockedUntil == nil && limits.allSatisfy { $0.used == 0 && ($0.previousUsed ?? 0) == 0 }
-            && (credits ?? 0) == 0 && startDay == nil && timeZone == nil && quota == nil && until == nil
+            && (credits ?? 0) == 0 && startDay == nil && timeZone == nil && quota == nil && cap == nil && until == nil
     }
 
     /// The highest ``Limit/usedPercent`` of its quotas.
@@ -46,12 +52,14 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         package var kind: Kind
         /// A quota's period as a rule writes it, such as `month` or `15m`.
         package var per: String?
-        /// The burst, or the quota's tokens with what was granted, and with `fromCredits` and `credits`.
+        /// The burst, or the quota's tokens with what was granted, and with `fromCredits`, `credits` and
+        /// `overageLimit`. Unlimited overage is neither in this nor in `remaining`.
         package var limit: Int64
         package var used: Int64
         /// The part of a quota's `used` that open reservations hold. Nil for none.
         package var reserved: Int64?
-        /// `used` as a share of a quota and its grants, without credits, rounded down. Nil for a rate or a quota of 0.
+        /// The usage as a share of a quota and its grants, without credits and overage, rounded down. Nil for a rate
+        /// or a quota of 0.
         package var usedPercent: Int64?
         package var remaining: Int64
         /// When the window ends or the bucket is full; nil if no window is open, or if it is full now.
@@ -62,6 +70,9 @@ package struct KeyStatus: Codable, Equatable, Sendable {
         /// The part of `used` that credits have paid for, and the part of `remaining` that is credits. Nil for none.
         package var fromCredits: Int64?
         package var credits: Int64?
+        /// The overage that was used so far, if overage follows this quota, and the most that is allowed, if limited.
+        package var overage: Int64?
+        package var overageLimit: Int64?
         /// True for a sliding quota, and nil for others.
         package var sliding: Bool?
 

@@ -9,3 +9,10 @@ public struct Nullable<Value: Codable & Equatable & Sendable>: Codable, Equatabl
 
     public func encode(to encoder: any Encoder) throws { try wrappedValue.encode(to: encoder) }
 }
+
+extension KeyedDecodingContainer {
+    /// Lets an optional ``Nullable`` tell `null` from a missing field. The usual method gives nil for both.
+    func decodeIfPresent<Value>(_ type: Nullable<Value>.Type, forKey key: Key) throws -> Nullable<Value>? {
+        contains(key) ? Nullable(wrappedValue: try decodeIfPresent(Value.self, forKey: key)) : nil
+    }
+}

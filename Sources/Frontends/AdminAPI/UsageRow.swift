@@ -1,4 +1,4 @@
-/// What one key has used in one window. Times have the form of RFC 3339, in UTC.
+/// What one key has used in one window under one plan. Times have the form of RFC 3339, in UTC.
 package struct UsageRow: Codable, Equatable, Sendable {
     /// `\xff` stands for one byte.
     package var key: String
@@ -6,10 +6,12 @@ package struct UsageRow: Codable, Equatable, Sendable {
     package var per: String
     package var start: String
     package var end: String
-    /// It includes `fromCredits`.
+    /// It includes `fromCredits` and `overage`.
     package var used: Int64
     package var fromCredits: Int64 = 0
-    /// Nil if only other plans have this period.
+    /// The part of `used` that neither the quota nor credits have paid for.
+    package var overage: Int64 = 0
+    /// Nil if its plan has no quota with this period.
     @Nullable package var limit: Int64?
     /// Whether no call can change the figures any more.
     package var final: Bool = false
@@ -22,17 +24,31 @@ package struct UsageRow: Codable, Equatable, Sendable {
         case spreadsheet
     }
 
-    package static let heading: String = "key,plan,per,start,end,used,fromCredits,limit,final"
+    package static let heading: String = "key,plan,per,start,end,used,fromCredits,limit,final,overage"
 
     package init(key: String, per: String, start: String, end: String, used: Int64) {
         (_plan, _limit) = (Nullable(wrappedValue: nil), Nullable(wrappedValue: nil))
         (self.key, self.per, self.start, self.end, self.used) = (key, per, start, end, used)
     }
 
+    /// Nodes of version 0.5 send no `overage`.
+    package init(from decoder: any Decoder) throws {
+        let fields: KeyedDecodingContainer<CodingKeys> = try decoder.container(keyedBy: CodingKeys.self)
+        try self.init(
+            key: fields.decode(String.self, forKey: .key), per: fields.decode(String.self, forKey: .per),
+            start: fields.decode(String.self, forKey: .start), end: fields.decode(String.self, forKey: .end),
+            used: fields.decode(Int64.self, forKey: .used))
+        plan = try fields.decodeIfPresent(String.self, forKey: .plan)
+        fromCredits = try fields.decode(Int64.self, forKey: .fromCredits)
+        overage = try fields.decodeIfPresent(Int64.self, forKey: .overage) ?? 0
+        limit = try fields.decodeIfPresent(Int64.self, forKey: .limit)
+        self.final = try fields.decode(Bool.self, forKey: .final)
+    }
+
     /// One line of CSV, with its line break.
     package func line(_ form: Form) -> String {
         "\(UsageRow.cell(key, form)),\(UsageRow.cell(plan ?? "", form)),\(per),\(start),\(end),\(used),"
-            + "\(fromCredits),\(limit.map { String($0) } ?? ""),\(final)\n"
+            + "\(fromCredits),\(limit.map { String($0) } ?? ""),\(final),\(overage)\n"
     }
 
     /// A cell without the apostrophe that an export puts before such a text. Any other apostrophe is part of the text.

@@ -34,7 +34,9 @@ struct CommitExchange: Exchange {
         case .exceeded:
             throw CallFailure(
                 .invalidArgument, "more was used than was reserved: all reserved tokens count as used; charge the rest")
-        case .notOpen: throw CallFailure(.notFound, "there is no such open reservation: commit it once, and in time")
+        case .notOpen:
+            throw CallFailure(
+                .notFound, "there is no such open reservation: commit it once, within an hour of its expiry")
         case .wrongLength: throw CallFailure(.invalidArgument, "the reservation needs one amount for all its limits")
         case nil: throw CallFailure(.unavailable, "the cluster has not confirmed the commit: try again, at any node")
         }

@@ -64,8 +64,9 @@ extension DescriptorCheck {
             let rule: Rule = directory.rules[Int(bucket.ruleIndex)].rule
             // Envoy times out after a few milliseconds, so no request may wait for its turn.
             bucket.maximumWait = 0
-            // The list costs an allocation, and only says something new if there are several limits.
-            bucket.listsLimits = !rule.plans.isEmpty || rule.quotas.count > (rule.limitsRate ? 0 : 1)
+            // The list costs an allocation, and only says something new if there are several limits, or overage.
+            bucket.listsLimits =
+                !rule.plans.isEmpty || rule.overage != nil || rule.quotas.count > (rule.limitsRate ? 0 : 1)
             check.target = .bucket(bucket, key: key)
             check.limit = CurrentLimit(rule)
             check.countsRefused = rule.quotas.contains(where: \.countsRefused)

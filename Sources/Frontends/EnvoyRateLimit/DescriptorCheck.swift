@@ -91,7 +91,7 @@ package struct DescriptorCheck {
     /// The limit that has decided. A key's plan or a grant may have changed that of the rule.
     private var currentLimit: CurrentLimit? {
         guard let account = decision?.account else { return limit }
-        guard let nearest = decision?.nearestLimit else { return nil }
+        guard let nearest = decision?.nearestLimit, nearest.overage?.isUnlimited != true else { return nil }
         if nearest.kind == .rate, account.plan == nil { return limit }
         return CurrentLimit(tokens: nearest.limitWithCredits, per: nearest.window)
     }

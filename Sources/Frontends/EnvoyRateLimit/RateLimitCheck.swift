@@ -13,8 +13,8 @@ struct RateLimitCheck: Exchange {
         case take
         /// They were used without asking, so they count even if their buckets are empty.
         case charge
-        /// They are held for `life` nanoseconds. `address` is the caller's.
-        case reserve(id: UInt64, life: Int64, address: String)
+        /// They are held for `life` nanoseconds. `address` is the caller's. See ``Call/billingProgress(_:)``.
+        case reserve(id: UInt64, life: Int64, address: String, billsProgress: Bool)
     }
 
     /// The calls that are submitted next.
@@ -73,7 +73,10 @@ struct RateLimitCheck: Exchange {
         guard case .bucket(let bucket, _) = descriptors[index].target else { return }
         let hits: Int64 = descriptors[index].hits
         if use == .charge {
-            if hits != 0 { submit(min(hits, bucket.terms.largestCharge), of: index, on: path) }
+            let permit = JointCall.Permit(bucket: bucket, key: [], cost: hits)
+            let isBilled: Bool =
+                bucket.isAccount && !bucket.isShadow && path.directory?.rejectedCharge(among: [permit]) == nil
+            if hits != 0 { submit(isBilled ? hits : min(hits, bucket.terms.largestCharge), of: index, on: path) }
         } else if hits <= 0 || descriptors[index].countsAlone && use == .take {
             submit(hits, of: index, on: path)
         } else if bucket.time(of: hits) == nil {
@@ -100,10 +103,11 @@ struct RateLimitCheck: Exchange {
             let need: JointCall.Need = !descriptors[index].isQuota ? .required : hasQuotaLeft ? .optional : .alternative
             permits.append(JointCall.Permit(bucket: bucket, key: key, cost: descriptors[index].hits, need: need))
         }
-        guard case .reserve(let id, let life, let address) = use else {
+        guard case .reserve(let id, let life, let address, let billsProgress) = use else {
             return submit(Call(taking: permits, describesAll: true), as: RateLimitCheck.jointNumber, on: path)
         }
-        submit(Call(reserving: permits, id: id, life: life, from: address), as: RateLimitCheck.jointNumber, on: path)
+        let call: Call = Call(reserving: permits, id: id, life: life, from: address).billingProgress(billsProgress)
+        submit(call, as: RateLimitCheck.jointNumber, on: path)
     }
 
     private mutating func submit(_ hits: Int64, of index: Int, on path: SharedAllowances) {

@@ -24,11 +24,16 @@ struct ReserveExchange: Exchange {
         guard (1...Call.maximumTTL).contains(ttl) else {
             throw CallFailure(.invalidArgument, "'ttl' is \(ttl) ms: use 1 ms to an hour")
         }
+        guard ["", "progress", "all"].contains(call.onExpiry) else {
+            throw CallFailure(.invalidArgument, "'on_expiry' is not valid: use progress or all")
+        }
         var request = RateLimitRequest()
         (request.domain, request.descriptors) = (call.domain, call.descriptors)
         for i in request.descriptors.indices { request.descriptors[i].hitsAddend.value = call.amount }
         id = .random(in: 1 ... .max)
-        check = try RateLimitCheck(request, .reserve(id: id, life: ttl * 1_000_000, address: address), in: directory)
+        let use: RateLimitCheck.Use = .reserve(
+            id: id, life: ttl * 1_000_000, address: address, billsProgress: call.onExpiry != "all")
+        check = try RateLimitCheck(request, use, in: directory)
     }
 
     private var isOpen: Bool { check.jointDecision?.isAllowed == true && !isCancelled }

@@ -1261,6 +1261,13 @@ public enum FileDescriptors {
               type_name: ".google.protobuf.Duration"
               json_name: "ttl"
             }
+            field {
+              name: "on_expiry"
+              number: 5
+              label: LABEL_OPTIONAL
+              type: TYPE_STRING
+              json_name: "onExpiry"
+            }
           }
           message_type {
             name: "ReserveResponse"

@@ -34,7 +34,7 @@ public nonisolated struct ReserveRequest: Sendable {
   /// The most that the work can cost; at least 1.
   public var amount: UInt64 = 0
 
-  /// After this time, all tokens count as used. A minute by default, and at most an hour.
+  /// After this time, the reservation expires. A minute by default, and at most an hour.
   public var ttl: SwiftProtobuf.Google_Protobuf_Duration {
     get {_ttl ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_ttl = newValue}
@@ -43,6 +43,9 @@ public nonisolated struct ReserveRequest: Sendable {
   public var hasTtl: Bool {self._ttl != nil}
   /// Clears the value of `ttl`. Subsequent reads from it will return its default value.
   public mutating func clearTtl() {self._ttl = nil}
+
+  /// What the expiry bills: "progress", which is the default, or "all".
+  public var onExpiry: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -107,7 +110,7 @@ fileprivate nonisolated let _protobuf_package = "millrace.v1"
 
 nonisolated extension ReserveRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ReserveRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}domain\0\u{1}descriptors\0\u{1}amount\0\u{1}ttl\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}domain\0\u{1}descriptors\0\u{1}amount\0\u{1}ttl\0\u{3}on_expiry\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -119,6 +122,7 @@ nonisolated extension ReserveRequest: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 2: try { try decoder.decodeRepeatedMessageField(value: &self.descriptors) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.amount) }()
       case 4: try { try decoder.decodeSingularMessageField(value: &self._ttl) }()
+      case 5: try { try decoder.decodeSingularStringField(value: &self.onExpiry) }()
       default: break
       }
     }
@@ -141,6 +145,9 @@ nonisolated extension ReserveRequest: SwiftProtobuf.Message, SwiftProtobuf._Mess
     try { if let v = self._ttl {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
     } }()
+    if !self.onExpiry.isEmpty {
+      try visitor.visitSingularStringField(value: self.onExpiry, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -149,6 +156,7 @@ nonisolated extension ReserveRequest: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs.descriptors != rhs.descriptors {return false}
     if lhs.amount != rhs.amount {return false}
     if lhs._ttl != rhs._ttl {return false}
+    if lhs.onExpiry != rhs.onExpiry {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -174,8 +174,8 @@ extension Session {
     ) {
         counts.add(.submitted)
         var bucket: RequestedBucket = bucket
-        bucket.listsLimits = form != .throttle
-        bucket.isBrief = !bucket.isWatched && (form == .throttle || form == .increment)
+        if form != .throttle { bucket.listsLimits = true }
+        bucket.isBrief = !bucket.isWatched && (form == .throttle && !bucket.listsLimits || form == .increment)
         let awaited: AwaitedDecision = undecided.add(bucket, key: key, cost: cost, form: form)
         let place = replies.append(.waiting(awaited))
         var call = Call(
@@ -196,8 +196,13 @@ extension Session {
 extension ThrottleReply {
     @inline(__always)
     init(_ decision: borrowing Decision) {
+        var (limit, remaining): (Int64, Int64) = (decision.limit, decision.remaining)
+        if limit == Quota.maximumTokens, let quota = decision.account?.limits.first, quota.overage != nil {
+            // Unlimited overage has no number.
+            (limit, remaining) = (quota.prepaid.limit, min(remaining, quota.prepaid.remaining))
+        }
         self.init(
-            isLimited: decision.outcome != .allowed, limit: decision.limit, remaining: decision.remaining,
+            isLimited: decision.outcome != .allowed, limit: limit, remaining: remaining,
             retryAfterNs: decision.needsCredits ? -1 : decision.retryAfter, resetAfterNs: decision.resetAfter)
     }
 }

@@ -24,7 +24,10 @@ extension Session {
             return refuse(
                 .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
         }
-        bucket.isBrief = !bucket.isWatched
+        // The reply needs a quota's own figures if its overage has no number.
+        bucket.listsLimits =
+            bucket.isAccount && directory.policy(of: bucket)?.tiers.contains { $0.overage == Overage.unlimited } == true
+        bucket.isBrief = !bucket.isWatched && !bucket.listsLimits
         let mayRepeat: Bool = wishes.id != nil && wishes.cost > 0
         if mayRepeat {
             do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch {

@@ -5,6 +5,7 @@ extension RuleFile {
     static func accountFields(of rule: Rule) -> [(name: String, json: String)] {
         var fields: [(name: String, json: String)] = []
         if rule.showsQuotas { fields.append(("quota", json(rule.quotas))) }
+        if let overage = rule.overage { fields.append(("overage", json(overage: overage))) }
         if !rule.plans.isEmpty {
             fields.append(("plans", "{\(rule.plans.map { "\(quoted($0.name)):\(json($0))" }.joined(separator: ","))}"))
         }
@@ -24,10 +25,15 @@ extension RuleFile {
         var fields: [String] = plan.isUnlimited ? ["\"unlimited\":true"] : []
         if let limit = plan.limit { fields += ["\"rate\":\(json(rate: limit))", "\"burst\":\(limit.burst)"] }
         if let quotas = plan.quotas { fields.append("\"quota\":\(json(quotas))") }
+        if let overage = plan.overage { fields.append("\"overage\":\(json(overage: overage))") }
         if !plan.addresses.isEmpty {
             fields.append("\"addresses\":[\(plan.addresses.map { quoted($0.description) }.joined(separator: ","))]")
         }
         return "{\(fields.joined(separator: ","))}"
+    }
+
+    private static func json(overage: Int64) -> String {
+        overage == Overage.unlimited ? quoted(QuotaText.render(overage: overage)) : String(overage)
     }
 
     private static func json(_ quotas: [Quota]) -> String {
@@ -47,10 +53,11 @@ extension RuleFile {
     }
 
     static func yaml(accountsOf rule: Rule, into text: inout String) {
-        if rule.showsQuotas { text += "    quota: \(yaml(rule.quotas))\n" }
+        if rule.showsQuotas { text += "    quota: \(yaml(rule.quotas, inheritingFrom: []))\n" }
+        if let overage = rule.overage { text += "    overage: \(QuotaText.render(overage: overage))\n" }
         if !rule.plans.isEmpty { text += "    plans:\n" }
         for plan in rule.plans {
-            text += "      \(isPlainWord(plan.name) ? plan.name : quoted(plan.name)): \(yaml(plan))\n"
+            text += "      \(isPlainWord(plan.name) ? plan.name : quoted(plan.name)): \(yaml(plan, of: rule))\n"
         }
         if let header = rule.planHeader { text += "    planFrom: {header: \(quoted(header))}\n" }
         if let time = rule.blockFor { text += "    blockFor: \(DurationText.render(time))\n" }
@@ -63,28 +70,35 @@ extension RuleFile {
         if rule.countedBy != .either { text += "    countedBy: \(rule.countedBy.name)\n" }
     }
 
-    private static func yaml(_ plan: Plan) -> String {
+    private static func yaml(_ plan: Plan, of rule: Rule) -> String {
         var fields: [String] = plan.isUnlimited ? ["unlimited: true"] : []
         if let limit = plan.limit {
             fields.append("rate: \(RateText.render(limit))")
             if limit.burst != limit.tokens { fields.append("burst: \(limit.burst)") }
         }
-        if let quotas = plan.quotas { fields.append("quota: \(yaml(quotas))") }
+        if let quotas = plan.quotas { fields.append("quota: \(yaml(quotas, inheritingFrom: rule.quotas))") }
+        if let overage = plan.overage { fields.append("overage: \(QuotaText.render(overage: overage))") }
         if !plan.addresses.isEmpty {
             fields.append("addresses: [\(plan.addresses.map { quoted($0.description) }.joined(separator: ", "))]")
         }
         return "{\(fields.joined(separator: ", "))}"
     }
 
-    private static func yaml(_ quotas: [Quota]) -> String {
-        quotas.count == 1 ? yaml(quotas[0]) : "[\(quotas.map { yaml($0) }.joined(separator: ", "))]"
+    private static func yaml(_ quotas: [Quota], inheritingFrom rule: [Quota]) -> String {
+        let texts: [String] = quotas.map { yaml($0, inheritingFrom: rule) }
+        return texts.count == 1 ? texts[0] : "[\(texts.joined(separator: ", "))]"
     }
 
-    private static func yaml(_ quota: Quota) -> String {
+    private static func yaml(_ quota: Quota, inheritingFrom rule: [Quota]) -> String {
         var fields: [String] = []
         if case .calendar(let unit, let zone, let day) = quota.period {
-            if zone != .utc { fields.append("timeZone: \(zone.name.contains(":") ? quoted(zone.name) : zone.name)") }
-            if day != 1 { fields.append("startDay: \(unit == .week ? QuotaText.weekdays[day - 1] : String(day))") }
+            let inherited = InheritedCalendar(of: unit, from: rule)
+            if zone.name != inherited.zone.name {
+                fields.append("timeZone: \(zone.name.contains(":") ? quoted(zone.name) : zone.name)")
+            }
+            if day != inherited.startDay {
+                fields.append("startDay: \(unit == .week ? QuotaText.weekdays[day - 1] : String(day))")
+            }
         }
         if case .aligned = quota.period { fields.append("aligned: true") }
         if quota.period.isSliding { fields.append("sliding: true") }

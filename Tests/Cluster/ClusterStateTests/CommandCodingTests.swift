@@ -58,10 +58,10 @@ struct CommandCodingTests {
 
     @Test("The error for a newer format or kind says to upgrade; for an older format it says what to do instead")
     func unknown() {
-        #expect(failure([15, 1]) == "log entries of format 15 are not known to this version of Millrace: upgrade it")
+        #expect(failure([16, 1]) == "log entries of format 16 are not known to this version of Millrace: upgrade it")
         #expect(
             failure([2, 1])
-                == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 14: run "
+                == "log entries of format 2 were written by an earlier version of Millrace, and this one reads format 15: run "
                 + "that version; a single node of a running cluster may be given an empty data folder instead (docs/operating/upgrades.md)"
         )
         #expect(failure([4, 12]) == "log entries of kind 12 are not known to this version of Millrace: upgrade it")

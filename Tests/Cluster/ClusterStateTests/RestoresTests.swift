@@ -23,8 +23,8 @@ struct RestoresTests {
         restores.add(backupAt: 130 * day)
         for now: Int64 in [133, 140] { restores.follow(now * day) }
         #expect(try found(restores, nil, onDay: 140) == nil)
-        // A month may have 31 days, and three are kept.
-        for (window, lastDay): (KeyQuery.Window, Int64) in [(.current, 163), (.previous, 194), (.since(0), 256)] {
+        // A month may have 31 days, and is kept for 400.
+        for (window, lastDay): (KeyQuery.Window, Int64) in [(.current, 163), (.previous, 194), (.since(0), 563)] {
             #expect(try found(restores, window, onDay: lastDay) == [130, 133])
             #expect(try found(restores, window, onDay: lastDay + 1) == nil)
         }

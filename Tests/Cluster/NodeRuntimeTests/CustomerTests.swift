@@ -16,8 +16,9 @@ struct CustomerTests {
     }
 
     @discardableResult
-    private func change(_ action: KeyRequest.Action, in script: Script, at node: Int = 0) -> KeyAnswer {
-        script.cluster.answer(to: KeyRequest(rule: "r", key: Array("k".utf8), action: action), at: node)
+    private func change(_ actions: KeyRequest.Action..., in script: Script, at node: Int = 0) -> KeyAnswer {
+        script.cluster.answer(
+            to: KeyRequest(rule: "r", items: actions.map { .init(key: Array("k".utf8), action: $0) }), at: node)
     }
 
     private func notices(at node: Int, in script: Script) -> [NoticePage.Entry] {
@@ -42,7 +43,8 @@ struct CustomerTests {
     @Test func aPlanEndsWithoutAnyCall() throws {
         let script = Script([try shop(notifyAt: [80])])
         script.take(9)
-        guard case .done(let state?) = change(.until(.after(3 * second), then: "small"), in: script) else {
+        guard case .done(let state?) = change(.until(.after(3 * second), then: "small"), .thenSameWindow, in: script)
+        else {
             Issue.record("no state")
             return
         }

@@ -23,7 +23,8 @@ struct AccountPartTests {
             log.ask(request)
         case .kept: for _ in 0..<2 { log.edit(.used(1, per: nil), .newWindow); log.wait(second) }
         case .erasedAt: for action in [.credit(5), .erase] as [KeyRequest.Action] { log.edit(action) }
-        case .resets: for action in [.used(5, per: nil), .reset] as [KeyRequest.Action] { log.edit(action) }
+        case .resets: for tokens: Int64 in [5, 0] { log.edit(.used(tokens, per: nil)) }
+        case .splits: log.edit(.used(5, per: nil), .plan("trial"))
         case .awaitsNotice:
             log.edit(.used(497, per: nil))
             log.take(1, want: 5)
@@ -45,6 +46,7 @@ struct AccountPartTests {
         case .kept: account.kept != nil
         case .erasedAt: account.erasedAt != nil
         case .resets: account.resets != nil
+        case .splits: account.splits != nil
         case .awaitsNotice: account.awaitsNotice
         }
     }

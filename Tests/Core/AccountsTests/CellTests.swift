@@ -19,8 +19,8 @@ struct CellTests {
         #expect(places == [502, 502] && counters == 500)
         #expect(MemoryLayout<(BucketID, CustomerCell)>.stride == 56)
 
-        // January is kept for three more months.
-        log.wait(130 * day)
+        // January is kept for 400 days.
+        log.wait(435 * day)
         for _ in 0..<200 { _ = log.ledger.apply(.readClock) }
         let later = (log.ledger.table.used.places, log.ledger.table.counts.counters)
         let bytesOfNames: Int = log.ledger.table.books.store.keys.customers.names.capacity

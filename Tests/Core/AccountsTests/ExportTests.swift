@@ -58,7 +58,7 @@ struct ExportTests {
         var january = WindowUsage(period: .calendar(.month), start: newYear, end: newYear + 31 * day, used: 120)
         (january.fromCredits, january.limit, january.isFinal) = (20, 100, true)
         var found = ledger.usage(.previous)
-        for action: KeyRequest.Action in [.plan("pro"), .used(7, per: nil), .reset, .grant(1)] {
+        for action: KeyRequest.Action in [.plan("pro"), .used(7, per: nil), .used(0, per: nil), .grant(1)] {
             ledger.change(action)
             try ledger.restart()
             found += ledger.usage(.previous)
@@ -178,6 +178,8 @@ struct ExportTests {
 
     @Test(arguments: [(earlier: 0, later: 0), (7, 0), (0, 2), (7, 2), (0, 9)] as [(Int64, Int64)])
     func returnedTokensLeaveTheBillOfACallThatNeverHappened(earlier: Int64, later: Int64) {
+        // With an earlier overdraft, the key keeps a credit. Without any, the tokens would come off the overdraft.
+        let bought: Int64 = earlier > 0 ? 20 : 5
         func bill(withCall: Bool) -> [Int64] {
             var ledger = Ledger(api)
             func charge(_ cost: Int64) {
@@ -186,7 +188,7 @@ struct ExportTests {
                 _ = ledger.apply(.request(request))
             }
             charge(100 + earlier)
-            ledger.change(.credit(5))
+            ledger.change(.credit(bought))
             let answer = ledger.take(withCall ? 5 : 0)
             charge(later)
             let returned = AccountReturn(answer.counted, of: ledger.account("k"), ledger.limits(), countedBy: answer)
@@ -194,19 +196,20 @@ struct ExportTests {
             let credits = ledger.take(0).particulars?[0].credits ?? 0
             return ledger.usage(.current).flatMap { [$0.used, $0.fromCredits, credits] }
         }
-        let expected = [100 + earlier + later, min(5, later), 5 - min(5, later)]
-        #expect(bill(withCall: true) == expected && bill(withCall: false) == expected)
+        let expected = [100 + earlier + later, min(bought, later), bought - min(bought, later)]
+        #expect(bill(withCall: true) == expected)
+        #expect(bill(withCall: false) == expected)
     }
 
-    @Test func tokensFromAGrantBringNoEarlierCreditsBack() {
+    @Test func aReturnRepaysTheCreditsThatAGrantHasRoomFor() {
         var ledger = Ledger(api)
         ledger.change(.credit(5))
         ledger.take(105)
         ledger.change(.grant(20))
         let answer = ledger.take(8)
         _ = ledger.apply(.putBack(AccountReturn(8, of: ledger.account("k"), ledger.limits(), countedBy: answer)))
-        #expect(ledger.usage(.current).map { [$0.used, $0.fromCredits] } == [[105, 5]])
-        #expect(ledger.take(0).particulars?[0].credits == 0)
+        #expect(ledger.usage(.current).map { [$0.used, $0.fromCredits] } == [[105, 0]])
+        #expect(ledger.take(0).particulars?[0].credits == 5)
     }
 
     @Test func olderAccountsGetTheirNamesEvenFromARefusal() {

@@ -21,7 +21,7 @@ struct JournalTests {
         log.wait(90 * second)
         log.edit(.refund(10))
         log.edit(.grant(5))
-        log.edit(.reset)
+        log.edit(.used(0, per: nil))
         #expect(
             log.lines == [
                 "call 90 90 0 0", "credits 0 90 50 50", "call 30 120 -20 30", "undo -30 90 20 50",
@@ -99,8 +99,10 @@ struct JournalTests {
     func theLinesAddUpUnderAnyOperations(group: UInt64) throws {
         var rows: Int = 0
         for seed in 0..<4 as Range<UInt64> {
-            var random = try RandomLog(seed: group << 8 | seed, format: 14)
-            _ = try random.run(batches: 200, restarts: true)
+            var random = try RandomLog(seed: group << 8 | seed, format: seed == 0 ? 14 : 15)
+            _ = try random.run(batches: 100, restarts: true)
+            random.upgrade(to: 15)
+            _ = try random.run(batches: 100, restarts: true)
             rows += random.law.checkedRows
         }
         #expect(rows > 100)

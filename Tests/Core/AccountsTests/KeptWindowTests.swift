@@ -29,8 +29,8 @@ struct KeptWindowTests {
         #expect(rows.map(\.shownStart) == [nil, nil, start + 2 * second, start + 3 * second])
     }
 
-    @Test func threeMonthsAreKeptByDefault() {
-        let log = RateLog(rule(quota(100)))
+    @Test func asManyMonthsAreKeptAsTheRuleSays() {
+        let log = RateLog(rule(quota(100)).keeping(3))
         use([1, 2, 3, 4, 5], in: log)
         let rows: [WindowUsage] = log.rows()
         #expect(rows.map(\.used) == [2, 3, 4, 5] && rows.map(\.isFinal) == [true, true, true, false])
@@ -39,7 +39,7 @@ struct KeptWindowTests {
     }
 
     @Test func anExportSaysWhenItWasAskedForMoreThanIsKept() {
-        let log = RateLog(rule(quota(100)))
+        let log = RateLog(rule(quota(100)).keeping(3))
         use([1, 2, 3, 4, 5], in: log)
         #expect(log.page(.since(date(1, 3))).missingUntil == nil)
         #expect(log.page(.since(newYear)).missingUntil.map { $0 / second } == date(6, 2) / second)
@@ -53,8 +53,8 @@ struct KeptWindowTests {
         log.wait(until: date(20, 7))
         log.sweep()
         let silent: [WindowUsage] = log.rows()
-        #expect(silent.map { [$0.used, $0.fromCredits, $0.limit] } == [[25, 5, 20], [2, 0, 100]])
-        #expect(silent.map(\.plan) == ["trial", nil] && log.page(.previous).keys.isEmpty)
+        #expect(silent.map { [$0.used, $0.fromCredits, $0.limit] } == [[25, 5, 20], [2, 0, 20]])
+        #expect(silent.map(\.plan) == ["trial", "trial"] && log.page(.previous).keys.isEmpty)
         log.take(7)
         #expect(log.rows().prefix(2) == silent[...] && log.rows().count == 3)
         log.wait(until: date(20, 8))
@@ -64,7 +64,7 @@ struct KeptWindowTests {
     @Test func allMemoryIsFreedInTheEnd() {
         let log = RateLog(rule(quota(100)).keeping(by: .day))
         use([1, 2, 3], in: log)
-        log.wait(until: date(10, 7))
+        log.wait(430 * day)
         log.sweep()
         let places: Int = log.ledger.table.used.places
         #expect(places == 0 && log.page().keys.isEmpty)
@@ -116,7 +116,7 @@ struct KeptWindowTests {
     // MARK: Changes of the rule
 
     @Test func aHigherNumberKeepsWhatIsStillThereAndAdmitsWhatIsGone() {
-        let log = RateLog(rule(quota(100)))
+        let log = RateLog(rule(quota(100)).keeping(3))
         use([1, 2, 3, 4, 5], in: log)
         log.follow([rule(quota(100)).keeping(12)])
         log.wait(until: date(10, 12))
@@ -136,7 +136,7 @@ struct KeptWindowTests {
     }
 
     @Test func aReviewOfManyKeysTakesSeveralBatches() {
-        let log = RateLog(rule(quota(100)))
+        let log = RateLog(rule(quota(100)).keeping(3))
         log.snapshotInterval = 5
         for part in 0..<3 { log.apply((0..<3_000).map { .request(log.permit(1, key: "\(part) \($0)")) }) }
         log.follow([rule(quota(100)).keeping(12)])

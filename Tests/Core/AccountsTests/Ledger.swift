@@ -42,8 +42,10 @@ struct Ledger: ~Copyable {
     /// Switches to a log format. It begins with the newest one.
     mutating func use(format: Int) {
         self.format = format
+        let lackedRows: Bool = table.semantics.lacksRows
         table.semantics = Semantics(logFormat: UInt8(format))
         table.notePeriods(of: rules)
+        if table.semantics.lacksRows != lackedRows { follow(rules) }
     }
 
     mutating func wait(_ time: Int64) { (wall, passed) = (wall + time, passed + time) }

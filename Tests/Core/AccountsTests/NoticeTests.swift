@@ -63,8 +63,8 @@ struct NoticeTests {
         log.take(30)
         log.edit(.credit(500))
         for cost: Int64 in [509, 509, 508] { log.take(cost) }
-        #expect(levels == [20, 0, 0, 100, 20, 0])
-        #expect(log.notices().notices.map(\.notice.isRefusal) == [false, true, true, false, false, false])
+        #expect(levels == [20, 0, 20, 0, 100, 20, 0])
+        #expect(log.notices().notices.map(\.notice.isRefusal) == [false, true, false, true, false, false, false])
     }
 
     @Test func aCallThatFollowsAPrecedentIsTold() {
@@ -112,7 +112,7 @@ struct NoticeTests {
 
     @Test func aLowerPlanTells() {
         log.take(17)
-        log.edit(.until(.after(hour), then: "trial"))
+        log.edit(.until(.after(hour), then: "trial"), .thenSameWindow)
         log.wait(2 * hour)
         log.apply([])
         #expect(log.shares == [80])

@@ -14,7 +14,7 @@ struct PlanEndTests {
         #expect(log.takeAll() == 0)
         log.wait(2 * second)
         let onTrial: () -> Int = { log.ledger.table.keyCount(onPlan: "trial", ofRule: "api") }
-        #expect(log.takeAll() == 80 && log.state?.planEnd == nil && log.state?.isPlanStored == false && onTrial() == 0)
+        #expect(log.takeAll() == 100 && log.state?.planEnd == nil && log.state?.isPlanStored == false && onTrial() == 0)
     }
 
     @Test func aDowngradeAtTheWindowsEndLeavesItsRowAlone() {
@@ -36,11 +36,11 @@ struct PlanEndTests {
         #expect(log.rows().map(\.plan) == ["pro"])
     }
 
-    @Test func theRowOfASilentKeyHasThePlanOfItsEnd() {
+    @Test func theRowOfASilentKeyHasThePlanThatHasCountedIt() {
         log.edit(.plan("trial"), .until(.at(date(15, 1)), then: "pro"))
         log.take(5)
         log.wait(until: date(20, 3))
-        #expect(log.rows().map(\.plan) == ["pro"] && log.rows().map(\.limit) == [1_000])
+        #expect(log.rows().map(\.plan) == ["trial"] && log.rows().map(\.limit) == [20])
     }
 
     @Test func aNodeSeesTheEndBeforeAnyBatch() {
@@ -52,7 +52,7 @@ struct PlanEndTests {
     }
 
     @Test func noAnswerAndNoPrecedentOutlivesThePlan() {
-        log.edit(.plan("pro"), .until(.at(date(2, 1)), then: "trial"))
+        log.edit(.plan("pro"), .until(.at(date(2, 1)), then: "trial"), .thenSameWindow)
         log.take(30)
         let follows: () -> Bool = {
             log.ledger.shortWay(for: log.permit(1)) != nil

@@ -95,7 +95,10 @@ struct RandomLog: ~Copyable {
                         ? .sliding(20 * second) : .aligned(9 * second)))
         }
         let plans: [Plan] = try [
-            Plan(name: "pro", limit: rate(random.pick([9, 20]), burst: 80), quotas: [quota(900, long)]),
+            Plan(
+                name: "pro", limit: rate(random.pick([9, 20]), burst: 80),
+                quotas: [quota(format < 15 ? 900 : 200, long)],
+                overage: format < 15 ? nil : random.pick([nil, 100, Overage.unlimited])),
             Plan(name: "lean", quotas: [quota(random.pick([0, 60]), random.pick([long, .calendar(.week)]))]),
             Plan(name: "fast", limit: rate(50, burst: 60), quotas: []), Plan(name: "free", isUnlimited: true),
         ]
@@ -317,6 +320,7 @@ struct RandomLog: ~Copyable {
             actions += [.newWindow, .credit(-20), .until(end, then: end == nil ? nil : random.pick([nil, "pro"]))]
             alone += [.refund(5), .refund(60), .refund(500), .erase]
         }
+        if format >= 15 { actions += [.cap(nil), .cap(30), .plan("free")] }
         let chosen: [KeyRequest.Action] =
             one(in: 3)
             ? [random.pick(alone)] : (0..<random.pick([1, 1, 1, 2, 3, 18])).map { _ in random.pick(actions) }

@@ -49,6 +49,18 @@ struct RecordedHashTests {
         #expect(hashes == Self.recorded[format], "\(format): \(hashes.map { String($0, radix: 16) })")
     }
 
+    /// The newest format has no recorded hashes until it is released.
+    @Test(arguments: Tier.sample(0..<40 as Range<UInt64>, first: 4))
+    func aSnapshotChangesNoResultOfTheNewestFormat(seed: UInt64) throws {
+        let hashes: [UInt64] = try [false, true].map { restarts in
+            var log = try RandomLog(seed: seed, format: 14)
+            _ = try log.run(batches: 40, restarts: restarts)
+            log.upgrade(to: 15)
+            return try log.run(batches: 200, restarts: restarts)
+        }
+        #expect(hashes[0] == hashes[1])
+    }
+
     /// Each line has a format, a seed, the hash, and what that run's table was after 100 batches.
     @Test func snapshotsOfEarlierFormatsKeepTheirMeaning() throws {
         let lines: [Substring] = try Repository.text(of: "Tests/Fixtures/accounts.txt").split(separator: "\n")

@@ -6,7 +6,7 @@ import Testing
 
 /// The nodes reboot with a wrong year, and an operator sets the clock right.
 struct RetentionTimeTests {
-    private let log = RateLog(rule(quota(100)))
+    private let log = RateLog(rule(quota(100)).keeping(3))
 
     private func useFourMonths() {
         for month in 1...4 {

@@ -91,7 +91,7 @@ struct UndoTests {
     }
 
     @Test func itsCreditsLeaveTheRowThatTheyHavePaidFor() throws {
-        log.follow([rule(quota(3), plans: [try Plan(name: "daily", quotas: [quota(10, .calendar(.day))])])])
+        log.follow([rule(quota(0), plans: [try Plan(name: "daily", quotas: [quota(10, .calendar(.day))])])])
         log.edit(.credit(50), .plan("daily"))
         log.acquire()
         log.edit(.plan(nil))
@@ -100,7 +100,15 @@ struct UndoTests {
         #expect(log.rows().map { [$0.used, $0.fromCredits] } == [[2, 2], [2, 0]])
     }
 
-    @Test(arguments: [.reset, .used(3, per: nil), .erase] as [KeyRequest.Action], [false, true])
+    @Test func itTakesItsTokensOffTheWindowThatAResetHasEnded() {
+        log.take(1)
+        log.acquire()
+        log.edit(.reset)
+        log.take(40)
+        #expect(log.undo() == .undone && log.rows().map(\.used) == [1, 40])
+    }
+
+    @Test(arguments: [.used(3, per: nil), .erase] as [KeyRequest.Action], [false, true])
     func itTakesNothingOffWhatCameAfterAReset(action: KeyRequest.Action, endsWindow: Bool) {
         log.acquire()
         log.edit(action)
@@ -121,7 +129,7 @@ struct UndoTests {
 
     @Test func aResetInTheNextWindowDoesNotHideTheOneBefore() {
         log.acquire()
-        log.edit(.reset)
+        log.edit(.used(0, per: nil))
         log.take(40)
         log.edit(.newWindow)
         log.take(5)
@@ -234,8 +242,9 @@ struct UndoTests {
         #expect(log.progress(.each([8, 8])) == .notEnded(.wrongLength(permits: 1)) && log.billed() == 30)
         log.wait(90 * second)
         #expect(log.billed() == 7 && log.state?.terms.credits == 43 && log.ledger.table.holds.expiredCount == 1)
-        #expect(log.apply([.end(reservation: 1, actual: .all(20))]) == [.notEnded(.expired(billed: [7]))])
         #expect(log.undo() == .committed && log.reserve(other, as: 2).fate == .expired)
+        log.wait(hour)
+        #expect(log.apply([.end(reservation: 1, actual: .all(20))]) == [.notEnded(.expired(billed: [7]))])
     }
 
     @Test func otherReservationsTakeNoProgress() {

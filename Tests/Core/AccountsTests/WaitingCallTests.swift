@@ -103,6 +103,6 @@ struct WaitingCallTests {
         log.take(5)
         log.edit(.newWindow)
         log.giveUp(waiting)
-        #expect(log.rows().map(\.used) == [5])
+        #expect(log.rows().map(\.used) == [1, 5])
     }
 }

@@ -81,12 +81,12 @@ struct WholeCallTests {
         #expect(usage == [31, 31, 2])
     }
 
-    @Test func aChargeCountsWholeOrNotAtAll() {
+    @Test func aChargeCountsWholeAndOnlyTheDebtOfARateIsCapped() {
         // "small" can pay 10 tokens, and owe 36,000.
         var permits: [AccountRequest] = [log.permit(2_000), log.permit(20_000, rule: "small")]
         for i in permits.indices { permits[i].purpose = .charge }
-        #expect([log.call(permits), log.call(permits)].map { $0.map(\.admitted) } == [[1, 1], [1, 0]])
-        #expect(usage == [2_000, 2_000, 20_000])
+        #expect([log.call(permits), log.call(permits)].map { $0.map(\.admitted) } == [[1, 1], [1, 1]])
+        #expect(usage == [4_000, 4_000, 36_010])
     }
 
     @Test func aRefusedOptionalPermitGetsNoRest() {

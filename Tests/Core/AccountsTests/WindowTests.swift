@@ -153,8 +153,8 @@ struct WindowTests {
         #expect(ledger.look().map { [$0.used, $0.previousUsed] } == [[30, 35]])
         ledger.change(.reset)
         ledger.ask(cost: 20)
-        ledger.putBack(30, of: next)
-        #expect(ledger.look().map { [$0.used, $0.previousUsed] } == [[20, 35]])
+        ledger.putBack(25, of: next)
+        #expect(ledger.look().map { [$0.used, $0.previousUsed] } == [[20, 5]])
     }
 
     @Test func aChargeMayExceedTheQuotaUntilTheWindowEnds() {

@@ -11,10 +11,12 @@ import Testing
 
 /// `millrace.v1.Reservations`.
 @Suite(.inRealTime) struct ReservationCallTests {
-    private static func request(_ descriptors: [String], _ amount: UInt64, seconds: Int64 = 1) -> [UInt8] {
+    private static func request(_ descriptors: [String], _ amount: UInt64, seconds: Int64 = 1, onExpiry: String = "")
+        -> [UInt8]
+    {
         var request = ReserveRequest()
         (request.domain, request.descriptors) = ("web", RateLimitRequest(descriptors).descriptors)
-        request.amount = amount
+        (request.amount, request.onExpiry) = (amount, onExpiry)
         request.ttl.seconds = seconds
         return request.encoded
     }
@@ -85,18 +87,29 @@ import Testing
         }
     }
 
-    @Test func wrongCallsGetErrors() async throws {
+    @Test(arguments: [("", 4), ("progress", 4), ("all", 0)] as [(String, UInt32)])
+    func aLateCommitBillsItsNumber(onExpiry: String, left: UInt32) async throws {
         try await TestServer.run { (server, client) async throws in
+            let domain: String =
+                "{domain: web, descriptors: [{key: a, rate_limit: {unit: year, requests_per_unit: 5}}]}"
+            try TestServer.apply(domain, to: server.handler)
+            let made = try await Self.reserve(1, Self.request(["a=1"], 4, onExpiry: onExpiry), at: client)
+            server.clock.advance(seconds: 10)
+            #expect(try await client.ask(3, RateLimitRequest(["a=1"])).statuses[0].limitRemaining == left)
+            #expect(try await Self.commit(5, made, 2, at: client).code == 0)
+            #expect(try await client.ask(7, RateLimitRequest(["a=1"])).statuses[0].limitRemaining == 1)
+        }
+    }
+
+    @Test func wrongCallsGetErrors() async throws {
+        try await TestServer.run { (_, client) async throws in
             let small = try await Self.reserve(1, Self.request(["user=1"], 1), at: client)
             #expect(try await Self.commit(3, small, .max, at: client).code == 3)
-            let late = try await Self.reserve(5, Self.request(["user=1"], 2), at: client)
-            server.clock.advance(1_000_000_001)
-            #expect(try await Self.commit(7, late, 0, at: client).code == 5)
-            #expect(try await client.ask(9, RateLimitRequest(["user=1"])).overallCode == .overLimit)
             #expect(try await Self.reserve(11, Self.request(["user=2"], .max), at: client).code == .overLimit)
             let times: [Int64] = [0, 3_601, .max, .min]
             let requests =
-                [Self.request([], 1), Self.request(["user=2"], 0)] + times.map { Self.request(["a"], 1, seconds: $0) }
+                [Self.request([], 1), Self.request(["user=2"], 0), Self.request(["user=2"], 1, onExpiry: "none")]
+                + times.map { Self.request(["a"], 1, seconds: $0) }
             for (i, request) in requests.enumerated() {
                 #expect(try await client.call(13 + 2 * i, request, to: Method.reserve.path).code == 3)
             }

@@ -86,6 +86,18 @@ import Testing
         }
     }
 
+    @Test(arguments: [(50, 53, 48), (Overage.unlimited, 0, .max)] as [(Int64, UInt32, UInt32)])
+    func unlimitedOverageIsNoLimit(overage: Int64, limit: UInt32, left: UInt32) async throws {
+        try await run { (server, client) async throws in
+            let quota = try Quota(tokens: 3, per: .calendar(.minute))
+            let rules: [Rule] = try #require(server.path.directory).rules.map(\.rule)
+            try server.handler.put(rules.map { try $0.with(quotas: [quota], overage: overage) })
+            let status = try await client.ask(1, RateLimitRequest(["user=1"], hits: 5)).statuses[0]
+            #expect(status.code == .ok && status.limitRemaining == left)
+            #expect(status.hasCurrentLimit == (limit > 0) && status.currentLimit.requestsPerUnit == limit)
+        }
+    }
+
     @Test func aReportedCostCountsInEveryBudget() async throws {
         try await run { _, client in
             for (stream, left) in [(1, 3_800), (3, 2_600)] as [(Int, UInt32)] {

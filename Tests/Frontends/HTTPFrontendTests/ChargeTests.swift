@@ -64,18 +64,18 @@ import Testing
         }
     }
 
-    /// Gives `api` a quota, and a plan with twice its rate and burst.
-    private func addQuota(_ bench: Bench) async throws {
+    /// Gives `api` a plan with twice its rate and burst, and perhaps a quota.
+    private func addPlan(_ bench: Bench, hasQuota: Bool = true) async throws {
         let pro = try Plan(name: "pro", limit: Limit(tokens: 4, per: 1_000_000_000, burst: 8))
         let rule: Rule = try Rule(name: "api", limit: Limit(tokens: 2, per: 1_000_000_000, burst: 4))
-            .with(quotas: [Quota(tokens: 1_000_000, per: .calendar(.month))], plans: [pro])
+            .with(quotas: hasQuota ? [Quota(tokens: 1_000_000, per: .calendar(.month))] : [], plans: [pro])
         _ = try await bench.control.apply([rule], by: "test")
     }
 
     @Test(arguments: [("", 7_204), (#","plan":"pro""#, 14_408)])
     func aChargeThatIsTooLargeIsToldTheBoundOfItsPlan(plan: String, bound: Int) async throws {
         try await Bench.run { (bench) async throws in
-            try await addQuota(bench)
+            try await addPlan(bench, hasQuota: false)
             for cost in [bound + 1, 100_000, Int.max] {
                 for headers in [[], ["Idempotency-Key: a"]] {
                     let answer: Answer = try await bench.call(
@@ -89,9 +89,22 @@ import Testing
         }
     }
 
+    @Test func aQuotaBillsAnyCharge() async throws {
+        try await Bench.run { (bench) async throws in
+            try await addPlan(bench)
+            for _ in 0..<2 { #expect(try await charge(bench, #","cost":50000"#).status == 200) }
+            let both: String =
+                #"{"permits":[{"rule":"slow","key":"k","cost":50000},{"rule":"api","key":"k","cost":7}]}"#
+            #expect(try await bench.call("POST", "/v1/charge", both).status == 200)
+            let uncountable: Answer = try await charge(bench, #","cost":\#(Int64.max)"#)
+            #expect(uncountable.status == 422 && uncountable.body.contains("charge-too-large"), "\(uncountable)")
+            #expect(try bench.handler.apply(.show, to: "k", of: "api").limits.last?.used == 100_007)
+        }
+    }
+
     @Test(arguments: [false, true]) func aChargeOfNothingPassesAndCountsNothing(hasQuota: Bool) async throws {
         try await Bench.run { (bench) async throws in
-            if hasQuota { try await addQuota(bench) }
+            if hasQuota { try await addPlan(bench) }
             let fresh: Answer = try await charge(bench, #","cost":0"#)
             #expect(fresh.body == #"{"charged":0,"limit":4,"remaining":4,"debtMs":0,"resetAfterMs":0}"#)
             let large: Answer = try await charge(bench, #","cost":10"#)

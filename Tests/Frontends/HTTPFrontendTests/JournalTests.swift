@@ -66,6 +66,18 @@ import Testing
         #expect(String(buffer: JournalJSON.text(of: page)) == parts.joined())
     }
 
+    @Test func aLineNamesThePlanOfItsRow() throws {
+        let lines: [JournalLine] = (["pro", "", nil] as [String?]).map { plan in
+            var line = JournalLine(.call, at: 0, rule: "llm")
+            line.figures = .init(window: 0, tokens: 1, usedAfter: 1, credits: 0, creditsAfter: 0, plan: plan)
+            return line
+        }
+        let text = Data(JournalJSON.text(of: JournalPage(lines, next: .init(cluster: 1, count: 3))).readableBytesView)
+        let plans: [Nullable<String>?] = try JSONDecoder().decode(JournalList.self, from: text).lines.map(\.plan)
+        let expected: [Nullable<String>?] = [Nullable(wrappedValue: "pro"), Nullable(wrappedValue: nil), nil]
+        #expect(plans == expected)
+    }
+
     @Test func aLongAnswerEndsEarlyWithTheCursorOfItsLastLine() throws {
         var line = JournalLine(.erase, at: 0, rule: "llm")
         line.key = Array(repeating: 1, count: Rule.maximumKeyBytes)

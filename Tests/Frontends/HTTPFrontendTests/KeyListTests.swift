@@ -1,6 +1,8 @@
 import Foundation
 import MillraceAdminAPI
 import MillraceLimiterCore
+import MillraceRuleFiles
+import NIOCore
 import Synchronization
 import TestSupport
 import Testing
@@ -57,7 +59,62 @@ import Testing
         }
     }
 
-    @Test func anExportSaysWhatItLacks() async throws {
+    @Test func anExportThatCannotBeCompleteFails() async throws {
+        var (old, unnamed): (KeyPage, KeyPage) = (KeyPage(), KeyPage())
+        (old.missingUntil, unnamed.isIncomplete) = (Self.newYear, true)
+        let cases: [(KeyPage, String, Int, String)] = [
+            (old, "usage?since=2026-01-01", 410, #""missingUntil":"2027-01-01T00:00:00Z"}"#),
+            (old, "usage?since=2026-01-01&format=csv&partial=false", 410, "usage-incomplete"),
+            (old, "keys/a/usage?since=2026-01-01", 410, "usage-incomplete"), (old, "keys/a/usage", 200, "missingUntil"),
+            (unnamed, "usage", 410, #""incomplete":true}"#),
+            (unnamed, "usage?partial=true", 200, #""incomplete":true"#),
+            (unnamed, "keys", 200, #""incomplete":true"#), (KeyPage(), "usage?since=2026-01-01", 200, #""usage":[]"#),
+        ]
+        try await Bench.run { (bench) async throws in
+            for (page, path, status, text) in cases {
+                bench.control.state.withLock { $0.keyAnswer = .listed(page) }
+                let answer: Answer = try await bench.call("GET", "/v1/rules/api/" + path)
+                #expect(answer.status == status && answer.body.contains(text), "\(path): \(answer)")
+            }
+        }
+    }
+
+    @Test(arguments: [
+        (#"{"quota":["50/day","1000/month"]}"#, 422), (#"{"quota":"9/month","usageBy":"day"}"#, 422),
+        (#"{"quota":"9/month","plans":{"a":{"quota":"1/day"}}}"#, 422),
+        (#"{"quota":["9/month",{"tokens":1,"per":"1h","sliding":true}],"plans":{"a":{"quota":"1/month"}}}"#, 200),
+    ])
+    func anExportOfSeveralPeriodsMustNameOne(json: String, status: Int) async throws {
+        let rule: Rule = try RuleFile.parseOne(json: json, file: "test", name: "sold")
+        try await Bench.run { (bench) async throws in
+            _ = try await bench.control.apply([rule], by: "test")
+            bench.control.state.withLock { $0.keyAnswer = .listed(KeyPage()) }
+            for path in ["/v1/rules/sold/usage", "/v1/rules/sold/keys/a/usage"] {
+                let answer: Answer = try await bench.call("GET", path)
+                #expect(answer.status == status, "\(answer)")
+                #expect(answer.body.hasSuffix(#""periods":["day","month"]}"#) == (status == 422), "\(answer)")
+                #expect(try await bench.call("GET", path + "?per=month").status == 200)
+                #expect(try await bench.call("GET", path + "?per=all").status == 200)
+                #expect(bench.control.state.withLock { $0.keyRequests.last?.request.query?.per } == nil)
+            }
+        }
+    }
+
+    @Test func aRowHasItsOverage() throws {
+        var window = WindowUsage(period: .calendar(.month), start: 0, end: Self.newYear, used: 150)
+        (window.plan, window.limit, window.fromCredits, window.overage) = ("pro", 100, 20, 30)
+        var page = KeyPage()
+        page.keys = [KeyPage.Entry(key: [0x61], state: KeyState(limits: []), usage: [window])]
+        var row: UsageRow = try #require(KeyList(page, ofUsage: true).usage?.first)
+        #expect(UsageRow.heading.hasSuffix(",final,overage") && row.line(.csv).hasSuffix(",150,20,100,false,30\n"))
+        let json = String(buffer: AdminJSON.encode(row))
+        #expect(try JSONDecoder().decode(UsageRow.self, from: Data(json.utf8)) == row)
+        row.overage = 0
+        let old: String = json.replacing(#""overage":30,"#, with: "")
+        #expect(try JSONDecoder().decode(UsageRow.self, from: Data(old.utf8)) == row)
+    }
+
+    @Test func aPartialExportSaysWhatItLacks() async throws {
         try await Bench.run { (bench) async throws in
             var page = KeyPage()
             let row = WindowUsage(period: .calendar(.month), start: 0, end: Self.newYear, used: 7)
@@ -70,11 +127,11 @@ import Testing
                 ("keys/a%ff/usage?", .since(0), [0x61, 0xFF]),
                 ("keys/a/usage?since=2027-01-01T09:00:00+09:00&", .since(Self.newYear), [0x61]),
             ] {
-                let answer: Answer = try await bench.call("GET", "/v1/rules/api/" + path + "per=Monthly")
+                let answer: Answer = try await bench.call("GET", "/v1/rules/api/" + path + "per=Monthly&partial=true")
                 #expect(answer.body.hasPrefix(#"{"missingUntil":"2027-01-01T00:00:00Z","next":null,"usage":[{"#))
                 let query: KeyQuery? = bench.control.state.withLock { $0.keyRequests.last?.request.query }
                 #expect(query?.usage == window && query?.key == key && query?.per == .calendar(.month), "\(path)")
-                let table: Answer = try await bench.call("GET", "/v1/rules/api/" + path + "format=csv")
+                let table: Answer = try await bench.call("GET", "/v1/rules/api/" + path + "format=csv&partial=true")
                 #expect(table.headers["millrace-missing-until"] == "2027-01-01T00:00:00Z")
                 #expect(table.body.hasPrefix(UsageRow.heading + "\na,,month,1970-01-01T00:00:00Z,2027-"), "\(table)")
             }

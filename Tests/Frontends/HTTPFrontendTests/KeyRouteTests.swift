@@ -65,6 +65,12 @@ import Testing
                     "PUT", "", #"{"thenNewWindow":true,"used":1,"until":"1h"}"#,
                     [.until(.after(Self.hour), then: nil), .thenNewWindow, .used(1, per: nil)]
                 ),
+                (
+                    "PUT", "", #"{"until":"1h","thenNewWindow":false}"#,
+                    [.until(.after(Self.hour), then: nil), .thenSameWindow]
+                ),
+                ("PUT", "", #"{"cap":500}"#, [.cap(500)]), ("PUT", "", #"{"cap":null}"#, [.cap(nil)]),
+                ("PUT", "", #"{"quota":null,"until":"1h"}"#, [.quotas([]), .until(.after(Self.hour), then: nil)]),
                 ("PUT", "", #"{"until":null,"thenNewWindow":false}"#, [.until(nil, then: nil)]),
                 ("PUT", "", #"{"until":"2027-01-01","then":null}"#, [.until(.date(Self.newYear), then: nil)]),
                 ("PUT", "", #"{"until":null,"newWindow":false}"#, [.until(nil, then: nil)]),
@@ -96,6 +102,10 @@ import Testing
             let many: String = #"{"keys":{"\u00e9":{"plan":"pro","blockFor":"1h"},"e\u0301":{"plan":null}}}"#
             #expect(try await bench.call("PUT", "/v1/rules/api/keys", many).body == #"{"changed":2}"#)
             #expect(requests(bench).last?.items.map(\.key) == [[0xC3, 0xA9], [0xC3, 0xA9], [0x65, 0xCC, 0x81]])
+            let rows: String = #"{"keys":{"a": [{"used":0}, {"used":5,"plan":"x"},{"plan":"y"}]}}"#
+            #expect(try await bench.call("PUT", "/v1/rules/api/keys", rows).body == #"{"changed":1}"#)
+            let inOrder: [KeyRequest.Action] = [.used(0, per: nil), .plan("x"), .used(5, per: nil), .plan("y")]
+            #expect(requests(bench).last?.items.map(\.action) == inOrder)
         }
     }
 
@@ -109,14 +119,18 @@ import Testing
 
     @Test func theHistoryShowsANewWindowWithItsPlannedEnd() {
         let end: KeyRequest.Action = .until(.after(Self.hour), then: "pro")
-        let changes: [PastKeyChange] = [(2, "a", .thenNewWindow), (2, "a", end), (2, "b", end), (1, "a", end)].map {
+        let made: [(UInt64, String, KeyRequest.Action)] = [
+            (3, "a", .thenSameWindow), (3, "a", end), (2, "a", .thenNewWindow), (2, "a", end), (2, "b", end),
+            (1, "a", end),
+        ]
+        let changes: [PastKeyChange] = made.map {
             (version: UInt64, key: String, action: KeyRequest.Action) in
             PastKeyChange(
                 version: version, rule: "api", item: KeyRequest.Item(key: Array(key.utf8), action: action), others: 0,
                 origin: ChangeOrigin(author: "eve", wallTimeMs: 0))
         }
-        let shown: [KeyHistory.Change] = KeyHistory(changes, top: 3, stale: nil).changes
-        #expect(shown.map(\.thenNewWindow) == [true, nil, nil] && shown.allSatisfy { $0.until == "1h" })
+        let shown: [KeyHistory.Change] = KeyHistory(changes, top: 4, stale: nil).changes
+        #expect(shown.map(\.thenNewWindow) == [false, true, nil, nil] && shown.allSatisfy { $0.until == "1h" })
     }
 
     @Test func badInputChangesNothing() async throws {
@@ -128,6 +142,12 @@ import Testing
                 ("PUT", "", #"{"keys":{"a":{"until":null,"thenNewWindow":true}}}"#, 422, "needs 'until'"),
                 ("PUT", "/k", #"{"used":-1}"#, 400, "negative"), ("PUT", "/k", #"{"used":{}}"#, 400, "name a period"),
                 ("PUT", "/k", #"{"credits":-1}"#, 400, "negative"), ("PUT", "/k", #"{"credits":null}"#, 400, "write 0"),
+                ("PUT", "/k", #"{"cap":-1}"#, 422, "a cap must be 0 to"),
+                ("PUT", "/k", #"{"cap":"none"}"#, 400, "'cap'"),
+                ("PUT", "/k", #"{"quota":"5/month","until":"2s"}"#, 422, "put that quota into a plan"),
+                ("PUT", "", #"{"keys":{"a":{"quota":"5/month","until":"2s"}}}"#, 422, "put that quota into a plan"),
+                ("PUT", "", #"{"keys":{"a":{"plan":"x"},"b":[]}}"#, 400, "has no change"),
+                ("GET", "/k/usage?partial=1", "", 400, "true or false"),
                 ("PUT", "/k", #"{"startDay":32}"#, 422, "day 1 to 31"),
                 ("PUT", "/k", #"{"quota":5}"#, 400, "50000/month"),
                 ("PUT", "/k", #"{"quota":[]}"#, 400, "write null"),
@@ -157,7 +177,7 @@ import Testing
                 ("GET", "?sort=name", "", 400, "used or percent"), ("GET", "?since=2027-01-01", "", 400, "unknown"),
                 ("GET", "/k/usage?since=January", "", 400, "such as 2027-01-01"),
                 ("GET", "//usage", "", 400, "0 bytes"),
-                ("GET", "/k/usage?top=1", "", 400, "only 'since', 'per' and 'format'"),
+                ("GET", "/k/usage?top=1", "", 400, "only 'since', 'per', 'partial' and 'format'"),
                 ("GET", "/", "", 400, "0 bytes"),
                 ("GET", "/" + String(repeating: "k", count: 4_097), "", 400, "4097 bytes"),
                 ("GET", "/%f", "", 400, "percent-encoded"), ("GET", "/k?top=1", "", 400, "unknown parameter"),
@@ -188,6 +208,27 @@ import Testing
                 #expect(answer.status == status && answer.body.contains(text), "\(answer)")
                 #expect(try await bench.call("GET", "/v1/rules/api/keys/k").status == shown)
             }
+        }
+    }
+
+    @Test func aChangeOfPlanNamesTheTermsThatOutliveIt() async throws {
+        var state = KeyState(limits: [])
+        (state.terms.quotas, state.terms.cap) = ([try Quota(tokens: 50, per: .calendar(.month))], 7)
+        try await Bench.run { [state] (bench) async throws in
+            func kept(_ body: String) async throws -> [String]? {
+                let answer: Answer = try await bench.call("PUT", "/v1/rules/api/keys/k", body)
+                return try JSONDecoder().decode(KeyStatus.self, from: Data(answer.body.utf8)).keptTerms
+            }
+            bench.control.state.withLock { $0.keyAnswer = .done(state) }
+            for body in [
+                #"{"plan":"free"}"#, #"{"plan":null}"#, #"{"until":"1h"}"#,
+                #"{"plan":"a","quota":"50/month","until":"1h"}"#,
+            ] {
+                #expect(try await kept(body) == ["quota", "cap"], "\(body)")
+            }
+            for body in [#"{"cap":7}"#, #"{"until":null}"#] { #expect(try await kept(body) == nil, "\(body)") }
+            bench.control.state.withLock { $0.keyAnswer = .done(KeyState(limits: [])) }
+            #expect(try await kept(#"{"plan":"free"}"#) == nil)
         }
     }
 

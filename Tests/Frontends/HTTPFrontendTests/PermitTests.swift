@@ -109,14 +109,14 @@ import Testing
         }
     }
 
-    @Test func anExpiredReservationReturnsNothing() async throws {
+    @Test func anExpiredReservationReturnsItsTokens() async throws {
         try await Bench.run { (bench: Bench) async throws in
-            let (_, id) = try await reserve(bench, 4, ttl: 100)
-            bench.clock.advance(100_000_001)
-            let late = try await bench.call("POST", "/v1/reserve/\(id)/commit", #"{"actual":0}"#)
-            #expect(late.status == 404)
-            #expect(late.body.contains("expired"))
-            #expect(try await bench.acquire(#"{"rule":"api","key":"k","cost":1}"#).status == 429)
+            let hourly = try Rule(name: "api", limit: Limit(tokens: 1, per: 3_600_000_000_000, burst: 4))
+            _ = try await bench.control.apply([hourly], by: "test")
+            _ = try await reserve(bench, 4, ttl: 5_000)
+            #expect(try await bench.acquire(#"{"rule":"api","key":"k","cost":3}"#).status == 429)
+            bench.clock.advance(seconds: 10)
+            #expect(try await bench.acquire(#"{"rule":"api","key":"k","cost":3}"#).status == 200)
         }
     }
 

@@ -6,7 +6,7 @@ import Testing
 
 /// Reservations whose expiry bills their progress.
 @Suite(.inRealTime) struct ProgressTests {
-    private static let stream: String = Till.call(80, #","onExpiry":"progress","ttlMs":5000"#)
+    private static let stream: String = Till.call(80, #","ttlMs":5000"#)
     private static let pair: String =
         #"{"permits":[\#(Till.call(1, key: "calls")),\#(Till.call(80))],"onExpiry":"progress","ttlMs":5000}"#
 
@@ -18,12 +18,23 @@ import Testing
             }
             #expect(try await till.post("acquire", Till.call(0, #","details":true"#)).body.contains(#""reserved":80"#))
             till.bench.clock.advance(seconds: 10)
-            for (end, body) in [("/commit", #"{"actual":75}"#), ("/cancel", ""), ("/progress", #"{"used":75}"#)] {
-                let late: Answer = try await till.post(path + end, body)
-                #expect(late.status == 404 && late.body.hasSuffix(#""reason":"expired","billed":[70]}"#), "\(late)")
-            }
+            let late: Answer = try await till.post(path + "/progress", #"{"used":75}"#)
+            #expect(late.status == 404 && late.body.hasSuffix(#""reason":"expired","billed":[70]}"#), "\(late)")
             let look: String = try await till.post("acquire", Till.call(0, #","details":true"#)).body
             #expect(look.contains(#""used":70"#) && !look.contains("reserved"), "\(look)")
+        }
+    }
+
+    @Test(arguments: [("", 0), (#","onExpiry":"all""#, 80)]) func aLateCommitBillsItsNumber(option: String, billed: Int)
+        async throws
+    {
+        try await Till.run { (till) async throws in
+            let path: String = try await till.reserve(Till.call(80, #","ttlMs":5000"# + option))
+            till.bench.clock.advance(seconds: 10)
+            #expect(try await till.used() == billed)
+            #expect(try await till.post(path + "/commit", #"{"actual":12}"#).body == #"{"committed":12,"returned":68}"#)
+            #expect(try await till.post(path + "/commit", #"{"actual":12}"#).status == 404)
+            #expect(try await till.used() == 12)
         }
     }
 
@@ -33,7 +44,7 @@ import Testing
             #expect(try await till.post(path + "/progress", #"{"used":[1,20]}"#).body == #"{"used":[1,20]}"#)
             #expect(try await till.post(path + "/progress", #"{"used":[0,30]}"#).body == #"{"used":[1,30]}"#)
             till.bench.clock.advance(seconds: 10)
-            #expect(try await till.post(path + "/cancel").body.contains(#""billed":[1,30]"#))
+            #expect(try await till.post(path + "/progress", #"{"used":1}"#).body.contains(#""billed":[1,30]"#))
         }
     }
 
@@ -58,8 +69,7 @@ import Testing
                 #expect(answer.status == status && answer.body.contains(text), "\(path) \(body): \(answer)")
             }
             till.bench.clock.advance(seconds: 10)
-            #expect(try await till.post(pair + "/cancel").body.contains(#""billed":[0,0]"#))
-            #expect(try await till.post(plain + "/cancel").body.hasSuffix(#""reason":"expired"}"#))
+            #expect(try await till.post(pair + "/progress", #"{"used":1}"#).body.contains(#""billed":[0,0]"#))
             #expect(try await [till.used(), till.used("other")] == [0, 5])
         }
     }

@@ -52,7 +52,7 @@ import Testing
         let ends: [String] = try await refusals(
             burst: 5, quotas: [Quota(tokens: 5, per: .calendar(.year))], blockFor: Self.hour,
             calls: Self.calls + [("charge", 4), ("charge", 4)], hasQuickPath: hasQuickPath)
-        #expect(ends == ["200", #""block""#, #""block""#, #""block""#, "200", "200", #""rate""#])
+        #expect(ends == ["200", #""block""#, #""block""#, #""block""#, "200", "200", "200"])
     }
 
     @Test func aShadowRuleRefusesNobody() async throws {

@@ -7,13 +7,14 @@ import Testing
 @testable import MillraceHTTPFrontend
 
 /// Reservations and charges with a list of permits. `user` has `100/month`, `team` has `50/month`, and `hourly` has a
-/// rate of one token an hour with a burst of 10.
+/// rate of one token an hour with a burst of 10. `roomy` has that rate with a burst of 100.
 @Suite(.inRealTime) struct SeveralLimitsTests {
     private func run(_ body: (Bench) async throws -> Void) async throws {
         let rules: [Rule] = [
             try Rule(name: "user", limit: .unlimited).with(quotas: [Quota(tokens: 100, per: .calendar(.month))]),
             try Rule(name: "team", limit: .unlimited).with(quotas: [Quota(tokens: 50, per: .calendar(.month))]),
             try Rule(name: "hourly", limit: Limit(tokens: 1, per: 3_600_000_000_000, burst: 10)),
+            try Rule(name: "roomy", limit: Limit(tokens: 1, per: 3_600_000_000_000, burst: 100)),
         ]
         try await Bench.run { (bench) async throws in
             _ = try await bench.control.apply(rules, by: "test")
@@ -38,10 +39,10 @@ import Testing
         return "reserve/" + (try #require(answer.body.firstMatch(of: #/"id":"(\w+)"/#), "\(answer)")).1
     }
 
-    /// What `user`, `team` and `hourly` have left.
-    private func remaining(_ bench: Bench) async throws -> [Int] {
+    /// What the key has left under each rule.
+    private func remaining(_ bench: Bench, under rules: [String] = ["user", "team", "hourly"]) async throws -> [Int] {
         var left: [Int] = []
-        for rule in ["user", "team", "hourly"] {
+        for rule in rules {
             let look: Answer = try await bench.acquire(#"{"rule":"\#(rule)","key":"k","cost":0}"#)
             left.append(Int(try #require(look.body.firstMatch(of: #/"remaining":(\d+)/#)).1)!)
         }
@@ -136,13 +137,15 @@ import Testing
         }
     }
 
-    @Test func aCommitThatComesTooLateIsToldWhy() async throws {
+    @Test func aCallAboutAnEndedReservationIsToldWhy() async throws {
         try await run { (bench) async throws in
             let settled: String = try await reserve(bench, ["user": 1])
             let expired: String = try await reserve(bench, ["user": 1, "team": 1], #","ttlMs":100"#)
             _ = try await post(bench, settled + "/cancel")
             bench.clock.advance(seconds: 1)
-            for (path, reason) in [(settled, "settled"), (expired, "expired"), ("reserve/abc", nil)] {
+            #expect(try await post(bench, expired + "/progress", #"{"used":1}"#).body.contains(#""reason":"expired""#))
+            #expect(try await post(bench, expired + "/commit", #"{"actual":1}"#).status == 200)
+            for (path, reason) in [(settled, "settled"), (expired, "settled"), ("reserve/abc", nil)] {
                 let answer: Answer = try await post(bench, path + "/commit", #"{"actual":0}"#)
                 #expect(answer.status == 404)
                 #expect(answer.body.firstMatch(of: #/"reason":"(\w+)"/#).map { String($0.1) } == reason, "\(answer)")
@@ -166,17 +169,22 @@ import Testing
     /// `hourly` can pay 10 tokens, and owe 10.
     @Test func aChargeCountsForAllPermitsOrNone() async throws {
         try await run { (bench) async throws in
-            #expect(try await post(bench, "charge", list(["user": 10, "hourly": 15])).status == 200)
-            let refused: Answer = try await post(bench, "charge", list(["user": 10, "hourly": 15, "team": 70]))
+            #expect(try await post(bench, "charge", list(["roomy": 10, "hourly": 15])).status == 200)
+            let refused: Answer = try await post(bench, "charge", list(["roomy": 10, "hourly": 15]))
             #expect(refused.status == 429, "\(refused)")
             #expect(refused.body.hasSuffix(#""rule":"hourly","refusedBy":"rate","permit":1}"#))
-            #expect(try await remaining(bench) == [90, 50, 0])
+            #expect(try await remaining(bench, under: ["roomy", "hourly"]) == [90, 0])
+            // A quota bills the work, so the same debt no longer stops it.
+            #expect(try await post(bench, "charge", list(["user": 10, "hourly": 15, "team": 70])).status == 200)
+            #expect(try await remaining(bench) == [90, 0, 0])
         }
     }
 
     @Test func aChargeThatCanNeverPassNamesItsPermit() async throws {
         try await run { (bench) async throws in
-            for body in [list(["user": 1, "team": 1, "hourly": 21]), list(["user": 1, "hourly": 11, "hourly": 10])] {
+            for body in [
+                list(["roomy": 1, "hourly": 0, "hourly": 21]), list(["roomy": 1, "hourly": 11, "hourly": 10]),
+            ] {
                 let answer: Answer = try await post(bench, "charge", body)
                 #expect(answer.status == 422 && answer.body.contains("of 21 is above the 20 tokens"), "\(answer)")
                 #expect(answer.body.hasSuffix(#""permit":2}"#))
@@ -186,7 +194,7 @@ import Testing
             for huge in [Int(Quota.maximumTokens) + 1, .max] {
                 #expect(try await post(bench, "charge", list(["user": 1, "team": huge])).status == 422)
             }
-            #expect(try await remaining(bench) == [100, 50, 10])
+            #expect(try await remaining(bench, under: ["user", "team", "hourly", "roomy"]) == [100, 50, 10, 100])
         }
     }
 
@@ -225,10 +233,13 @@ import Testing
 
     @Test(arguments: ["acquire", "reserve", "charge"]) func detailsDescribeEachPermit(path: String) async throws {
         try await run { (bench) async throws in
-            let first = try Details(await post(bench, path, list(["user": 5, "hourly": 10], #","details":true"#)))
-            #expect(first.permits.map(\.rule) == ["user", "hourly"] && first.used == [[5], [10]])
+            // A charge under a quota is never refused.
+            let other: String = path == "charge" ? "roomy" : "user"
+            let body: String = list([other: 5, "hourly": 10], #","details":true"#)
+            let first = try Details(await post(bench, path, body))
+            #expect(first.permits.map(\.rule) == [other, "hourly"] && first.used == [[5], [10]])
             if path == "charge" { _ = try await post(bench, path, list(["hourly": 5])) }
-            let refused = try Details(await post(bench, path, list(["user": 5, "hourly": 10], #","details":true"#)))
+            let refused = try Details(await post(bench, path, body))
             #expect(refused.permits.map(\.allowed) == [true, false] && refused.used == [[5], [10]])
             #expect(refused.permits.map(\.refusedBy) == [nil, "rate"])
         }

@@ -46,6 +46,20 @@ import Testing
         #expect(answer.hasPrefix(error), "\(answer)")
     }
 
+    @Test(arguments: [(50, ["0", "60", "45"]), (Overage.unlimited, ["0", "10", "0"])] as [(Int64, [String])])
+    func theLimitIncludesOverageThatHasANumber(overage: Int64, figures: [String]) throws {
+        var conversation = Conversation(try TestNode())
+        let quota = try Quota(tokens: 10, per: .calendar(.month))
+        try conversation.node.limiter.put([
+            Rule(name: "sold", limit: .unlimited).with(quotas: [quota], overage: overage)
+        ])
+        conversation.node.limiter.isHolding = false
+        for cost in [15, 0] {
+            let answer: String = conversation.send("MR.ACQUIRE sold ann \(cost)")
+            #expect(answer.matches(of: #/:(-?\d+)/#).prefix(3).map { String($0.1) } == figures, "\(answer)")
+        }
+    }
+
     @Test func theLimitIncludesTheKeysCredits() throws {
         var conversation = Conversation(try Self.node())
         conversation.node.limiter.isHolding = false

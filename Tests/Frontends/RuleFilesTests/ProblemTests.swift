@@ -26,8 +26,8 @@ import Testing
             problems(rule(Self.rate, "brust: 5")) == [
                 "f:4:5: rule 'a': unknown field 'brust': did you mean 'burst'?; allowed: name, rate, burst, onLimit, "
                     + "onIsolation, exact, shadow, reserveForCritical, overrides, concurrency, lease, weights, tries, key"
-                    + ", quota, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows, usageBy, notifyAt"
-                    + ", notifyAtCredits, journal"
+                    + ", quota, overage, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows"
+                    + ", usageBy, notifyAt, notifyAtCredits, journal"
             ])
         #expect(
             problems("rule: []").first == "f:1:1: the file: unknown field 'rule': did you mean 'rules'?; allowed: rules"
@@ -174,8 +174,8 @@ import Testing
                 "f:1:9: rules[0]: found 'x'; expected a mapping with name, rate, burst, onLimit, onIsolation, exact, shadow, "
                     + "reserveForCritical, "
                     + "overrides, concurrency, lease, weights, tries, key"
-                    + ", quota, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows, usageBy, notifyAt"
-                    + ", notifyAtCredits, journal"
+                    + ", quota, overage, plans, planFrom, blockFor, methods, rememberIdsFor, countedBy, keepWindows"
+                    + ", usageBy, notifyAt, notifyAtCredits, journal"
             ])
         #expect(
             problems(#"{"rules":[{"name":7,"rate":{"tokens":true,"per":1}}]}"#, file: "f.json") == [

@@ -36,6 +36,13 @@ private let second: Int64 = 1_000_000_000
             "would also fill its sliding quota"
         ),
         ("quota: 5/day, rememberIdsFor: 1m", "5m"),
+        ("quota: 5/day, overage: -1", "f:1:42: rule 'a': field 'overage': found"),
+        ("quota: 5/day, overage: unlimted", "did you mean 'unlimited'?"),
+        ("quota: 5/day, overage: 2000000000000000000", "from 0 to"),
+        ("rate: 5/s, overage: 9", "'overage' needs a quota"),
+        ("quota: 5/day, plans: {p: {quota: [], overage: 9}}", "plan 'p': 'overage' needs a quota"),
+        ("quota: 5/day, plans: {p: {overage: [9]}}", "plan 'p': field 'overage'"),
+        ("quota: 5/day, plans: {p: {unlimited: true, overage: 9}}", "omit one or the other"),
         ("quota: 5/m", "write minute or month"), ("quota: 5/mnth", "did you mean 'month'?"),
         ("quota: 5/3 months", "or days, such as 90d"), ("quota: 5/0s", "from a millisecond"),
         ("quota: []", "quota: 10000/month or concurrency"), ("quota: {tokens: 5}", "'per' is missing"),
@@ -143,10 +150,50 @@ private let second: Int64 = 1_000_000_000
         #expect(try !onlyPlans.limitsRate && RuleFile.parseOne(json: RuleFile.json(onlyPlans)) == onlyPlans)
     }
 
-    @Test(arguments: [("9/month", 1), ("9/day", 0), ("{tokens: 9, per: month, timeZone: Asia/Tokyo}", 0)])
-    func aPlanWithoutTheRulesZoneGetsAWarning(quota: String, warnings: Int) throws {
-        let own: String = "{tokens: 5, per: month, timeZone: Europe/Berlin}"
-        let text: String = "rules: [{name: a, quota: \(own), plans: {pro: {quota: \(quota)}}}]"
-        #expect(try RuleSet(TextFile(name: "f", text: text)).warnings.count == warnings)
+    @Test func overageIsReadWrittenAndCompared() throws {
+        let old: Rule = try rule("quota: 5/month, overage: 20, plans: {free: {overage: 0}, pro: {overage: unlimited}}")
+        #expect(old.overage == 20 && old.plans.map(\.overage) == [0, Overage.unlimited])
+        #expect(try RuleFile.parse(RuleFile.yaml([old]), file: "f") == [old])
+        #expect(try RuleFile.parseOne(json: RuleFile.json(old)) == old)
+        #expect(
+            RuleFile.json(old).contains(#""overage":20,"plans":{"free":{"overage":0},"pro":{"overage":"unlimited"}}"#))
+        #expect(old.summary.hasSuffix("quota 5/month; overage 20; plans free, pro"))
+        let new: Rule = try rule("quota: 5/month, overage: unlimited, plans: {free: {overage: 0}, pro: {overage: 7}}")
+        #expect(
+            RuleDifference.lines(from: old, to: new) == [
+                "~ a", "    ~ overage: 20 -> unlimited", "    ~ plan pro: overage unlimited -> overage 7",
+            ])
+    }
+
+    // MARK: The calendars of plans
+
+    private func ruleInTokyo(plan quota: String) throws -> Rule {
+        try rule("quota: {tokens: 5, per: month, timeZone: Asia/Tokyo, startDay: 15}, plans: {pro: {quota: \(quota)}}")
+    }
+
+    @Test(arguments: [
+        ("9/month", "9/month (Asia/Tokyo, from day 15)"),
+        ("{tokens: 9, per: month}", "9/month (Asia/Tokyo, from day 15)"),
+        ("{tokens: 9, per: month, startDay: 1}", "9/month (Asia/Tokyo)"),
+        ("{tokens: 9, per: month, timeZone: UTC}", "9/month (from day 15)"),
+        ("{tokens: 9, per: month, timeZone: UTC, startDay: 1}", "9/month"), ("9/day", "9/day"), ("9/30d", "9/30d"),
+    ])
+    func aPlanInheritsTheCalendarThatItDoesNotName(quota: String, meant: String) throws {
+        let read: Rule = try ruleInTokyo(plan: quota)
+        #expect(read.planSettings.map(\.value) == ["quota " + meant])
+        #expect(try RuleFile.parse(RuleFile.yaml([read]), file: "f") == [read])
+        #expect(try RuleFile.parseOne(json: RuleFile.json(read)) == read)
+    }
+
+    @Test func aStoredPlanKeepsItsCalendarUntilAFileChangesIt() throws {
+        let read: Rule = try ruleInTokyo(plan: "9/month")
+        let inUTC = try Plan(name: "pro", quotas: [Quota(tokens: 9, per: .calendar(.month))])
+        let stored: Rule = try read.with(quotas: read.quotas, plans: [inUTC])
+        #expect(RuleFile.yaml([read]).contains("pro: {quota: 9/month}"))
+        #expect(RuleFile.yaml([stored]).contains("pro: {quota: {tokens: 9, per: month, timeZone: UTC, startDay: 1}}"))
+        #expect(
+            RuleDifference.lines(from: stored, to: read) == [
+                "~ a", "    ~ plan pro: quota 9/month -> quota 9/month (Asia/Tokyo, from day 15)",
+            ])
     }
 }

@@ -55,7 +55,7 @@ struct BillingTests {
         run.call(.commit(id: 1, actual: 15), at: 1)
         run.call(.charge(Model.Permit("r", "k", cost: 12)))
         #expect(
-            run.look()?.credits == 23 && run.call(.usage(rule: "r", key: "k")).lines == [[12, 2]]
+            run.look()?.credits == 23 && run.call(.usage(rule: "r", key: "k")).lines == [[12, 2, 0]]
                 && run.disagreement == nil)
     }
 
@@ -65,7 +65,7 @@ struct BillingTests {
         run.take(20)
         #expect(run.change(.setCredits(5), at: 1).state?.credits == 5)
         #expect([6, 5, 1].map { run.take($0).status } == [.refused, .ok, .refused])
-        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[25, 25]] && run.disagreement == nil)
+        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[25, 25, 0]] && run.disagreement == nil)
     }
 
     @Test func callsAtOnceSeeTheCreditsThatTheFirstHasSpent() {
@@ -93,7 +93,10 @@ struct BillingTests {
             #expect(run.change(change) == run.change(change, at: 1))
         }
         // 24 February 2027, 15:00 UTC.
-        #expect(run.look()?.quotas == [.init(limit: 500, used: 499, previousUsed: 0, end: 1_803_481_200, reserved: 0)])
+        #expect(
+            run.look()?.quotas == [
+                .init(limit: 500, used: 499, previousUsed: 0, end: 1_803_481_200, reserved: 0, overage: 0, exempt: 0)
+            ])
         #expect(run.take(1).status == .ok)
     }
 

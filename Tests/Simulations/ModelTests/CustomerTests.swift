@@ -17,14 +17,14 @@ struct CustomerTests {
 
     private func percents(_ run: ModelRun) -> [Int] { run.call(.notices(rule: "r"), at: 2).notices.map(\.percent) }
 
-    @Test(arguments: [(Model.End.windowEnd, "50 pro"), (.after(seconds: day), "50 free")])
-    func aSilentKeyIsBilledUnderThePlanAtItsWindowsEnd(end: Model.End, row: String) {
+    @Test(arguments: [Model.End.windowEnd, .after(seconds: day)])
+    func aSilentKeyIsBilledUnderThePlanThatHasCountedItsTokens(end: Model.End) {
         let run = ModelRun(rule)
         run.change(.all([.plan("pro"), .until(end, then: nil)]))
         run.take(50)
         run.perform(.wait(seconds: 45 * day))
         run.perform(.crash([0, 1, 2]))
-        #expect(rows(run) == [row] && run.take(11).status == .neverPasses)
+        #expect(rows(run) == ["50 pro"] && run.take(11).status == .neverPasses)
         #expect(run.disagreement == nil)
     }
 
@@ -78,16 +78,41 @@ struct CustomerTests {
         #expect(run.disagreement == nil)
     }
 
+    @Test(arguments: Home.allCases)
+    func aKeyThatIsErasedUnderADeletedRuleComesBackWithAFullBucket(home: Home) {
+        let rated: Model.Rule = Model.Rule("r", rate: Model.Rate(10, per: 900)).counted(by: home)
+        let run = ModelRun(rated)
+        run.take(10)
+        run.call(.delete(rule: "r"))
+        run.change(.erase)
+        run.call(.put(rated))
+        #expect(run.take(10).status == .ok && run.disagreement == nil)
+    }
+
+    /// The second permit fits its own plan, so the call can pass in the next month.
+    @Test func aPermitOfASmallPlanIsNotJudgedByTheCostsOfOthers() {
+        let small = Model.Plan(quotas: [Model.Quota(3, per: .calendar(.minute))])
+        let run = ModelRun(
+            Model.Rule("r", rate: daily(100), quotas: monthly(100), plans: ["small": small], blockFor: 30))
+        run.change(.credit(2))
+        run.take(100)
+        run.perform(.wait(seconds: 120))
+        let permits = [(2, nil), (1, "small"), (8, nil)].map { Model.Permit("r", "k", cost: $0, plan: $1) }
+        #expect(run.call(.acquire(permits)).status == .refused && run.disagreement == nil)
+    }
+
     /// February has ended 36 days ago, and the rule keeps three months.
     @Test(arguments: [([5], nil, true), ([], nil, false), ([], 30, false), ([4], nil, false), ([5], 100, true)])
     func theJudgeFindsAMissingRow(used: [Int], missingDaysAgo: Double?, isRight: Bool) {
         var (judge, export) = (Judge(precision: 0.1), Model.Answer(.ok))
         let (start, march): (Double, Double) = (Double(february20), 1_803_859_200)
+        var rule: Model.Rule = rule
+        rule.keepWindows = 3
         for call in [.put(rule), Model.Call.acquire([Model.Permit("r", "k", cost: 5)])] {
             #expect(judge.check(call, [Model.Answer(.ok)], at: start) == nil)
         }
         export.past = Model.PastUsage(
-            rows: used.map { .init(end: march, used: $0, fromCredits: 0, plan: nil) },
+            rows: used.map { .init(end: march, used: $0, fromCredits: 0, overage: 0, plan: nil) },
             missingUntil: missingDaysAgo.map { march + (36 - $0) * day })
         #expect((judge.check(months, [export], at: march + 36 * day) == nil) == isRight)
     }

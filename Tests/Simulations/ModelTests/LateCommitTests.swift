@@ -55,5 +55,7 @@ struct LateCommitTests {
         #expect(settled == .init(returned: 15, isAfterFinalBill: true))
     }
 
-    @Test func aResetHasTakenThemOffTheBill() { #expect(commit(after: 90, change: .reset) == .init(returned: 40)) }
+    @Test func aNewUsageHasTakenThemOffTheBill() {
+        #expect(commit(after: 90, change: .used(0, per: nil)) == .init(returned: 40))
+    }
 }

@@ -149,8 +149,8 @@ struct TwoPlanTests {
         #expect(run.look()?.credits == 26 && run.disagreement == nil)
     }
 
-    /// The turn has paid nothing, although the charge has paid for the room that it took.
-    @Test func aTurnReturnsNoCreditsOfALaterCall() {
+    /// The turn has paid nothing, but the charge has paid for the room that it took.
+    @Test func aTurnLetsTheQuotaPayForALaterCall() {
         var rule = Model.Rule("r", rate: Model.Rate(1, per: 100, burst: 5), quotas: monthly(10))
         (rule.plans["pro"], rule.delay) = (Model.Plan(quotas: monthly(20)), 3_600)
         let run = ModelRun(rule)
@@ -159,7 +159,7 @@ struct TwoPlanTests {
         run.change(.credit(30))
         run.call(.charge(Model.Permit("r", "k", cost: 25, plan: "pro")))
         run.perform(.hangUp(node: 1))
-        #expect(run.look()?.credits == 15 && run.disagreement == nil)
+        #expect(run.look()?.credits == 20 && run.disagreement == nil)
     }
 
     @Test func aCallThatPassesAfterABlockIsToldToWait() {

@@ -43,6 +43,33 @@ final class WitnessTests {
         look(used: 0)
     }
 
+    @Test(arguments: [(1_000, true), (990, false)])
+    func creditsPayOnlyForWhatTheQuotaCannot(credits: Int, isRight: Bool) {
+        func look(used: Int, credits: Int) -> String? {
+            let quota = Model.State.Quota(
+                limit: 100, used: used, previousUsed: 0, end: Double(february20) + day, reserved: 0)
+            var state = Model.State(plan: nil, blockedUntil: nil, rateRemaining: nil, quotas: [quota])
+            state.credits = credits
+            return see(.key(rule: "r", key: "k", .look)) { $0.state = state }
+        }
+        putQuota()
+        change(.credit(1_000))
+        #expect(look(used: 0, credits: 1_000) == nil)
+        for id in 1...3 { see(.reserve(id: id, permit(50))) }
+        for id in 1...3 { see(.commit(id: id, actual: 10)) }
+        #expect((look(used: 30, credits: credits) == nil) == isRight)
+    }
+
+    @Test(arguments: [(0, true), (150, false)])
+    func creditsThatWereTakenBackDoNotReturn(credits: Int, isRight: Bool) {
+        putQuota()
+        change(.credit(500))
+        see(.reserve(id: 1, permit(300)))
+        change(.credit(-500))
+        see(.commit(id: 1, actual: 150))
+        #expect((look(used: 150, credits: credits) == nil) == isRight)
+    }
+
     @Test(arguments: [(2_000, true), (1_000, false)])
     func aCancelledReservationMakesNoRoomBesideATurn(dueIn: Double, isRight: Bool) {
         putRate()

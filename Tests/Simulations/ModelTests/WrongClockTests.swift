@@ -90,9 +90,9 @@ struct WrongClockTests {
         run.change(.credit(50))
         run.take(120)
         run.visitTomorrow()
-        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[121, 20]])
+        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[121, 20, 1]])
         run.take(2)
-        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[123, 22]] && run.look()?.credits == 28)
+        #expect(run.call(.usage(rule: "r", key: "k")).lines == [[123, 22, 1]] && run.look()?.credits == 28)
     }
 
     @Test func theRightWindowKeepsItsCalendar() {
@@ -102,7 +102,9 @@ struct WrongClockTests {
         let end = run.change(.plan("b")).state?.quotas.first?.end
         run.visitTomorrow()
         #expect(
-            run.look()?.quotas == [Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end, reserved: 0)])
+            run.look()?.quotas == [
+                Model.State.Quota(limit: 100, used: 101, previousUsed: 0, end: end, reserved: 0, overage: 0, exempt: 0)
+            ])
         #expect(run.take(1).status == .refused)
     }
 

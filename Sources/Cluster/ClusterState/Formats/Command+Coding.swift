@@ -11,6 +11,7 @@ extension Command {
     public var firstFormat: Format {
         switch self {
         case .genesis, .upgrade: .fixedMembers
+        case .rules(let changes, _, _) where changes.contains(where: \.hasOverage): .rows
         default: .oldestServed
         }
     }
@@ -332,4 +333,8 @@ extension ByteReader {
         }
         return floors
     }
+}
+
+extension RuleChange {
+    fileprivate var hasOverage: Bool { if case .put(let rule) = self { rule.hasOverage } else { false } }
 }

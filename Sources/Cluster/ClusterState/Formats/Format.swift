@@ -29,6 +29,10 @@ public enum Format: UInt8, CaseIterable, Comparable, Sendable {
     /// outlive a change of rate, an erasure finds all of a key, and the history has each gift. Calls can be undone,
     /// reservations can bill their progress, and rules can say `journal` and `notifyAtCredits`. See `Semantics`.
     case ledger = 14
+    /// A window has a row for each plan, and credits pay only for what its quota cannot. Rules can say `overage`, and
+    /// keys can have a cap. Late commits, large charges and unlimited plans reach the bill, and a reset leaves it
+    /// alone. Customers' windows are kept longer.
+    case rows = 15
 
     /// The oldest format in which a node serves and writes. It only replays an earlier log, and switches that.
     public static let oldestServed: Format = .ledger

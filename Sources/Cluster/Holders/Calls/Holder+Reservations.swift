@@ -131,18 +131,22 @@ extension Holder {
     mutating func keepReservation(of call: OpenCall, now: ClockTime) -> Bool {
         let (id, life, caller) = call.reservation!
         let entry = ReservationTable.Entry(
-            call.permits, keys: call.permits.map(\.request.bucket.id), rule: call.permits[0].request.bucket.ruleHash,
+            (permits: call.permits, billsProgress: call.waiting.request.billsProgress),
+            keys: call.permits.map(\.request.bucket.id), rule: call.permits[0].request.bucket.ruleHash,
             address: caller, deadline: (Amount(now.ns) + life).value)
         return calls.reservations.add(entry, as: id)
     }
 
     mutating func expireReservations(now: ClockTime) {
-        for local in calls.reservations.takeExpired(at: now.ns) { settle(local.value, actual: .all(.max), now: now) }
+        for local in calls.reservations.takeExpired(at: now.ns) {
+            // Only the log takes reports of progress.
+            settle(local.value.permits, actual: .all(local.value.billsProgress ? 0 : .max), now: now)
+        }
     }
 
     /// Ends a reservation if it was kept here. Returns nil if it was not.
     private mutating func endHere(_ id: UInt64, actual: ActualCosts, now: ClockTime) -> JointAnswer? {
-        guard let permits = calls.reservations[id] else { return nil }
+        guard let permits = calls.reservations[id]?.permits else { return nil }
         guard actual.fits(permits: permits.count) else { return JointAnswer(end: .wrongLength(permits: permits.count)) }
         _ = calls.reservations.take(id)
         settle(permits, actual: actual, now: now)

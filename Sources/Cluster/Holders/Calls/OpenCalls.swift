@@ -114,7 +114,7 @@ struct OpenCalls {
     /// The last ``AccountOperation/call``.
     var lastNumber: UInt32 = 0
     /// The reservations that are kept here: at a client whose node has not taken their calls, or in isolation.
-    var reservations = ReservationTable<[PermitProgress]>(capacity: 65_536)
+    var reservations = ReservationTable<(permits: [PermitProgress], billsProgress: Bool)>(capacity: 65_536)
 
     var waitingCount: Int { ready.count + postponed.count }
 

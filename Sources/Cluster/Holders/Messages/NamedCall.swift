@@ -16,7 +16,7 @@ public struct NamedCall: Hashable, Sendable {
     package private(set) var kind: JointCall.Kind
     private var permits: [Permit] = []
     package private(set) var idempotencyKey: IdempotencyKey?
-    /// These three come only with an idempotency key.
+    /// These two come only with an idempotency key.
     package private(set) var attempt: Attempt?
     package private(set) var note: CallNote?
     private var billsProgress: Bool = false
@@ -53,8 +53,9 @@ public struct NamedCall: Hashable, Sendable {
         if request.joint == nil {
             wait = request.purpose == .charge ? -1 : min(max(0, request.maximumWait), Rule.maximumDelay)
         }
+        billsProgress = request.billsProgress
         guard let key = request.idempotencyKey else { return }
-        (idempotencyKey, attempt, note, billsProgress) = (key, request.attempt, request.note, request.billsProgress)
+        (idempotencyKey, attempt, note) = (key, request.attempt, request.note)
     }
 
     /// The call that takes this invocation back; nil if it is none that can be undone.
@@ -136,8 +137,8 @@ public struct NamedCall: Hashable, Sendable {
             writer.write(varying: permit.cost)
             writer.write(permit.isForRepeats)
         }
-        let hasMore: Bool = attempt != nil || note != nil || billsProgress
-        writer.write(UInt8(idempotencyKey == nil ? 0 : hasMore ? 2 : 1))
+        let hasMore: Bool = idempotencyKey != nil && (attempt != nil || note != nil || billsProgress)
+        writer.write(UInt8(idempotencyKey == nil ? (billsProgress ? 3 : 0) : hasMore ? 2 : 1))
         idempotencyKey?.encode(into: &writer)
         if hasMore {
             writer.write(attempt?.bits ?? 0)
@@ -186,8 +187,9 @@ public struct NamedCall: Hashable, Sendable {
 
     private mutating func readIdentity(from reader: inout ByteReader) throws(DecodingFailure) {
         let form: UInt8 = try reader.read()
-        guard form <= 2 else { throw DecodingFailure("an idempotency key of the form \(form)") }
-        if form > 0 { idempotencyKey = try IdempotencyKey(from: &reader) }
+        guard form <= 3 else { throw DecodingFailure("an idempotency key of the form \(form)") }
+        billsProgress = form == 3
+        if form == 1 || form == 2 { idempotencyKey = try IdempotencyKey(from: &reader) }
         guard form == 2 else { return }
         if case let bits = try reader.read(UInt32.self), bits != 0 { attempt = Attempt(random: UInt64(bits)) }
         (note, billsProgress) = try (CallNote.read(from: &reader), reader.readBool())

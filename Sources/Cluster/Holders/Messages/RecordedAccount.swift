@@ -34,7 +34,7 @@ public struct RecordedAccount: Hashable, Sendable {
         guard let account = decision.account else { return nil }
         let windows: [Window] = account.limits.filter { $0.kind == .quota }.enumerated().map { i, quota in
             var window = Window(
-                left: (Amount(quota.limit) - quota.used + account.tokens).value, endsIn: max(0, quota.resetAfter))
+                left: (Amount(quota.limit) - quota.counted + account.tokens).value, endsIn: max(0, quota.resetAfter))
             window.returnsIn = account.returnTimes(ofQuota: i, parts: Window.maximumParts)
             return window
         }

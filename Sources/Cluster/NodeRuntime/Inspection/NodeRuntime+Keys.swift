@@ -128,8 +128,10 @@ extension NodeRuntime {
         }
         for (i, window) in answer.windows.enumerated() {
             let quota = LimitStanding(quota: window, answer.particulars?[i], after: 0, at: answer.time)
-            guard bucket.isAccount && i == 0 && answer.rate == nil || quota.remaining < nearest.tokens else { continue }
-            (nearest.tokens, nearest.limit) = (quota.remaining, quota.limitWithCredits)
+            let (limit, left): (Int64, Int64) =
+                quota.overage?.isUnlimited == true ? quota.prepaid : (quota.limitWithCredits, quota.remaining)
+            guard bucket.isAccount && i == 0 && answer.rate == nil || left < nearest.tokens else { continue }
+            (nearest.tokens, nearest.limit) = (left, limit)
         }
         if answer.blockedUntil > 0 { nearest.tokens = 0 }
         return nearest

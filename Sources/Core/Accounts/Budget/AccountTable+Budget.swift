@@ -36,7 +36,7 @@ extension AccountTable {
         case .ownRate: return hasBucket
         case .rule(let rule, _), .rateOfPlan(let rule, _):
             if books.load(account, under: limits).counters(under: limits, at: clock).contains(where: {
-                $0.tokens != nil
+                $0.tokens != nil || $0.isFree
             }) {
                 return hasPlace
             }
@@ -101,9 +101,9 @@ extension KeyRequest.Action {
     fileprivate var places: Int {
         switch self {
         case .plan(nil), .block(nil), .startDay(nil), .timeZone(nil), .quotas([]), .setCredits(0), .show, .reset,
-            .until(nil, _), .thenNewWindow, .credit(..<0), .refund, .erase:
+            .until(nil, _), .thenNewWindow, .thenSameWindow, .cap(nil), .credit(..<0), .refund, .erase:
             0
-        case .until, .plan, .block, .credit, .setCredits, .startDay, .timeZone, .quotas: 1
+        case .until, .plan, .block, .credit, .setCredits, .startDay, .timeZone, .quotas, .cap: 1
         case .grant, .used, .newWindow: 2
         }
     }

@@ -19,5 +19,10 @@ extension Semantics {
             (movesForHopelessCalls, returnsHeldTokens, lacksUndo, forgetsResets) = (true, true, true, true)
             (resetsEndedWindows, notifiesOnlyOnce, forgetsLostQuotas, sumsAcrossPlans) = (true, true, true, true)
         }
+        if format <= 14 {
+            (keepsFewWindows, losesPlansToLeaps, billsWholeWindows, skipsPlansWithoutQuotas) = (true, true, true, true)
+            (refusesLargeCharges, refusesLateCommits, resetsDropUsage, keepsWindowAtPlanEnd) = (true, true, true, true)
+            (missesCreditNotices, sumsAfterRefusal, lacksRows) = (true, true, true)
+        }
     }
 }

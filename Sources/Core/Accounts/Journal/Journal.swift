@@ -13,6 +13,8 @@ package struct Journal: Sendable {
         var lent: Int64 = 0
         /// When a reservation that ends was counted. Its end has a line even if nothing changes.
         var counted: Int64?
+        /// The plan that has counted that reservation.
+        var plan: PlanID?
 
         init(_ kind: JournalLine.Kind, note: CallNote? = nil) { (self.kind, self.note) = (kind, note) }
     }
@@ -38,12 +40,15 @@ package struct Journal: Sendable {
 
     // MARK: Lines
 
-    /// Writes the lines that explain how a key differs from `old`. Its rule has a journal.
-    mutating func add(_ new: Account, since old: Account, _ cause: Cause, at now: Moment) {
+    /// Writes the lines that explain how a key differs from `old`. Its rule has a journal. `lostPlans` names the plans
+    /// that the rule may no longer have.
+    mutating func add(_ new: Account, since old: Account, _ cause: Cause, lostPlans: [PlanID: String], at now: Moment) {
         guard let key = (new.name ?? old.name)?.key else { return }
         var line = JournalLine(cause.kind, at: now.time, rule: new.policy!.name)
         (line.keyBytes, line.note, line.by) = (key, cause.note, cause.by)
-        var credits: Int64 = new.credits - old.credits
+        // Credits that a take-back had missed come back whole, and then go in a line of their own.
+        let balance: Int64 = new.credits + new.forfeited
+        var credits: Int64 = balance - old.credits
         for movement in new.movements(since: old, orIn: cause.counted ?? (credits == 0 ? nil : now.time), at: now) {
             if movement.repeatsStart {
                 var warning = JournalLine(.break, at: now.time, rule: line.rule)
@@ -53,7 +58,10 @@ package struct Journal: Sendable {
             let lent: Int64 = min(cause.lent, max(0, movement.tokens))
             line.figures = JournalLine.Figures(
                 window: movement.start, tokens: movement.tokens - lent, usedAfter: movement.usedAfter - lent,
-                credits: credits, creditsAfter: new.credits)
+                credits: credits, creditsAfter: balance)
+            if let own = movement.plan, case let plan = movement.tokens == 0 ? cause.plan ?? own : own {
+                line.figures?.plan = new.policy?.name(of: plan) ?? lostPlans[plan] ?? ""
+            }
             if lent == 0 || lent < movement.tokens || credits != 0 { add(line, of: new.id) }
             credits = 0
             guard lent > 0, case var loan = line else { continue }
@@ -61,6 +69,10 @@ package struct Journal: Sendable {
             (loan.figures!.tokens, loan.figures!.usedAfter) = (lent, movement.usedAfter)
             add(loan, of: new.id)
         }
+        guard new.forfeited > 0, var figures = line.figures else { return }
+        (figures.tokens, figures.credits, figures.creditsAfter) = (0, -new.forfeited, new.credits)
+        (line.kind, line.note, line.figures) = (.credits, nil, figures)
+        add(line, of: new.id)
     }
 
     /// `account` is nil if an erasure must leave the line alone.

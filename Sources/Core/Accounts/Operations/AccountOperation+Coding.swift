@@ -171,8 +171,10 @@ extension ByteWriter {
         write(answer.admitted)
         write(answer.counted)
         for number in [answer.lent, answer.life, answer.blockedUntil] { write(varying: number) }
-        write(each: answer.windows) { writer, window in
-            for number in [window.limit, window.used, window.previousUsed, window.end, window.length] {
+        write(each: answer.windows.indices) { writer, i in
+            let window: AccountAnswer.Window = answer.windows[i]
+            let used: Int64 = window.used - (answer.particulars?[i].exempt ?? 0)
+            for number in [window.limit, used, window.previousUsed, window.end, window.length] {
                 writer.write(varying: number)
             }
             writer.write(window.unit?.rawValue ?? 0)
@@ -180,7 +182,9 @@ extension ByteWriter {
         if !answer.counters.isEmpty { write(each: answer.counters) { $0.write($1) } }
         for known in answer.particulars ?? [] {
             for number in [known.tokens, known.fromCredits, known.credits] { write(varying: number) }
-            for flag in [known.countsRefused, known.slide != nil] { write(flag) }
+            write(UInt8(known.countsRefused ? 1 : 0) | (known.overage == nil ? 0 : 2))
+            if known.overage != nil { write(overage: known.overage) }
+            write(known.slide != nil)
             known.slide?.encode(into: &self)
         }
     }
@@ -335,7 +339,10 @@ extension ByteReader {
         guard first & 0x80 != 0 else { return answer }
         answer.particulars = try answer.windows.map { _ throws(DecodingFailure) in
             let (tokens, fromCredits, credits) = try (readVarying(), readVarying(), readVarying())
-            var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: try readBool())
+            let flags: Int64 = try readVarying(upTo: 3)
+            var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: flags & 1 != 0)
+            if flags & 2 != 0 { known.overage = try readOverage() }
+            guard flags & 2 == 0 || known.overage != nil else { throw DecodingFailure("an answer lacks its overage") }
             (known.fromCredits, known.credits) = (fromCredits, credits)
             if try readBool() { known.slide = try SlidingUsage(from: &self) }
             return known

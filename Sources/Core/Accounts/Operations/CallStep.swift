@@ -26,9 +26,14 @@ struct CallStep {
         var (accounts, keys) = books.load(
             requests.map { ($0.account, $0.limits.rule, $0.limits.counters(of: $0.account)) })
         for i in keys.indices where requests[i].purpose == .giveBack { books.protectHolds(of: &accounts[keys[i]]) }
+        let isBilled: Bool =
+            requests.indices.contains { requests[$0].purpose == .charge }
+            && keys.indices.contains {
+                requests[$0].terms?.need != .optional && accounts[keys[$0]].policy?.periods.isEmpty == false
+            }
         let permits: [Permit] = requests.indices.map { i in
             var permit: Permit = calls.permit(for: requests[i], of: accounts[keys[i]], at: books.now)
-            (permit.key, permit.place) = (keys[i], reserved?.place(ofPart: i))
+            (permit.key, permit.place, permit.isBilled) = (keys[i], reserved?.place(ofPart: i), isBilled)
             return permit
         }
         let decision: Judge.Decision = Judge(at: books.now, drift: drift).decide(permits, on: &accounts)
@@ -56,10 +61,15 @@ struct CallStep {
         for i in keys.indices where requests[i].id != nil {
             if isReplay { result.answers[i].fate = calls.noteReplay(of: requests[i], at: books.now) }
             var receipt = Receipt(time: books.now.time)
-            for k in keys.indices where keys[k] == keys[i] { receipt.add(decision.rulings[k]) }
+            for k in keys.indices where keys[k] == keys[i] { receipt.add(decision.rulings[k], at: books.now) }
             remember(
                 requests[i], under: accounts[keys[i]].policy, decision.verdict, receipt, &result.answers[i], &calls,
                 at: books.now)
+            guard receipt.plan == 0, receipt.tokens > 0, decision.verdict == .admitted,
+                !books.now.semantics.billsWholeWindows
+            else { continue }
+            let own: [Ruling] = keys.indices.filter { keys[$0] == keys[i] }.map { decision.rulings[$0] }
+            calls.remember(partsOf: requests[i], countedBy: own, at: books.now)
         }
         // One rule may remember ids for longer than another.
         if isReplay, let fate = result.answers.lazy.compactMap(\.fate).first {

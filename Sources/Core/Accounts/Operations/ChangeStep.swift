@@ -17,7 +17,7 @@ struct ChangeStep {
         let erasesDeleted: Bool = request.items[0].action == .erase && books.rules.pastPeriods[rule] != nil
         guard
             let policy = books.rules.policies[rule]
-                ?? (erasesDeleted ? (try? Rule(name: request.rule, limit: .unlimited)).map(AccountPolicy.init) : nil)
+                ?? (erasesDeleted ? (try? Rule(name: request.rule, limit: .unlimited)).map({ AccountPolicy($0) }) : nil)
         else { return nil }
         (self.request, self.author, self.rule, self.policy) = (request, author, rule, policy)
         accounts = request.items.map { now.account(of: $0.key.span.bytes, rule: rule) }
@@ -74,13 +74,19 @@ struct ChangeStep {
         var account: Account = books.load(id, rule: rule, counters: other.map { CounterTerms.id(of: $0, in: id) })
         var cause = Journal.Cause(item.action.kindOfLine, note: request.note)
         cause.by = author
-        if cause.kind == .refund || cause.kind == .credits { books.noteHolds(of: &account) }
+        switch item.action {
+        case .refund, .credit, .setCredits: books.noteHolds(of: &account)
+        case .used: account.holds = books.holds.held(in: account)
+        case .plan, .until, .erase: books.skippedEnds.forget(id)
+        default: break
+        }
         let changes = KeyChanges(at: books.now)
         let records: [KeyChanges.Record] = changes.apply(
             item, to: &account, requesting: changes.plan(of: item, in: request, policy), other: other)
         if updatesBills { Bookkeeper(at: books.now).update(&account, as: Customer(key: KeyBytes(item.key))) }
         books.save(account, as: cause)
         guard item.action == .erase else { return records }
+        books.expired.erase(id)
         books.notices.forget(item.key, ofRule: request.rule)
         books.journal.erase(item.key, id, ofRule: request.rule, by: author, at: books.now.time)
         return records
@@ -98,7 +104,7 @@ extension KeyRequest.Action {
         switch self {
         case .grant, .credit, .refund, .newWindow: true
         case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
-            .erase:
+            .thenSameWindow, .cap, .erase:
             false
         }
     }
@@ -109,7 +115,7 @@ extension KeyRequest.Action {
         case .refund: .refund
         case .erase: .erase
         case .show, .reset, .block, .plan, .grant, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
-            .newWindow:
+            .thenSameWindow, .cap, .newWindow:
             .set
         }
     }

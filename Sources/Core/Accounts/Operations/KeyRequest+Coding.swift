@@ -77,6 +77,10 @@ extension ByteWriter {
             if let number { write(varying: number) }
             write(then ?? "")
         case .thenNewWindow: write(UInt8(22))
+        case .thenSameWindow: write(UInt8(23))
+        case .cap(let tokens):
+            write(UInt8(24))
+            write(varying: tokens.map { $0 + 1 } ?? 0)
         case .newWindow: write(UInt8(18))
         case .refund(let tokens):
             write(UInt8(19))
@@ -88,6 +92,13 @@ extension ByteWriter {
     package mutating func write(_ answer: KeyAnswer) {
         switch answer {
         case .done(nil): write(UInt8(0))
+        case .done(var state?) where state.hasOverage:
+            write(UInt8(11))
+            write(varying: state.terms.cap.map { $0 + 1 } ?? 0)
+            write(each: state.limits) { $0.write(overage: $1.overage) }
+            state.terms.cap = nil
+            for i in state.limits.indices { state.limits[i].overage = nil }
+            write(KeyAnswer.done(state))
         case .done(let state?):
             write(UInt8(!state.hasParticulars ? 1 : state.planEnd == nil ? 6 : 9))
             write(state.plan ?? "")
@@ -121,7 +132,9 @@ extension ByteWriter {
 
     private mutating func write(_ limit: LimitStanding) {
         write(limit.kind.rawValue)
-        for number in [limit.limit, limit.used, limit.resetAfter, limit.window, limit.endsAt ?? 0, limit.previousUsed] {
+        for number in [
+            limit.limit, limit.counted, limit.resetAfter, limit.window, limit.endsAt ?? 0, limit.previousUsed,
+        ] {
             write(varying: max(0, number))
         }
         write(limit.unit?.rawValue ?? 0)
@@ -181,6 +194,8 @@ extension ByteReader {
         case 20: return KeyRequest.Item(key: key, action: .erase)
         case 21: return KeyRequest.Item(key: key, action: try .until(.date(readVarying()), then: readName()))
         case 22: return KeyRequest.Item(key: key, action: .thenNewWindow)
+        case 23: return KeyRequest.Item(key: key, action: .thenSameWindow)
+        case 24: return KeyRequest.Item(key: key, action: .cap(try readNumberOrNil().map { $0 - 1 }))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }
@@ -188,19 +203,8 @@ extension ByteReader {
     package mutating func readKeyAnswer() throws(DecodingFailure) -> KeyAnswer {
         switch try read(UInt8.self) {
         case 0: return .done(nil)
-        case let kind where kind == 1 || kind == 6 || kind == 9:
-            let (plan, isStored, blockedUntil) = (try readName(), try readBool(), try readNumberOrNil())
-            let limits: [LimitStanding] = try readEach(limit: 1 + Quota.maximumPeriods, bytesEach: 8) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> LimitStanding in try reader.readStanding()
-            }
-            var state = KeyState(plan: plan, isPlanStored: isStored, blockedUntil: blockedUntil, limits: limits)
-            guard kind != 1 else { return .done(state) }
-            state.terms = try readKeyTerms()
-            for i in limits.indices {
-                (state.limits[i].fromCredits, state.limits[i].credits) = try (readVarying(), readVarying())
-            }
-            if kind == 9 { state.planEnd = try PlanEnd(until: readVarying(), then: readName()) }
-            return .done(state)
+        case let kind where kind == 1 || kind == 6 || kind == 9: return .done(try readKeyState(kind: kind))
+        case 11: return .done(try readKeyStateWithOverage())
         case 10: return try .refunded(readVarying(), isReplayed: readBool())
         case 2: return .noSuchRule
         case 3: return .refused(try readString())
@@ -210,6 +214,38 @@ extension ByteReader {
         case 8: return .conflict
         case let kind: throw DecodingFailure("an unknown answer \(kind) about a key")
         }
+    }
+
+    private mutating func readKeyState(kind: UInt8) throws(DecodingFailure) -> KeyState {
+        let (plan, isStored, blockedUntil) = (try readName(), try readBool(), try readNumberOrNil())
+        let limits: [LimitStanding] = try readEach(limit: 1 + Quota.maximumPeriods, bytesEach: 8) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> LimitStanding in try reader.readStanding()
+        }
+        var state = KeyState(plan: plan, isPlanStored: isStored, blockedUntil: blockedUntil, limits: limits)
+        guard kind != 1 else { return state }
+        state.terms = try readKeyTerms()
+        for i in limits.indices {
+            (state.limits[i].fromCredits, state.limits[i].credits) = try (readVarying(), readVarying())
+        }
+        if kind == 9 { state.planEnd = try PlanEnd(until: readVarying(), then: readName()) }
+        return state
+    }
+
+    /// Its cap and the overage of each limit come before the rest of the state.
+    private mutating func readKeyStateWithOverage() throws(DecodingFailure) -> KeyState {
+        let cap: Int64? = try readNumberOrNil().map { $0 - 1 }
+        let overages: [Overage?] = try readEach(limit: 1 + Quota.maximumPeriods, bytesEach: 1) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Overage? in try reader.readOverage()
+        }
+        let kind: UInt8 = try read()
+        guard [1, 6, 9].contains(kind) else { throw DecodingFailure("overage without the state of its key") }
+        var state: KeyState = try readKeyState(kind: kind)
+        state.terms.cap = cap
+        for (i, overage) in zip(state.limits.indices, overages) { state.limits[i].overage = overage }
+        guard state.hasOverage, overages.count == state.limits.count else {
+            throw DecodingFailure("overage that does not match the limits of its key")
+        }
+        return state
     }
 
     private mutating func readStanding() throws(DecodingFailure) -> LimitStanding {

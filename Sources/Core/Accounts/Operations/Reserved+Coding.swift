@@ -29,6 +29,15 @@ extension ByteWriter {
             writer.write(varying: rate.drainTime)
         }
     }
+
+    /// What only a snapshot has of a reservation.
+    mutating func write(callAndProgressOf reserved: Reserved) {
+        write(reserved.key != nil)
+        reserved.key?.encode(into: &self)
+        CallNote.write(reserved.note, into: &self)
+        write(reserved.billsProgress)
+        for part in reserved.parts where reserved.billsProgress { write(varying: part.progress) }
+    }
 }
 
 extension ByteReader {
@@ -40,6 +49,12 @@ extension ByteReader {
             parts: try readEach(limit: JointCall.maximumPermits, bytesEach: 41) {
                 (reader: inout ByteReader) throws(DecodingFailure) -> Reserved.Part in try reader.readPart(isStored)
             })
+    }
+
+    mutating func readCallAndProgress(of reserved: inout Reserved) throws(DecodingFailure) {
+        if try readBool() { reserved.key = try IdempotencyKey(from: &self) }
+        (reserved.note, reserved.billsProgress) = try (CallNote.read(from: &self), readBool())
+        for i in reserved.parts.indices where reserved.billsProgress { reserved.parts[i].progress = try readVarying() }
     }
 
     private mutating func readPart(_ isStored: Bool) throws(DecodingFailure) -> Reserved.Part {

@@ -45,14 +45,18 @@ enum ReturnStep {
     /// The reservation's accounts are not known afterwards, so the key is also remembered under its id: once for each
     /// actual cost, since an entry has room for one result.
     static func end(
-        reservation id: UInt64, actual: ActualCosts, once call: CallID?, _ books: inout Books, _ calls: inout CallMemory
+        reservation id: UInt64, actual: ActualCosts, once call: CallID?, drift: DriftBound, _ books: inout Books,
+        _ calls: inout CallMemory
     )
         -> AccountOutcome
     {
-        guard let call else { return end(reservation: id, actual: actual, &books, &calls) }
+        let late: LateCommitStep? = books.expired[id].map { LateCommitStep(expired: $0, actual: actual, drift: drift) }
+        guard let call else {
+            return late?.apply(&books, &calls) ?? end(reservation: id, actual: actual, &books, &calls)
+        }
         let now: Moment = books.now
         let own: [BucketID] = (0..<max(1, actual.list?.count ?? 1)).map { BucketID(high: id, low: UInt64($0)) }
-        let all: [Reserved.Part] = books.holds[id]?.parts ?? []
+        let all: [Reserved.Part] = books.reservation(id)?.parts ?? []
         let parts: ArraySlice<Reserved.Part> = all.prefix(now.semantics.forgetsEndedReservations ? 1 : .max)
         for scope in [own[0]] + parts.map(\.account) {
             guard case .known(let refusal, let first) = calls.recall(call, in: scope, at: now) else { continue }
@@ -66,7 +70,8 @@ enum ReturnStep {
             }
             return .notEnded(.replayed(([first] + others).map { .init(firstResult: $0) }))
         }
-        let outcome: AccountOutcome = end(reservation: id, actual: actual, &books, &calls)
+        let outcome: AccountOutcome =
+            late?.apply(&books, &calls) ?? end(reservation: id, actual: actual, &books, &calls)
         guard case .ended(let ended?) = outcome else { return outcome }
         let policy: AccountPolicy? = parts.first.flatMap { books.rules.policies[$0.rule] }
         for (scope, result) in zip(own, ended.results) {
@@ -93,12 +98,17 @@ enum ReturnStep {
     }
 
     /// Bills a reservation whose time has run out: its progress, or else all its tokens.
-    static func expire(_ reserved: Reserved, _ books: inout Books, _ calls: inout CallMemory) {
-        let billed: ActualCosts = reserved.billedAtExpiry
-        let ending: RememberedCalls.Ending =
-            !reserved.billsProgress ? .expired : billed.list!.contains { $0 > 0 } ? .expiredAfterProgress : .cancelled
-        calls.noteEnd(of: reserved, ending, at: books.now)
-        if !books.now.semantics.lacksUndo { _ = putBack(reserved, actual: billed, as: .expire, &books) }
+    static func expire(_ reserved: Reserved, at steady: Int64, _ books: inout Books, _ calls: inout CallMemory) {
+        calls.noteEnd(of: reserved, reserved.ending(expiringAt: books.now), at: books.now)
+        if !books.now.semantics.refusesLateCommits {
+            let names: [KeyBytes?] = reserved.parts.map {
+                $0.isErased ? nil : books.store.keys.name(of: $0.account, at: books.clock)?.key
+            }
+            books.expired.add(ExpiredReservations.Entry(reserved: reserved, names: names), at: steady)
+        }
+        if !books.now.semantics.lacksUndo {
+            _ = putBack(reserved, actual: reserved.billedAtExpiry, as: .expire, &books)
+        }
     }
 
     private static func putBack(
@@ -108,11 +118,15 @@ enum ReturnStep {
     {
         var (accounts, keys) = books.load(
             reserved.parts.map { ($0.account, $0.limits?.rule, $0.counters.compactMap(\.self)) })
+        for i in accounts.indices where accounts[i].terms != nil || accounts[i].splits != nil {
+            accounts[i].holds = books.holds.held(in: accounts[i])
+        }
         let results: [EndedReservation.Result] = Returns(at: books.now).end(
             reserved, actual: actual, keys: keys, on: &accounts)
         for account in accounts {
             var cause = Journal.Cause(kind, note: reserved.note)
-            cause.counted = reserved.parts.first { $0.account == account.id && !$0.counters.isEmpty }?.time
+            let part: Reserved.Part? = reserved.parts.first { $0.account == account.id && !$0.counters.isEmpty }
+            (cause.counted, cause.plan) = (part?.time, part?.plan)
             books.save(account, as: cause)
         }
         return results

@@ -69,10 +69,15 @@ struct UndoStep {
             _ = ReturnStep.end(reservation: entry.result, actual: .all(0), as: .undo, &books, &calls)
             return .undone
         }
+        // No late commit may bill the call again.
+        if ending != .none { books.expired.remove(entry.result) }
+        if ending == .expiredUnused { return .undone }
         var account: Account = books.load(undo.keys[i].account, rule: undo.keys[i].rule)
         books.noteHolds(of: &account)
-        let outcome: UndoOutcome = Returns(at: books.now).undo(claim.receipt, of: &account)
+        let outcomes: [UndoOutcome] = calls.parts(of: claim.receipt, ofCall: id, at: clock).map {
+            Returns(at: books.now).undo($0, of: &account)
+        }
         books.save(account, as: Journal.Cause(.undo, note: undo.note))
-        return outcome
+        return outcomes.contains(.undone) ? .undone : outcomes.first ?? .undone
     }
 }

@@ -90,6 +90,37 @@ struct CallMemory: Sendable {
         return result
     }
 
+    /// Keeps a receipt for each permit of a call that has named one key under several plans, so that an undo finds
+    /// each plan's row. They follow the call's own identity.
+    mutating func remember(partsOf request: borrowing AccountRequest, countedBy rulings: [Ruling], at now: Moment) {
+        guard let call = request.id, call.use == .record, call.attempt != 0 else { return }
+        let id: BucketID = CallMemory.identity(of: call.key, in: request.account, at: now)
+        for (i, ruling) in rulings.enumerated() {
+            var receipt = Receipt(time: now.time)
+            receipt.add(ruling, at: now)
+            ids.add(
+                CallMemory.identity(ofPart: i, of: id), fingerprint: call.fingerprint, result: 0,
+                claim: RememberedCalls.Claim(receipt: receipt, attempt: call.attempt), life: 2 * Invocation.life,
+                at: now.clock)
+        }
+    }
+
+    /// The receipts of a call's permits, or else its own.
+    func parts(of receipt: Receipt, ofCall id: BucketID, at clock: ClusterClock) -> [Receipt] {
+        var parts: [Receipt] = []
+        while receipt.plan == 0,
+            let part = ids.claim(CallMemory.identity(ofPart: parts.count, of: id), at: clock)?.claim.receipt,
+            part.time == receipt.time
+        {
+            parts.append(part)
+        }
+        return parts.isEmpty ? [receipt] : parts.filter { $0.tokens > 0 }
+    }
+
+    private static func identity(ofPart index: Int, of call: BucketID) -> BucketID {
+        BucketID(high: call.high, low: call.low ^ UInt64(index + 1) << 48)
+    }
+
     /// Notes that a request was told of its earlier call. Returns how that call's reservation has ended.
     mutating func noteReplay(of request: borrowing AccountRequest, at now: Moment) -> ReservationFate? {
         guard let call = request.id, !now.semantics.lacksUndo else { return nil }
@@ -98,13 +129,15 @@ struct CallMemory: Sendable {
         return ids.entry(invocation.call, at: now.clock)?.ending(of: call)?.fate
     }
 
-    /// Tells the id of a reservation's call how that has ended.
-    mutating func noteEnd(of reserved: Reserved, _ ending: RememberedCalls.Ending, at now: Moment) {
+    /// Tells the id of a reservation's call how that has ended. A late commit comes `after` another ending.
+    mutating func noteEnd(
+        of reserved: Reserved, _ ending: RememberedCalls.Ending, after: RememberedCalls.Ending = .none, at now: Moment
+    ) {
         guard let key = reserved.key else { return }
         for (i, part) in reserved.parts.enumerated()
         where !reserved.parts[..<i].contains(where: { $0.account == part.account }) {
             ids.update(CallMemory.identity(of: key, in: part.account, at: now), at: now.clock) { entry, _ in
-                if entry.result == reserved.id { entry.fingerprint &+= ending.rawValue }
+                if entry.result == reserved.id { entry.fingerprint &+= ending.rawValue &- after.rawValue }
             }
         }
     }

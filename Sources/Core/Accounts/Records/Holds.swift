@@ -36,6 +36,11 @@ package struct Holds: Sendable {
         byCounter.isEmpty ? (0, 0) : byCounter[counter]?.total(since: start) ?? (0, 0)
     }
 
+    /// What reservations hold of a key's counters.
+    func held(in account: borrowing Account) -> [(counter: BucketID, tokens: HeldTokens)] {
+        account.tallies.compactMap { tally in byCounter[tally.id].map { (tally.id, $0) } }
+    }
+
     /// The credits that a key's reservations have taken, in any window.
     func credits(of account: BucketID) -> Int64 {
         creditsByAccount.isEmpty ? 0 : Int64(clamping: creditsByAccount[account] ?? 0)
@@ -84,8 +89,11 @@ package struct Holds: Sendable {
         return entry.value
     }
 
-    /// Removes the reservations whose time has run out.
-    mutating func takeExpired(at now: Moment) -> [Reserved] {
+    /// Notes that a reservation was committed or cancelled after its expiry.
+    mutating func noteLateEnd(of id: UInt64) { past.noteLateEnd(of: id) }
+
+    /// Removes the reservations whose time has run out, and returns each with the steady time at which it has.
+    mutating func takeExpired(at now: Moment) -> [(reserved: Reserved, time: Int64)] {
         open.takeExpired(at: now.clock.steady).map { entry in
             let reserved: Reserved = entry.value
             tally(reserved, until: entry.deadline, isOpen: false)
@@ -93,7 +101,7 @@ package struct Holds: Sendable {
             if !now.semantics.forgetsEndedReservations {
                 past.add(reserved.id, .expired, billed: reserved.billsProgress ? reserved.parts.map(\.progress) : nil)
             }
-            return reserved
+            return (reserved, min(entry.deadline, now.clock.steady))
         }
     }
 
@@ -127,8 +135,7 @@ package struct Holds: Sendable {
                 creditsByAccount[part.account] = sum == 0 ? nil : sum
             }
             for case (let place, let counter?) in part.counters.enumerated() {
-                let share = HeldTokens.Share(
-                    time: part.time, tokens: part.cost, credits: place == 0 ? part.credits : 0, deadline: deadline)
+                let share = HeldTokens.Share(of: part, credits: place == 0 ? part.credits : 0, deadline: deadline)
                 if isOpen {
                     byCounter[counter, default: HeldTokens()].add(share)
                 } else if byCounter[counter]!.remove(share) == 0 {
@@ -171,24 +178,14 @@ package struct Holds: Sendable {
     func encodeCallsAndProgress(into writer: inout ByteWriter) {
         writer.write(expiredCount)
         past.encodeBilled(into: &writer)
-        for reserved in open.all.map(\.value) {
-            writer.write(reserved.key != nil)
-            reserved.key?.encode(into: &writer)
-            CallNote.write(reserved.note, into: &writer)
-            writer.write(reserved.billsProgress)
-            for part in reserved.parts where reserved.billsProgress { writer.write(varying: part.progress) }
-        }
+        for reserved in open.all.map(\.value) { writer.write(callAndProgressOf: reserved) }
     }
 
     mutating func readCallsAndProgress(from reader: inout ByteReader) throws(DecodingFailure) {
         expiredCount = try reader.read()
         try past.readBilled(from: &reader)
         for var reserved in open.all.map(\.value) {
-            if try reader.readBool() { reserved.key = try IdempotencyKey(from: &reader) }
-            (reserved.note, reserved.billsProgress) = try (CallNote.read(from: &reader), reader.readBool())
-            for i in reserved.parts.indices where reserved.billsProgress {
-                reserved.parts[i].progress = try reader.readVarying()
-            }
+            try reader.readCallAndProgress(of: &reserved)
             open.replace(reserved.id, with: reserved)
         }
     }

@@ -23,6 +23,12 @@ struct PastReservations: Sendable {
         }
     }
 
+    /// Nobody may charge the rest of such a reservation again.
+    mutating func noteLateEnd(of id: UInt64) {
+        settled.add(id)
+        billed[id] = nil
+    }
+
     subscript(id: UInt64) -> ReservationEnd? {
         settled.ids.contains(id) ? .settled : expired.ids.contains(id) ? .expired : nil
     }

@@ -9,13 +9,15 @@ struct RememberedCalls: Sendable {
         /// It is open, or the call has made none.
         case none
         case cancelled, committed, expired, expiredAfterProgress
+        /// It has billed nothing so far. A late commit still may, so a repeat of its call must not reserve anew.
+        case expiredUnused
 
         var fate: ReservationFate? {
             switch self {
             case .none: nil
             case .cancelled: .cancelled
             case .committed: .committed
-            case .expired, .expiredAfterProgress: .expired
+            case .expired, .expiredAfterProgress, .expiredUnused: .expired
             }
         }
     }
@@ -176,24 +178,26 @@ struct RememberedCalls: Sendable {
         }
     }
 
-    func encodeClaims(into writer: inout ByteWriter, at clock: ClusterClock) {
-        writer.write(claimed, where: { isKept($0.entry, at: clock) }) { writer, call in
+    func encodeClaims(into writer: inout ByteWriter, at now: Moment) {
+        writer.write(claimed, where: { isKept($0.entry, at: now.clock) }) { writer, call in
             writer.write(call.entry)
             writer.write(call.claim.receipt.time)
             writer.write(varying: call.claim.receipt.tokens)
             writer.write(varying: call.claim.receipt.credits)
             if call.claim.receipt.credits > 0 { writer.write(call.claim.receipt.payer) }
+            if !now.semantics.lacksRows { writer.write(call.claim.receipt.plan) }
             writer.write(varying: Int64(call.claim.callers - 1))
             writer.write(call.claim.attempt)
         }
     }
 
-    mutating func readClaims(from reader: inout ByteReader) throws(DecodingFailure) {
+    mutating func readClaims(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(bytesEach: 55, for: &claimed)) {
             let (id, entry): (BucketID, Entry) = try (reader.readBucketID(), reader.readEntry())
             var receipt = try Receipt(
                 time: reader.readTime(), tokens: reader.readVarying(), credits: reader.readVarying())
             if receipt.credits > 0 { receipt.payer = try reader.read() }
+            if !semantics.lacksRows { receipt.plan = try reader.read() }
             let callers: UInt16 = try UInt16(reader.readVarying(upTo: Int64(UInt16.max - 1))) + 1
             try set(id, to: entry, claim: Claim(receipt: receipt, callers: callers, attempt: reader.read()))
         }

@@ -14,6 +14,8 @@ struct Rulebook: Sendable {
     /// has a time. That goes in the order of their accounts, and has come as far as `lastConverted`.
     var changed: Set<UInt64> = []
     var lastConverted: BucketID?
+    /// For the rules with addresses among their keys, the latest end of a window that is kept only briefly.
+    var briefUntil: [UInt64: Int64] = [:]
 
     mutating func follow(_ rules: [Rule], at now: Moment) {
         let old: [(rule: UInt64, counters: [UInt64])] = policies.keys().sorted().map {
@@ -22,12 +24,17 @@ struct Rulebook: Sendable {
         (policies, overrides) = (WorkTable(), WorkTable())
         for rule in rules {
             guard case let hash = now.hash(ofRule: rule.name), policies[hash] == nil else { continue }
-            policies.insert(AccountPolicy(rule), as: hash)
+            let policy = AccountPolicy(
+                rule, keepsLong: !now.semantics.keepsFewWindows, countsAllPlans: !now.semantics.skipsPlansWithoutQuotas)
+            policies.insert(policy, as: hash)
             for override in rule.overrides {
                 let key: [UInt8] = Array(override.key.utf8)
                 let id: BucketID = now.account(of: key.span.bytes, rule: hash)
                 if overrides[id] == nil { overrides.insert(override.limit, as: id) }
             }
+        }
+        if briefUntil.count > 4 * RuleDirectory.maximumRules {
+            briefUntil = briefUntil.filter { policies[$0.key] != nil }
         }
         hasNotices = rules.contains { $0.bookkeeping.hasNotices }
         notePeriods(of: rules, at: now)

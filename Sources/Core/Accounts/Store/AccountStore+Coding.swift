@@ -10,7 +10,7 @@ extension AccountStore {
     var expectedBytes: Int {
         68 * keys.counterCount + 148 * keys.customers.count + keys.customers.names.excessBytes
             + 52 * keys.otherRates.count + 29 * blocks.count + 32 * plans.count + details.expectedBytes
-            + kept.expectedBytes + 48 * planEnds.count + 32 * told.count
+            + kept.expectedBytes + splits.allocatedBytes + 48 * planEnds.count + 32 * told.count
     }
 
     func encodeCountersBlocksAndPlans(of keys: KeyImage, into writer: inout ByteWriter, at now: Moment) {
@@ -91,7 +91,7 @@ extension AccountStore {
             writer.write(cell.plan)
             writer.write(cell.wasReset)
         }
-        pledges.encode(into: &writer)
+        pledges.encode(into: &writer, now.semantics)
     }
 
     mutating func readBuckets(from reader: inout ByteReader, _ semantics: Semantics) throws(DecodingFailure) {

@@ -13,6 +13,7 @@ struct AccountStore: Sendable {
     var pledges = PledgeTable()
     var details = KeyDetails()
     var kept = KeptWindowTable()
+    var splits = SplitWindowTable()
     var planEnds = PlanEnds()
     var loans = OpenLoans()
     var waitingCalls = OpenLoans()
@@ -42,6 +43,7 @@ struct AccountStore: Sendable {
         case .planEnd: 2 * planEnds.count
         case .block: 2 * blocks.count
         case .kept: 2 * kept.places
+        case .splits: 2 * splits.places
         case .erasedAt: 2 * erasures.count
         case .resets: 2 * resets.count
         case .awaitsNotice: awaitingNotices.count
@@ -78,6 +80,7 @@ struct AccountStore: Sendable {
             },
             loans: loans[id], waitingCalls: waitingCalls[id],
             kept: kept.cells[id].filter { !clock.isPast($0.keptUntil) },
+            splits: splits.cells[id].filter { !clock.isPast($0.keptUntil) },
             erasedAt: erasures[id].filter { clock.time - $0 <= AccountStore.lifeOfErasures },
             resets: resets[id].filter { clock.time - $0.last!.time <= AccountStore.lifeOfErasures },
             awaitsNotice: !awaitingNotices.isEmpty && awaitingNotices.contains(id), tallies: tallies)
@@ -128,6 +131,7 @@ struct AccountStore: Sendable {
             case .loans: loans[id] = account.loans
             case .waitingCalls: waitingCalls[id] = account.waitingCalls
             case .kept: kept.set(id, to: account.kept)
+            case .splits: splits.set(id, to: account.splits)
             case .erasedAt: erasures.set(id, to: account.erasedAt)
             case .resets: resets.set(id, to: account.resets)
             case .awaitsNotice:
@@ -162,7 +166,7 @@ struct AccountStore: Sendable {
                     shared.append(id)
                 }
             case .namePlan(let plan): details.name(plan, in: account.policy)
-            case .notice, .changeHolds: break
+            case .keepBriefly, .notice, .changeHolds: break
             }
         }
         return shared
@@ -214,6 +218,7 @@ struct AccountStore: Sendable {
         case .loans: loans.ids
         case .waitingCalls: waitingCalls.ids
         case .kept: kept.cells.ids
+        case .splits: splits.cells.ids
         case .erasedAt: erasures.ids
         case .resets: resets.ids
         case .awaitsNotice: Array(awaitingNotices)
@@ -254,6 +259,7 @@ struct AccountStore: Sendable {
                 told.sweep(steps, where: { $0.end <= clock.time }) { _ in }
             case .block: blocks.sweep(steps, where: { $0.until <= clock.time }) { blocksByLimit.add(-1, to: $0.limit) }
             case .kept: kept.sweep(steps, at: clock)
+            case .splits: splits.sweep(steps, at: clock)
             case .erasedAt: erasures.sweep(steps, where: isOld) { _ in }
             case .resets: resets.sweep(steps, where: { isOld($0.last!.time) }) { _ in }
             // These three are in snapshots as they are, so all replicas sweep them at the same entries.

@@ -19,15 +19,17 @@ extension KeyDetails {
             writer.write(own.terms)
             writer.write(own.rule)
             writer.write(own.hasHadCredits)
+            if !now.semantics.lacksRows { writer.write(varying: own.terms.cap.map { $0 + 1 } ?? 0) }
             guard own.hasHadCredits else { return }
             writer.write(varying: own.armedBelow)
             writer.write(own.wasRefused)
+            if !now.semantics.lacksRows { writer.write(varying: own.owed) }
         }
         writer.write(bills, where: { !clock.isPast($0.keptUntil) }) { writer, bill in
             writer.write(bill.current)
             writer.write(bill.previous)
             writer.write(bill.keptUntil)
-            writer.write(bill.isFixed)
+            writer.write(UInt8(bill.isFixed ? 1 : 0) | (bill.current.isFree ? 2 : 0) | (bill.previous.isFree ? 4 : 0))
         }
         writer.write(slides, where: { !clock.isPast($0.keptUntil) }) { writer, slide in
             slide.usage.encode(into: &writer)
@@ -62,17 +64,20 @@ extension KeyDetails {
             let id: BucketID = try reader.readBucketID()
             var own = try StoredTerms(
                 terms: reader.readKeyTerms(), rule: reader.read(), hasHadCredits: reader.readBool())
+            if !semantics.lacksRows, case let cap = try reader.readVarying(), cap > 0 { own.terms.cap = cap - 1 }
             if own.hasHadCredits, !semantics.lacksLedger {
                 (own.armedBelow, own.wasRefused) = try (reader.readVarying(upTo: .max), reader.readBool())
             }
+            if own.hasHadCredits, !semantics.lacksRows { own.owed = try reader.readVarying(upTo: Quota.maximumTokens) }
             store(own, as: id)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 75, for: &bills)) {
-            try bills.set(
-                reader.readBucketID(),
-                to: Bill(
-                    current: reader.readBilled(), previous: reader.readBilled(), keptUntil: reader.read(),
-                    isFixed: reader.readBool()))
+            let id: BucketID = try reader.readBucketID()
+            var bill = try Bill(
+                current: reader.readBilled(), previous: reader.readBilled(), keptUntil: reader.read(), isFixed: false)
+            let flags: Int64 = try reader.readVarying(upTo: semantics.lacksRows ? 1 : 7)
+            (bill.isFixed, bill.current.isFree, bill.previous.isFree) = (flags & 1 != 0, flags & 2 != 0, flags & 4 != 0)
+            bills.set(id, to: bill)
         }
         for _ in 0..<(try reader.readCount(bytesEach: 24, for: &slides)) {
             let id: BucketID = try reader.readBucketID()

@@ -26,10 +26,10 @@ struct PledgeTable: Sendable {
         count += new - (old?.count ?? 0)
     }
 
-    func encode(into writer: inout ByteWriter) {
+    func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
         writer.write(each: pledges.sorted { $0.key < $1.key }) { writer, entry in
             writer.write(entry.key)
-            entry.value.encode(into: &writer)
+            entry.value.encode(into: &writer, semantics)
         }
     }
 

@@ -18,6 +18,8 @@ final class Precedent: Sendable {
         let hasCalendar: Bool
         /// That of the key's cell; nil for a new key.
         var shape: UInt32?
+        /// What a new key is, since that decides how long its window is kept.
+        var visitor: VisitorKey?
 
         var bits: UInt64 { rule ^ requested.rawValue &+ 31 &* (stored?.rawValue ?? 0) &+ UInt64(shape ?? .max) }
     }
@@ -32,6 +34,8 @@ final class Precedent: Sendable {
     let second: (unit: CalendarUnit, counter: Counter)?
     /// The usage from which on a call may be due a notice.
     let firstShare: Int64
+    /// The plan that has counted the call, for its receipt and its line; nil while the log has no rows for plans.
+    let row: (number: UInt32, name: String)?
     private let answer: AccountAnswer
     private let quota: Int64
     /// It holds before this time. Nearer to the window's end, answers have a shorter life.
@@ -40,11 +44,15 @@ final class Precedent: Sendable {
 
     /// Nil unless the ruling has admitted its call under one plain quota of the calendar, and left a usual cell in
     /// `keys`.
-    init?(_ ruling: Ruling, about usual: Case, under policy: AccountPolicy, of account: BucketID, in keys: KeyStore) {
+    init?(
+        _ ruling: Ruling, about usual: Case, under policy: AccountPolicy, of account: BucketID, in keys: KeyStore,
+        _ semantics: Semantics
+    ) {
         guard ruling.answer.admitted == 1, ruling.answer.life == AccountAnswer.maximumLife,
             ruling.answer.borrowed == 0, ruling.answer.rate?.dueIn ?? 0 == 0, ruling.answer.windows.count == 1,
             ruling.windows.count <= 2, !ruling.windows.contains(where: \.isSpared), let open = keys.customers[account],
-            ruling.windows[0].terms.options.isEmpty, ruling.windows[0].terms.id == open.shape.counterID(in: account),
+            ruling.windows[0].terms.options.isEmpty, ruling.windows.allSatisfy(\.isPlain),
+            ruling.windows[0].terms.id == open.shape.counterID(in: account),
             let counter = open.shape.counter, counter.lentUntil == 0, counter.granted == 0, counter.minutes == 0,
             let name = open.shape.name, name.heldUntil == (ruling.answer.isPlanStored || usual.hasCalendar ? .max : 0),
             (open.shape.rate?.wasReset == false) == (ruling.rate != nil), ruling.rate != nil || open.shape.rate == nil
@@ -59,6 +67,7 @@ final class Precedent: Sendable {
             second = nil
         }
         (shape, unit, keptUntil, self.policy) = (open.cell.shape, open.shape.unit!, counter.keptUntil, policy)
+        row = semantics.billsWholeWindows ? nil : (ruling.answer.plan.number, policy.name(of: ruling.answer.plan) ?? "")
         (answer, rate) = (ruling.answer, ruling.answer.rate?.terms)
         quota = min(ruling.answer.windows[0].limit, Int64(UInt32.max))
         firstShare =

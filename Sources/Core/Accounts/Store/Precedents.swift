@@ -34,7 +34,8 @@ struct Precedents {
                 books.store.keys.add(request.cost, toOtherCounter: CounterTerms.id(of: unit, in: request.account))
             }
             if request.id != nil {
-                let receipt = Receipt(time: books.now.time, tokens: request.cost)
+                var receipt = Receipt(time: books.now.time, tokens: request.cost)
+                receipt.plan = precedent.row?.number ?? 0
                 calls.remember(request, under: precedent.policy, receipt: receipt, at: books.now)
             }
             if let period = precedent.policy.journal { addLine(of: request, in: period, &books) }
@@ -50,7 +51,7 @@ struct Precedents {
             (line.keyBytes, line.note) = (books.store.keys.customers.names[open.cell.key], request.note)
             line.figures = JournalLine.Figures(
                 window: tally.bill(of: tally.counter!)?.current.start ?? tally.counter!.start, tokens: request.cost,
-                usedAfter: tally.counter!.used, credits: 0, creditsAfter: 0)
+                usedAfter: tally.counter!.used, credits: 0, creditsAfter: 0, plan: precedent.row?.name)
             books.journal.add(line, of: request.account)
         }
     }
@@ -72,7 +73,8 @@ struct Precedents {
         if let own, !own.isOnlyCalendar || books.now.semantics.movesWindowEnds { return nil }
         guard stored?.rule ?? rule == rule else { return nil }
         return Precedent.Case(
-            rule: rule, requested: plan, stored: stored?.plan, hasCalendar: own != nil, shape: cell?.shape)
+            rule: rule, requested: plan, stored: stored?.plan, hasCalendar: own != nil, shape: cell?.shape,
+            visitor: cell == nil ? request.key.flatMap(VisitorKey.init) : nil)
     }
 
     /// What a precedent says about a request; nil if the request needs the judge.
@@ -120,14 +122,15 @@ struct Precedents {
             var usual = usualCase(of: request, in: cell, books, at: books.now.time),
             books.rules.homes[usual.rule]?.mayInherit(at: books.now.clock) == false,
             let policy = books.rules.policies[usual.rule],
-            let new = Precedent(ruling, about: usual, under: policy, of: request.account, in: books.store.keys)
+            let new = Precedent(
+                ruling, about: usual, under: policy, of: request.account, in: books.store.keys, books.now.semantics)
         else { return }
         keep(new, for: usual, in: &books.store.keys)
         // The call may also have shown that a new key gets this shape, and shares its bill.
         guard ruling.windows[0].stored == nil, usual.stored == nil, !usual.hasCalendar, new.second == nil,
             !books.store.details.bills.contains(ruling.windows[0].terms.id)
         else { return }
-        usual.shape = nil
+        (usual.shape, usual.visitor) = (nil, request.key.flatMap(VisitorKey.init))
         keep(new, for: usual, in: &books.store.keys)
     }
 

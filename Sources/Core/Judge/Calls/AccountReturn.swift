@@ -38,14 +38,13 @@ public struct AccountReturn: Hashable, Sendable {
         let end: Amount = before.map { Amount($0) + tokens } ?? Amount(answer.counted)
         var limits: AccountLimits = limits
         if case .rule(let rule, _) = limits {
-            // Under a plan without quotas, no counter has the tokens.
-            let isOnlyRate: Bool = answer.windows.isEmpty && answer.rate != nil
+            let isOnlyRate: Bool = answer.windows.isEmpty && answer.counters.isEmpty && answer.rate != nil
             limits = isOnlyRate ? .rateOfPlan(rule, plan: answer.plan) : .rule(rule, plan: answer.plan)
         }
         self.init(account: account, limits: limits, tokens: tokens, time: answer.time)
         counters = answer.counters
         for (window, known) in zip(answer.windows, answer.particulars ?? []) {
-            let excess: Int64 = (Amount(window.used) - known.fromCredits - window.limit).value
+            let excess: Int64 = (Amount(window.used) - known.exempt - known.fromCredits - window.limit).value
             if known.credits > 0 { earlier.overdraft = max(0, excess) }
             if excess < 0 { earlier.fromCredits = max(earlier.fromCredits, known.fromCredits) }
             paid = max(paid, min(tokens, known.credits, (end + min(0, excess)).value))

@@ -35,6 +35,15 @@ public struct EndedReservation: Hashable, Sendable {
 }
 
 extension EndedReservation.Result {
+    /// The results of a reservation whose rest can go back. An erased key never uses too many: its caller would charge
+    /// the rest, and so bring the name back.
+    package static func all(of reserved: Reserved, actual: ActualCosts) -> [Self] {
+        let parts: [Reserved.Part] = reserved.parts
+        let held: [Int64] = parts.indices.map { max(parts[$0].cost, parts[$0].isErased ? actual[$0] : 0) }
+        let largest: Int64 = parts.contains(where: \.isErased) ? held.reduce(reserved.cost, max) : reserved.cost
+        return all(holding: held, largest: largest, actual: actual)
+    }
+
     /// The results for permits that hold these tokens, if their rest can go back. `largest` is the largest cost that
     /// was asked for.
     ///

@@ -45,8 +45,13 @@ package struct Examiner {
         describe(quotas, of: account, in: &ruling)
         guard findRate(of: request, account, into: &ruling), isNew(permit, ruling: &ruling) else { return }
 
+        // A holder would admit the next requests by itself, since the answer shows no limit.
+        if ruling.rate == nil, ruling.answer.blockedUntil == 0, !ruling.windows.isEmpty, ruling.windows[0].terms.isFree
+        {
+            ruling.answer.life = 0
+        }
         ruling.verdict = weigh(request, against: quotas, answer: &ruling.answer)
-        weighRate(of: request, cost: rateCost ?? (request.cost, 0), account, ruling: &ruling)
+        weighRate(of: request, isBilled: permit.isBilled, cost: rateCost ?? (request.cost, 0), account, ruling: &ruling)
         if rule.lends, quotas.mayLend { ruling.answer.lent = loan(for: request, room: quotas.room, account, ruling) }
 
         let opens: Bool = Examiner.opens(request, with: ruling.answer, options: quotas.options)
@@ -95,13 +100,14 @@ package struct Examiner {
                 policy.forEachCounter(
                     of: account.id, in: tier, limit: LimitNumber(request.limits), own: account.ownTerms
                 ) {
-                    if $0.tokens != nil || !ruling.windows.isEmpty {
+                    if $0.isFree ? !$0.period!.isSliding : $0.tokens != nil || !ruling.windows.isEmpty {
                         ruling.windows.append(account.window($0, at: now))
                     }
                 }
             }
             if request.cost > 0 || request.want > 0, !ruling.windows.isEmpty {
-                ruling.answer.counters = policy.counters
+                let isAll: Bool = ruling.windows.count == policy.counters.count
+                ruling.answer.counters = isAll ? policy.counters : ruling.windows.map { $0.terms.period!.counter }
             }
             return (policy.blockFor, lends || now.semantics.lendsAnyQuota)
         }
@@ -217,13 +223,18 @@ package struct Examiner {
 
     /// Lets the rate refuse what the quotas have admitted. What only the rate refuses counts in no quota.
     private func weighRate(
-        of request: AccountRequest, cost: (own: Int64, earlier: Int64), _ account: Account, ruling: inout Ruling
+        of request: AccountRequest, isBilled: Bool, cost: (own: Int64, earlier: Int64), _ account: Account,
+        ruling: inout Ruling
     ) {
+        let capsDebt: Bool =
+            request.purpose == .charge && !now.semantics.refusesLargeCharges
+            && (isBilled || account.policy?.periods.isEmpty == false)
         let quotasMayPass: Bool =
             ruling.answer.admitted == request.count
             || ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: 0) }
         ruling.rate?.judge(
-            request, request.terms!, cost: cost.own, earlier: cost.earlier, keepsPlaces: account.setting.keepsPledges)
+            request, request.terms!, cost: cost.own, earlier: cost.earlier, keepsPlaces: account.setting.keepsPledges,
+            capsDebt: capsDebt)
         let rateNeverPasses: Bool = ruling.rate?.neverPasses == true
         ruling.neverPasses = !quotasMayPass || rateNeverPasses
         guard let fitting = ruling.rate?.fitting, fitting < ruling.answer.admitted || rateNeverPasses && quotasMayPass

@@ -19,6 +19,8 @@ package struct Permit: Sendable {
     package var key: Int = 0
     /// If its call is a reservation: the id under which the bucket notes its tokens, so that they can come back.
     package var place: UInt64?
+    /// Whether a quota bills one of its call's permits. Then no rate refuses a charge.
+    package var isBilled: Bool = false
     private let inPlace = InPlace()
 
     package init(_ request: AccountRequest, recall: Recall = .new) { (self.request, self.recall) = (request, recall) }
@@ -205,16 +207,16 @@ package struct Judge {
         guard !ofKey.isEmpty else { return tried[i] }
         let earlier: [Int] = ofKey.filter { permits[$0].request.terms?.need == .required }
         var (sum, ahead, ruling): (Permit, Int64, Ruling) = (permits[i], 0, Ruling())
-        // Add the earlier permits only if one of them, or this one, was refused. If all have fitted, their sum could
-        // still be refused under this permit's plan, since other plans may have paid no credits.
-        let allFit: Bool =
-            account.block == nil || examiner.now.semantics.sumsAcrossPlans
-            ? (earlier + [i]).allSatisfy { tried[$0].answer.admitted > 0 }
-            : fit((earlier + [i]).map { permits[$0] }, afterBlockOf: account)
-        for k in earlier where !allFit {
+        let adds: (quotas: Bool, rate: Bool) =
+            examiner.now.semantics.sumsAfterRefusal
+            ? formerSums((earlier + [i]).map { (permits[$0], tried[$0]) }, account)
+            : (!fitsQuotas(permits[i], after: earlier.map { permits[$0] }, of: account), true)
+        for k in earlier {
             let cost: Int64 = permits[k].request.cost
-            if !tried[k].answer.windows.isEmpty { sum.request.cost = min(sum.request.cost + cost, Quota.maximumTokens) }
-            if tried[k].answer.rate != nil { ahead = min(ahead + cost, Quota.maximumTokens) }
+            if adds.quotas, !tried[k].answer.windows.isEmpty {
+                sum.request.cost = min(sum.request.cost + cost, Quota.maximumTokens)
+            }
+            if adds.rate, tried[k].answer.rate != nil { ahead = min(ahead + cost, Quota.maximumTokens) }
         }
         sum.request.want = 0
         examiner.examine(sum, of: account, rateCost: (permits[i].request.cost, ahead), into: &ruling)
@@ -222,8 +224,27 @@ package struct Judge {
         return ruling
     }
 
+    /// Whether a permit's quotas have its tokens on top of earlier permits, which may have paid credits under other
+    /// plans. Neither a block nor a rate has a say.
+    private func fitsQuotas(_ permit: Permit, after earlier: [Permit], of account: Account) -> Bool {
+        var all: [Permit] = earlier + [permit]
+        for i in all.indices {
+            (all[i].request.terms, all[i].request.want) = (nil, 0)
+            if i < earlier.count { all[i].request.purpose = .charge }
+        }
+        return pass(all, afterBlockOf: account)
+    }
+
+    /// What ``Semantics/sumsAfterRefusal`` adds up: all or nothing.
+    private func formerSums(_ tried: [(permit: Permit, ruling: Ruling)], _ account: Account) -> (Bool, Bool) {
+        let allFit: Bool =
+            account.block == nil || examiner.now.semantics.sumsAcrossPlans
+            ? tried.allSatisfy { $0.ruling.answer.admitted > 0 } : pass(tried.map(\.permit), afterBlockOf: account)
+        return (!allFit, !allFit)
+    }
+
     /// Whether only its block keeps a key's permits from passing.
-    private func fit(_ permits: [Permit], afterBlockOf account: Account) -> Bool {
+    private func pass(_ permits: [Permit], afterBlockOf account: Account) -> Bool {
         var (free, ruling): (Account, Ruling) = (account, Ruling())
         free.block = nil
         return permits.allSatisfy { permit in

@@ -4,7 +4,7 @@ import MillraceLimiterCore
 /// What the windows of a key say together, before a request counts in them.
 struct QuotaSurvey {
     private(set) var options: CallerWindow.Options = []
-    /// The tokens that all windows have left, with credits.
+    /// The tokens that all windows have left, with credits and overage.
     private(set) var room: Int64 = .max
     private(set) var first: (limit: Int64?, used: Int64)?
     /// When the first window ends, or the first tokens slide out of one.
@@ -16,7 +16,7 @@ struct QuotaSurvey {
     private(set) var mayLend: Bool = true
     /// Whether a window cannot open yet, because allowances of the one before it may be in use.
     private(set) var waitsForLoans: Bool = false
-    /// Whether no window slides or has credits.
+    /// Whether no window slides, or has credits, overage or exempt tokens.
     private(set) var isOrdinary: Bool = true
     private(set) var lacksCounter: Bool = false
     /// Whether a counter is from a time when keys had no names.
@@ -31,7 +31,7 @@ struct QuotaSurvey {
         if first == nil { first = (window.limit, window.counter.used) }
         let (credits, lentUntil): (Int64, Int64) = (window.terms.credits ?? 0, window.stored?.lentUntil ?? 0)
         options.formUnion(window.terms.options)
-        room = min(room, window.room.map { $0 + credits } ?? .max)
+        room = min(room, window.room.map { $0 + credits + window.overageLeft } ?? .max)
         end = min(end, window.slide?.firstEnd ?? window.counter.end)
         if window.isOpen, lentUntil > 0, steady < lentUntil + AccountAnswer.returningTime {
             returnsUntil = max(returnsUntil, lentUntil + AccountAnswer.returningTime)
@@ -42,7 +42,10 @@ struct QuotaSurvey {
         if !window.isOpen && onlyBorrows || options.contains(.extends) { mayLend = false }
         // Borrowed tokens would make others spend credits too early, and have no time to slide by.
         if credits > 0 || window.slide != nil { mayLend = false }
+        // Holders know neither overage, nor the windows of a plan without quotas.
+        if window.terms.overage != nil || window.terms.isFree { mayLend = false }
         if window.terms.credits != nil || window.slide != nil { isOrdinary = false }
+        if window.terms.overage != nil || window.exempt > 0 && window.limit != nil { isOrdinary = false }
         if window.stored == nil { lacksCounter = true }
         if window.stored?.stamp == 0 { isUnnamed = true }
     }

@@ -7,6 +7,8 @@ package struct Receipt: Sendable, BitwiseCopyable {
     /// 0 if no quota has counted the call.
     package var tokens: Int64
     package var credits: Int64
+    /// The ``PlanID/number`` of the plan that has counted it; 0 if several have, or if that is not known.
+    package var plan: UInt32 = 0
     /// A short name of the counter in which the credits have paid; 0 if they have in several.
     package var payer: UInt16 = 0
 
@@ -20,8 +22,11 @@ package struct Receipt: Sendable, BitwiseCopyable {
     private static func name(of counter: BucketID) -> UInt16 { max(1, UInt16(counter.high >> 48)) }
 
     /// Adds one of the key's permits.
-    package mutating func add(_ ruling: borrowing Ruling) {
+    package mutating func add(_ ruling: borrowing Ruling, at now: borrowing Moment) {
         guard !ruling.windows.isEmpty else { return }
+        if ruling.answer.counted > 0, !now.semantics.billsWholeWindows, case let own = ruling.answer.plan.number {
+            plan = tokens == 0 || plan == own ? own : 0
+        }
         if ruling.paid > 0, let counter = ruling.windows.first(where: \.terms.takesCredits)?.terms.id {
             payer = credits == 0 || payer == Receipt.name(of: counter) ? Receipt.name(of: counter) : 0
         }

@@ -32,6 +32,9 @@ public struct Reserved: Hashable, Sendable {
         package init(account: BucketID, rule: UInt64, cost: Int64) {
             (self.account, self.rule, self.cost) = (account, rule, cost)
         }
+
+        /// The plan that has counted it.
+        package var plan: PlanID { limits?.plan ?? .none }
     }
 
     /// The token bucket that a part was taken from.

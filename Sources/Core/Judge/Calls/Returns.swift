@@ -17,6 +17,21 @@ package struct Returns {
         case paidByTurn(Int64)
         /// Those that would not have been spent without these tokens.
         case of(AccountReturn)
+
+        var paid: Int64 {
+            switch self {
+            case .upTo(let paid), .paidByTurn(let paid): paid
+            case .of(let loan): loan.paid
+            }
+        }
+    }
+
+    /// Tokens that come back.
+    private struct Tokens {
+        let count: Int64
+        /// When they were counted, and the ``PlanID/number`` of the plan that has counted them.
+        let time: Int64
+        let plan: UInt32
     }
 
     private let now: Moment
@@ -44,13 +59,19 @@ package struct Returns {
         if returned.time < account.erasedAt ?? 0 { return [] }
         // The clock was set back since, so nobody knows their window.
         if returned.time > now.time, !now.semantics.returnsFutureTokens { return returned.counterIDs }
-        let present: ShortList<CounterTerms> = account.counters(under: returned.limits, at: now.clock)
+        var limits: AccountLimits = returned.limits
+        // A holder takes a plan without quotas for one that has only a rate, unless it knows the counters.
+        if case .rateOfPlan(let rule, let plan) = limits, !returned.counters.isEmpty {
+            limits = .rule(rule, plan: plan)
+        }
+        let present: ShortList<CounterTerms> = account.counters(under: limits, at: now.clock)
+        let tokens = Tokens(count: returned.tokens, time: returned.time, plan: limits.plan.number)
         var (keeping, returned): ([BucketID], AccountReturn) = ([], returned)
         for id in returned.counters.isEmpty ? present.map(\.id) : returned.counterIDs {
             defer { returned.paid = 0 }
             let terms: CounterTerms? = present.first { $0.id == id }
             let credits: Credits = returnsWhatItPaid ? .paidByTurn(returned.paid) : .of(returned)
-            let fate: Fate = putBack(returned.tokens, countedAt: returned.time, to: id, terms, credits, &account)
+            let fate: Fate = putBack(tokens, to: id, terms, credits, &account)
             if case .freed(let credits) = fate {
                 account.addCredits(credits)
                 continue
@@ -84,14 +105,18 @@ package struct Returns {
         if account.bucket?.hasTurns == true { account.bucket!.giveUp(turn: UInt64(receipt.time)) }
         guard receipt.tokens > 0 else { return .undone }
         var (outcome, credits): (UndoOutcome, Int64) = (.reset, receipt.credits)
-        for terms in account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock)
-        where account.setting.had(terms, at: receipt.time) {
+        let tokens = Tokens(count: receipt.tokens, time: receipt.time, plan: receipt.plan)
+        let plan: PlanID = account.policy?.tiers.first { $0.id.number == receipt.plan }?.id ?? .none
+        for terms in account.counters(under: .rule(account.setting.rule, plan: plan), at: now.clock)
+        where account.setting.had(terms, at: receipt.time)
+            && !(terms.isFree && receipt.plan != 0 && terms.period!.isSliding)
+        {
             holdTurns(in: terms, of: &account)
             let paid: Credits = .paidByTurn(receipt.mayHavePaid(in: terms.id) ? credits : 0)
-            switch putBack(receipt.tokens, countedAt: receipt.time, to: terms.id, terms, paid, &account) {
+            switch putBack(tokens, to: terms.id, terms, paid, &account) {
             case .freed(let freed):
                 account.addCredits(freed)
-                (outcome, credits) = (.undone, credits - freed)
+                (outcome, credits) = (.undone, max(0, credits - freed))
             case .final: if outcome == .reset { outcome = .final }
             case .gone:
                 // A sliding quota has taken the tokens back, unless they have slid out by themselves.
@@ -136,7 +161,8 @@ package struct Returns {
             limits = .rule(rule, plan: account.tier(in: policy, requested: plan, at: now.time).tier.id)
         }
         var all: ShortList<CounterTerms> = account.counters(under: limits, at: now.clock)
-        guard all.first?.tokens != nil else { return }
+        if let first = all.first, first.tokens == nil { all = ShortList(all.filter { $0.counts(after: first) }) }
+        guard !all.isEmpty else { return }
         all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
         (part.limits, part.counters) = (limits, all.map(\.id))
     }
@@ -150,17 +176,15 @@ package struct Returns {
         for (i, part) in parts.enumerated() where part.cost > 0 {
             accounts[keys[i]].updateBucket { $0.takeBack(max(0, part.cost - actual[i]), of: reserved.place(ofPart: i)) }
         }
-        // An erased key never uses too many: its caller would charge the rest, and so bring the name back.
-        let held: [Int64] = parts.indices.map { max(parts[$0].cost, parts[$0].isErased ? actual[$0] : 0) }
-        let largest: Int64 = parts.contains(where: \.isErased) ? held.reduce(reserved.cost, max) : reserved.cost
-        var results: [EndedReservation.Result] = EndedReservation.Result.all(
-            holding: held, largest: largest, actual: actual)
+        var results: [EndedReservation.Result] = EndedReservation.Result.all(of: reserved, actual: actual)
         var returned: [Int64] = Array(repeating: 0, count: results.count)
-        for (i, part) in parts.enumerated() where actual[i] < part.cost {
-            let (tokens, isLate) = putBack(part.cost - actual[i], of: part, to: &accounts[keys[i]])
+        // Credits that it has held can be repaid now, even if it has no rest.
+        let settles: Bool = !now.semantics.billsWholeWindows
+        for (i, part) in parts.enumerated() where actual[i] < part.cost || settles && part.credits > 0 {
+            let (tokens, isLate) = putBack(max(0, part.cost - actual[i]), of: part, to: &accounts[keys[i]])
             // One number for all permits has one result.
             let at: Int = min(i, results.count - 1)
-            if isLate { results[at].isAfterFinalBill = true }
+            if isLate, actual[i] < part.cost { results[at].isAfterFinalBill = true }
             returned[at] = max(returned[at], tokens)
         }
         for i in results.indices where results[i].isAfterFinalBill && actual[i] <= results[i].tokens {
@@ -176,13 +200,14 @@ package struct Returns {
     ) {
         var (credits, offBill, isLate, isBack): (Int64, Int64, Bool, Bool) = (min(rest, part.credits), 0, false, false)
         let present: ShortList<CounterTerms> = part.limits.map { account.counters(under: $0, at: now.clock) } ?? []
+        let tokens = Tokens(count: rest, time: part.time, plan: part.plan.number)
         for case (let i, let id?) in part.counters.enumerated() {
             let terms: CounterTerms? = present.first { $0.id == id }
             var isKept: Bool = terms?.period?.isSliding == false
             let own: Credits = .upTo(i == 0 ? credits : 0)
-            if case .freed(let had) = putBack(rest, countedAt: part.time, to: id, terms, own, &account) {
+            if case .freed(let had) = putBack(tokens, to: id, terms, own, &account) {
                 // Other tokens that came back to the window may have freed these credits already.
-                if i == 0 { (credits, offBill) = (had, had) }
+                if i == 0 { (credits, offBill) = (had, had) } else { account.addCredits(had) }
                 isKept = false
             }
             if terms?.tokens != nil { (isLate, isBack) = (isLate || isKept, isBack || !isKept) }
@@ -197,12 +222,11 @@ package struct Returns {
     /// Takes tokens off the window in which they were counted, if that is still there. Without `terms`, the rule has
     /// lost the period.
     private func putBack(
-        _ tokens: Int64, countedAt time: Int64, to id: BucketID, _ terms: CounterTerms?, _ credits: Credits,
-        _ account: inout Account
+        _ returned: Tokens, to id: BucketID, _ terms: CounterTerms?, _ credits: Credits, _ account: inout Account
     ) -> Fate {
-        let tally: Tally = account[counter: id]
+        let (tally, tokens, time): (Tally, Int64, Int64) = (account[counter: id], returned.count, returned.time)
         guard var counter = tally.counter else {
-            return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
+            return putBack(returned, toKept: terms, credits, &account)
         }
         if let terms, counter.era != now.steps.era { counter = tally.datedAgain(counter, by: terms, now.steps) }
         if let length = tally.slide?.length {
@@ -214,7 +238,7 @@ package struct Returns {
         var bill: Bill? = tally.bill(of: counter)
         let isLatest: Bool = time >= counter.start
         guard isLatest || isPrevious(time, to: counter, bill, terms) else {
-            return putBack(tokens, countedAt: time, toKept: terms, credits, &account)
+            return putBack(returned, toKept: terms, credits, &account)
         }
         let billed: Bill.Window? = isLatest ? bill?.current : bill?.previous
         if !isLatest, wasReset(id, account, after: time, before: billed?.end ?? counter.start, credits) { return .gone }
@@ -241,9 +265,17 @@ package struct Returns {
             if isLatest, terms?.takesCredits == true, let limit = terms?.limit(of: counter) { billed.limit = limit }
             freed = max(ofOthers, returned.credits(freedIn: billed, used: used, terms))
         }
-        func rest(of used: Int64) -> Int64 { max(min(held.tokens, used), used - tokens) }
-        if isLatest { counter.used = rest(of: counter.used) }
-        if !isLatest { counter.previousUsed = rest(of: counter.previousUsed) }
+        let used: Int64 = isLatest ? counter.used : counter.previousUsed
+        var rest: Int64 = max(min(held.tokens, used), used - tokens)
+        if !now.semantics.billsWholeWindows, let billed, billed.fromCredits > 0 || account.splits != nil,
+            let period = terms?.period?.counter ?? account.period(ofCounter: id)
+        {
+            let before = KeptWindow(counter: period, used: used, billed: billed)
+            let after: KeptWindow = takeOff(
+                returned, paid: credits.paid, from: before, since: isLatest ? counter.start : billed.start, &account)
+            (rest, freed) = (after.used, billed.fromCredits - after.billed.fromCredits)
+        }
+        if isLatest { counter.used = rest } else { counter.previousUsed = rest }
         if freed > 0 {
             if isLatest { bill!.current.fromCredits -= freed } else { bill!.previous.fromCredits -= freed }
             account[counter: id].ownBill = bill
@@ -253,27 +285,37 @@ package struct Returns {
         return .freed(credits: freed)
     }
 
+    /// Takes tokens off their plan's row. Those that were counted before `start` are no longer in the window.
+    private func takeOff(
+        _ tokens: Tokens, paid: Int64, from window: KeptWindow, since start: Int64, _ account: inout Account
+    )
+        -> KeptWindow
+    {
+        let holds: [PlanHold] = account.holds(in: window, from: start, leaving: tokens.time)
+        return Splitter(at: now).takeOff(
+            tokens.count, of: tokens.plan, paid: paid, from: window, holds: holds, in: &account)
+    }
+
     /// The same for a window that has left its counter. Only a very short window lets that still be open.
-    private func putBack(
-        _ tokens: Int64, countedAt time: Int64, toKept terms: CounterTerms?, _ credits: Credits,
-        _ account: inout Account
-    ) -> Fate {
+    private func putBack(_ tokens: Tokens, toKept terms: CounterTerms?, _ credits: Credits, _ account: inout Account)
+        -> Fate
+    {
+        let time: Int64 = tokens.time
         guard let terms, let kept = account.kept, case var all = kept.all,
             let at = all.firstIndex(where: {
                 $0.counter == terms.period?.counter && $0.billed.start <= time && time < $0.billed.end
             }), !wasReset(terms.id, account, after: time, before: all[at].billed.end, credits)
         else { return .gone }
         guard !isClosed(all[at].billed.end, terms, to: credits) else { return .final }
-        let paid: Int64 =
-            switch credits {
-            case .upTo(let paid), .paidByTurn(let paid): paid
-            case .of(let loan): loan.paid
-            }
-        let freed: Int64 = min(paid, all[at].billed.fromCredits)
-        all[at].used = max(0, all[at].used - tokens)
-        all[at].billed.fromCredits -= freed
+        let before: KeptWindow = all[at]
+        if now.semantics.billsWholeWindows {
+            all[at].used = max(0, before.used - tokens.count)
+            all[at].billed.fromCredits -= min(credits.paid, before.billed.fromCredits)
+        } else {
+            all[at] = takeOff(tokens, paid: credits.paid, from: before, since: before.billed.start, &account)
+        }
         account.kept = KeptWindows(all, keptUntil: kept.keptUntil)
-        return .freed(credits: freed)
+        return .freed(credits: before.billed.fromCredits - all[at].billed.fromCredits)
     }
 
     /// A reservation has lost the counters that were reset.
@@ -296,6 +338,15 @@ package struct Returns {
         guard let terms else { return false }
         let next: Int64 = terms.end(ofWindowAt: terms.end(ofWindowAt: time))
         return terms.isFixed ? next == counter.end : next > counter.start
+    }
+}
+
+extension Account {
+    /// The ``Period/counter`` behind a counter that its rule may have lost; nil if nothing names it.
+    fileprivate func period(ofCounter counter: BucketID) -> UInt64? {
+        let known: [UInt64] =
+            (splits?.all.map(\.counter) ?? []) + CalendarUnit.allCases.map { Period.calendar($0).counter }
+        return known.first { CounterTerms.id(ofCounter: $0, in: id) == counter }
     }
 }
 

@@ -88,6 +88,8 @@ package struct Ruling: Sendable {
         let payer: UInt64 = windows.first(where: \.terms.takesCredits)?.terms.period?.counter ?? 0
         // Under a shadow rule, the caller does not wait, so its tokens are spent at once.
         let waits: Bool = !windows.isEmpty && request.terms!.need == .required
-        rate!.note(Pledges.Counted(tokens: waits ? counted : 0, credits: waits ? paid : 0, payer: payer), of: answer)
+        var taken = Pledges.Counted(tokens: waits ? counted : 0, credits: waits ? paid : 0, payer: payer)
+        if !now.semantics.billsWholeWindows { taken.plan = answer.plan.number }
+        rate!.note(taken, of: answer)
     }
 }

@@ -10,11 +10,12 @@ package struct Account: Sendable {
     /// The parts that are stored apart from each other, beside the tallies. `changedParts` has room for 16.
     package enum Part: UInt8, CaseIterable, Sendable {
         case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, resets, awaitsNotice
+        case splits
 
         /// Whether it has times of the cluster's clock. Rates and loans have clocks of their own.
         package var hasTimes: Bool {
             switch self {
-            case .name, .planEnd, .block, .waitingCalls, .kept, .erasedAt, .resets: true
+            case .name, .planEnd, .block, .waitingCalls, .kept, .erasedAt, .resets, .splits: true
             case .plan, .terms, .zone, .bucket, .loans, .awaitsNotice: false
             }
         }
@@ -38,6 +39,7 @@ package struct Account: Sendable {
     /// The calls that wait for a turn at an owner, by the cluster's time.
     package var waitingCalls: KeyLoans? { didSet { mark(.waitingCalls) } }
     package var kept: KeptWindows? { didSet { mark(.kept) } }
+    package var splits: SplitWindows? { didSet { mark(.splits) } }
     /// When it was erased, if it has had credits. A turn from before must not give its credits to the new key.
     package var erasedAt: Int64? { didSet { mark(.erasedAt) } }
     /// When usage of it was forgotten, oldest first, for as long as a call from before could come back.
@@ -51,15 +53,20 @@ package struct Account: Sendable {
     package internal(set) var effects: [Effect] = []
     /// The most by which its credits may have grown since it was loaded, without leaving a bill.
     var newCredits: Amount = .zero
+    /// The credits that have come back since it was loaded, and have paid what a take-back had missed.
+    package private(set) var forfeited: Int64 = 0
     /// The credits that its open reservations have taken. See ``noteHolds(at:credits:_:)``.
     private(set) var reservedCredits: Int64 = 0
+    /// What its open reservations hold, by counter. Tokens that come back to the rows of a window need that.
+    package var holds: [(counter: BucketID, tokens: HeldTokens)] = []
     private var changedParts: UInt16 = 0
     private let inPlace = InPlace()
 
     package init(
         id: BucketID, setting: Setting, name: AccountName?, plan: StoredPlan?, planEnd: PlannedEnd?,
         terms: StoredTerms?, zone: TimeZoneRules?, block: Block?, bucket: LoggedBucket?, loans: KeyLoans?,
-        waitingCalls: KeyLoans?, kept: KeptWindows?, erasedAt: Int64?, resets: [Reset]?, awaitsNotice: Bool,
+        waitingCalls: KeyLoans?, kept: KeptWindows?, splits: SplitWindows?, erasedAt: Int64?, resets: [Reset]?,
+        awaitsNotice: Bool,
         tallies: [Tally]
     ) {
         self.id = id
@@ -74,6 +81,7 @@ package struct Account: Sendable {
         self.loans = loans
         self.waitingCalls = waitingCalls
         self.kept = kept
+        self.splits = splits
         self.erasedAt = erasedAt
         self.resets = resets
         self.awaitsNotice = awaitsNotice
@@ -148,15 +156,40 @@ package struct Account: Sendable {
     }
 
     package func window(_ terms: CounterTerms, at now: Moment) -> Window {
-        self[counter: terms.id].window(terms, at: now)
+        var window: Window = self[counter: terms.id].window(terms, at: now)
+        guard window.counter.used > 0, window.hasRows, !now.semantics.billsWholeWindows,
+            splits != nil || terms.overage != nil || !self[counter: terms.id].hasPlanAndLimit(of: window)
+        else { return window }
+        let rows: WindowRows = Splitter(at: now).rows(of: window, in: self)
+        (window.exempt, window.overage) = (rows.exempt, rows.overage)
+        return window
+    }
+
+    /// What reservations and waiting calls hold of a window, if they were counted from `start` on. The turn with the
+    /// time `leaving` does not count.
+    func holds(in window: KeptWindow, from start: Int64, leaving: Int64? = nil) -> [PlanHold] {
+        let counter: BucketID = CounterTerms.id(ofCounter: window.counter, in: id)
+        var all: [PlanHold] =
+            holds.first { $0.counter == counter }?.tokens.byPlan(from: start, to: window.billed.end) ?? []
+        for turn in bucket?.pledges.turns ?? [] where !turn.isDead {
+            guard let counted = turn.counted, case let time = Int64(clamping: turn.id), time != leaving,
+                start <= time, time < window.billed.end, setting.had(counter: window.counter, at: time)
+            else { continue }
+            let credits: Int64 = counted.payer == window.counter ? counted.credits : 0
+            all.append(PlanHold(plan: counted.plan, tokens: counted.tokens, credits: credits))
+        }
+        return all
     }
 
     // MARK: Small changes
 
-    /// Adds to its credits; a negative number spends some. A key without terms has no credits, and gets none.
+    /// Gives credits back; a negative number spends some. A key without terms has no credits, and gets none.
     package mutating func addCredits(_ tokens: Int64) {
         guard tokens != 0, terms != nil else { return }
-        terms!.terms.credits = min(Quota.maximumTokens, credits + tokens)
+        let owed: Int64 = min(terms!.owed, max(0, tokens))
+        terms!.owed -= owed
+        forfeited += owed
+        terms!.terms.credits = min(Quota.maximumTokens, (Amount(credits) + (tokens - owed)).value)
     }
 
     /// Changes its bucket, if it has one. A key whose bucket is full has none.
@@ -198,7 +231,8 @@ package struct Account: Sendable {
         var new = Account(
             id: id, setting: setting, name: nil, plan: nil, planEnd: nil, terms: nil, zone: nil, block: nil,
             bucket: nil,
-            loans: nil, waitingCalls: nil, kept: nil, erasedAt: terms?.hasHadCredits == true ? time : erasedAt,
+            loans: nil, waitingCalls: nil, kept: nil, splits: nil,
+            erasedAt: terms?.hasHadCredits == true ? time : erasedAt,
             resets: nil, awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
         (new.changedParts, new.effects) = (.max, effects)
         return new
@@ -209,7 +243,8 @@ package struct Account: Sendable {
         var new = Account(
             id: id, setting: setting, name: name?.moved(by: step), plan: plan, planEnd: planEnd?.moved(by: step),
             terms: terms, zone: zone, block: block?.moved(by: step), bucket: bucket, loans: loans, waitingCalls: nil,
-            kept: kept?.moved(by: step, from: now.clock), erasedAt: nil,
+            kept: kept?.moved(by: step, from: now.clock), splits: splits?.moved(by: step, from: now.clock),
+            erasedAt: nil,
             resets: resets?.map { Reset(of: $0.counter, at: $0.time.moved(by: step)) }, awaitsNotice: awaitsNotice,
             tallies: tallies.map { $0.moved(by: step, from: now) })
         new.changedParts = Part.allCases.filter(\.hasTimes).reduce(0) { $0 | 1 << $1.rawValue }

@@ -9,6 +9,7 @@ extension Account {
         if saved.credits < 0 || saved.credits != credits {
             return "its balance of \(credits) has become \(saved.credits)"
         }
+        if saved.sharesCredits { return old.sharesCredits ? nil : "a bill that other keys share has credits" }
         if saved.allCredits > old.allCredits + newCredits.value {
             return "credits were made: \(saved.allCredits.value) after \(old.allCredits.value)"
         }
@@ -30,6 +31,8 @@ extension Account {
         let window: Window = window(terms, at: now)
         return window.isOpen && window.slide == nil && self[counter: terms.id].held.tokens > window.counter.used
     }
+
+    private var sharesCredits: Bool { tallies.contains { $0.sharedBill?.current.fromCredits ?? 0 > 0 } }
 
     /// Its balance, and the credits that its windows have spent.
     private var allCredits: Amount {

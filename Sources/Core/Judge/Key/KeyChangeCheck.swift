@@ -79,6 +79,7 @@ package struct KeyChangeCheck {
             return lacking("with windows for credits to follow")
         case .credit(let tokens) where terms.credits + tokens > Quota.maximumTokens:
             return "a key can have \(Quota.maximumTokens) credits in all: grant fewer"
+        case .cap(.some) where lacksWindows: return lacking("with windows for overage to follow")
         case .startDay(.some) where policy.period(like: .calendar(.month)) == nil: return lacking("per month")
         case .timeZone(.some) where policy.periods.allSatisfy { $0.unit == nil }:
             return lacking("that follows the calendar")

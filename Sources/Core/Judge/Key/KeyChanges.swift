@@ -18,7 +18,7 @@ package struct KeyChanges {
     }
 
     /// Makes one change of a key whose requests name `plan`. A reset and an erasure need the tallies of the `other`
-    /// periods in which the key may have counters, and a refund or credits need
+    /// periods in which the key may have counters, and a refund, credits or a usage need
     /// ``Account/noteHolds(at:credits:_:)``.
     package func apply(_ item: KeyRequest.Item, to account: inout Account, requesting plan: PlanID, other: [Period])
         -> [Record]
@@ -34,7 +34,7 @@ package struct KeyChanges {
             account.planEnd = time.map { end(at: $0, then: then, of: account, requesting: plan) }
             // The key's time zone may change later, so the history has the time that a date has meant.
             if case .date? = time { done.action = .until(.at(account.planEnd!.end.until), then: then) }
-        case .thenNewWindow: account.planEnd!.end.beginsWindow = true
+        case .thenNewWindow, .thenSameWindow: account.planEnd!.end.beginsWindow = item.action == .thenNewWindow
         case .block(let time):
             account.block = time.map { Block(until: now.time + $0, limit: LimitNumber(rule: account.setting.rule)) }
         case .grant(let tokens):
@@ -43,7 +43,7 @@ package struct KeyChanges {
                 window.counter.granted = min(Quota.maximumTokens, window.counter.granted + tokens)
                 bookkeeper.store(window, of: customer, in: &account)
             }
-        case .credit, .setCredits, .startDay, .timeZone, .quotas: changeTerms(of: &account, by: item.action)
+        case .credit, .setCredits, .startDay, .timeZone, .quotas, .cap: changeTerms(of: &account, by: item.action)
         case .used(let tokens, let period):
             let named: UInt64? = period.flatMap(account.policy!.period)?.counter
             for terms in counters where named == nil ? terms.hasWindows : terms.period?.counter == named {
@@ -84,7 +84,12 @@ package struct KeyChanges {
             let longest: CounterTerms = quotas.max { $0.period!.length < $1.period!.length }!
             (until, isDuration) = (account.window(longest, at: now).counter.end, !longest.isFixed)
         }
-        return PlannedEnd(end: PlanEnd(until: until, then: then), rule: account.setting.rule, isDuration: isDuration)
+        var end = PlanEnd(until: until, then: then)
+        // Otherwise a trial's usage would leave nothing of the next plan's quota.
+        end.beginsWindow =
+            !now.semantics.keepsWindowAtPlanEnd && time != .windowEnd
+            && !account.policy!.periods.allSatisfy(\.isSliding)
+        return PlannedEnd(end: end, rule: account.setting.rule, isDuration: isDuration)
     }
 
     /// Writes down a planned end that has come, as if an operator had stored the next plan.
@@ -96,6 +101,17 @@ package struct KeyChanges {
             beginWindows(counters, of: customer, in: &account)
         }
         bookkeeper.update(&account, as: customer)
+    }
+
+    /// Gives a key its plan and its window back, because the clock was set back before their planned end.
+    package func undo(_ end: PlannedEnd, of plan: StoredPlan?, in account: inout Account) {
+        (account.plan, account.planEnd) = (plan, end)
+        KeyRate.follow(plan?.plan ?? account.name?.plan ?? .none, &account, at: now)
+        for terms in account.counters(requesting: account.name?.plan ?? .none, at: now.time)
+        where end.end.beginsWindow && !terms.period!.isSliding {
+            bookkeeper.undoWindow(begunAt: end.end.until, terms, in: &account)
+        }
+        bookkeeper.update(&account, as: Customer(key: account.name?.key))
     }
 
     /// Frees what a key has kept for a rule that no rollback can bring back.
@@ -115,8 +131,22 @@ package struct KeyChanges {
             own.armedBelow = (Amount(own.terms.credits) + Unsettled.credits(of: account, at: now)).value
             own.wasRefused = false
         }
+        if !now.semantics.billsWholeWindows { own.owed = owed(by: account, after: action) }
         if case .timeZone(let zone) = action { account.zone = zone }
         account.terms = own.hasHadCredits || own.terms != KeyTerms() ? own : nil
+    }
+
+    /// The ``StoredTerms/owed`` credits after a change. A purchase forgives those that no open call holds, or they
+    /// would be taken out of what its own reservations return.
+    private func owed(by account: Account, after action: KeyRequest.Action) -> Int64 {
+        let (owed, held): (Int64, Int64) = (account.terms?.owed ?? 0, Unsettled.credits(of: account, at: now))
+        switch action {
+        case .credit(let tokens) where tokens < 0:
+            return min(Quota.maximumTokens, owed + max(0, -tokens - account.credits))
+        case .setCredits(0): return min(Quota.maximumTokens, max(owed, held))
+        case .credit, .setCredits: return min(owed, held)
+        default: return owed
+        }
     }
 
     // MARK: Usage
@@ -142,12 +172,26 @@ package struct KeyChanges {
     {
         var window: Window = account.window(terms, at: now)
         let replaced: Quota? = window.usage
-        forget(window, leaving: used, in: &account)
-        // Credits have paid for the last tokens, so those go first.
-        window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
+        if now.semantics.billsWholeWindows {
+            window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
+        } else if window.isOpen {
+            let before: KeptWindow = record(&window, as: customer, in: &account)
+            let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
+            window.fromCredits =
+                Splitter(at: now).replace(usageOf: before, by: used, holds: holds, in: &account).billed.fromCredits
+            window.exempt = min(window.exempt, used)
+        }
+        forget(window, leaving: used - window.exempt, in: &account)
         (window.counter.used, window.counter.start) = (used, now.time)
         bookkeeper.store(window, of: customer, in: &account)
         return replaced
+    }
+
+    /// Puts the key's present plan and limit on the bill of an open window, and returns that.
+    private func record(_ window: inout Window, as customer: Customer, in account: inout Account) -> KeptWindow {
+        bookkeeper.store(window, of: customer, in: &account)
+        window = account.window(window.terms, at: now)
+        return account[counter: window.terms.id].recorded(window)
     }
 
     /// Whether it is known how much of a key's usage may still come back by itself. A refund needs that.
@@ -178,7 +222,14 @@ package struct KeyChanges {
             let taken: Int64 = min(tokens, open.spent(of: window.counter.used))
             guard taken > 0 else { continue }
             // Under plans with different periods, several windows may have spent credits.
-            let freed: Int64 = max(0, min(taken, tokens - credits, window.fromCredits - open.credits))
+            var freed: Int64 = max(0, min(taken, tokens - credits, window.fromCredits - open.credits))
+            if !now.semantics.billsWholeWindows {
+                let before: KeptWindow = record(&window, as: customer, in: &account)
+                let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
+                let after: KeptWindow = Splitter(at: now).takeOff(
+                    taken, of: nil, paid: max(0, tokens - credits), from: before, holds: holds, in: &account)
+                freed = before.billed.fromCredits - after.billed.fromCredits
+            }
             window.counter.used -= taken
             window.fromCredits -= freed
             bookkeeper.store(window, of: customer, in: &account)
@@ -188,7 +239,7 @@ package struct KeyChanges {
         return returned
     }
 
-    /// Forgets a key's usage, its grants and its block. Returns the usage that it forgets.
+    /// Ends a key's windows, its grants and its block. Returns the usage that it forgets: that of sliding quotas.
     private func reset(_ account: inout Account, as customer: Customer, _ counters: ShortList<CounterTerms>) -> [Quota]
     {
         // A rule without rates resets none, so that of an earlier version still needs its rest.
@@ -207,6 +258,11 @@ package struct KeyChanges {
         var forgotten: [Quota] = []
         for terms in own where account[counter: terms.id].counter != nil {
             var window: Window = account.window(terms, at: now)
+            if window.hasRows, window.counter.used > 0, !now.semantics.resetsDropUsage {
+                bookkeeper.beginWindow(terms, of: customer, mayJoin: true, in: &account)
+                account[counter: terms.id].counter!.isReset = true
+                continue
+            }
             if let usage = window.usage { forgotten.append(usage) }
             forget(window, leaving: 0, in: &account)
             (window.counter.used, window.counter.granted, window.counter.start, window.fromCredits) = (
@@ -264,13 +320,16 @@ extension KeyTerms {
         case .credit(let tokens): credits = max(0, credits + tokens)
         case .setCredits(let tokens): credits = tokens
         case .startDay(let day): startDay = day
+        case .cap(let tokens): cap = tokens
         case .timeZone(let zone): timeZone = zone?.withoutOffsets
         case .quotas(let own):
             var seen: Set<Period> = []
             quotas = own.map { $0.with(policy.period(like: $0.period)!.plain, countsRefused: false) }.filter {
                 seen.insert($0.period).inserted
             }
-        case .show, .reset, .block, .plan, .grant, .used, .until, .thenNewWindow, .newWindow, .refund, .erase: break
+        case .show, .reset, .block, .plan, .grant, .used, .until, .thenNewWindow, .thenSameWindow, .newWindow, .refund,
+            .erase:
+            break
         }
     }
 }

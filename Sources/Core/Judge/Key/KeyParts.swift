@@ -63,15 +63,19 @@ package struct StoredTerms: Sendable {
     package var hasHadCredits: Bool
     /// The balances of `notifyAtCredits` below this one are still to have their notices.
     package var armedBelow: Int64 = .max
-    /// Whether it has had the notice of a refusal since its credits last rose.
+    /// Whether it has had its last notice since its credits last rose: that of a refusal, or of the lowest level.
     package var wasRefused: Bool = false
+    /// The credits that a take-back has missed, because they were spent or held. Those that come back pay for it.
+    package var owed: Int64 = 0
 
     package init(terms: KeyTerms = KeyTerms(), rule: UInt64, hasHadCredits: Bool = false) {
         (self.terms, self.rule, self.hasHadCredits) = (terms, rule, hasHadCredits)
     }
 
     /// Whether they have at most a start day and a time zone.
-    package var isOnlyCalendar: Bool { !hasHadCredits && terms.credits == 0 && terms.quotas.isEmpty }
+    package var isOnlyCalendar: Bool {
+        !hasHadCredits && terms.credits == 0 && terms.quotas.isEmpty && terms.cap == nil
+    }
 }
 
 /// Says that a key's usage was forgotten or replaced.

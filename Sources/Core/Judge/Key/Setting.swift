@@ -25,8 +25,10 @@ extension Account {
         package init() {}
 
         /// Whether the rule had one of its present periods at this time, and so has counted the calls of then in it.
-        func had(_ terms: CounterTerms, at time: Int64) -> Bool {
-            formerPeriods.first { time <= $0.until }?.counters.contains(terms.period!.counter) ?? true
+        func had(_ terms: CounterTerms, at time: Int64) -> Bool { had(counter: terms.period!.counter, at: time) }
+
+        func had(counter: UInt64, at time: Int64) -> Bool {
+            formerPeriods.first { time <= $0.until }?.counters.contains(counter) ?? true
         }
     }
 
@@ -36,6 +38,8 @@ extension Account {
         case shareBill(Bill, of: Counter, BucketID)
         /// A bill names this plan, which its rule may lose.
         case namePlan(PlanID)
+        /// A window with this end is kept no longer than those of visitors.
+        case keepBriefly(until: Int64)
         case notice(Notice)
         /// Changes each open reservation of the key.
         case changeHolds(Reserved.Change)

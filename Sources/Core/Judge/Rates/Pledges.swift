@@ -34,6 +34,8 @@ package struct Pledges: Sendable {
         let credits: Int64
         /// The ``Period/counter`` in which the credits have paid.
         let payer: UInt64
+        /// The ``PlanID/number`` of the plan that has counted it; 0 while the log ``Semantics/billsWholeWindows``.
+        var plan: UInt32 = 0
     }
 
     /// Tokens that a holder may spend without asking.
@@ -83,7 +85,7 @@ package struct Pledges: Sendable {
 
     // MARK: Snapshots
 
-    package func encode(into writer: inout ByteWriter) {
+    package func encode(into writer: inout ByteWriter, _ semantics: Semantics) {
         writer.write(each: places) { writer, place in
             writer.write(place.id)
             writer.write(place.end)
@@ -97,6 +99,7 @@ package struct Pledges: Sendable {
             guard let counted = turn.counted else { return }
             for number in [counted.tokens, counted.credits] { writer.write(varying: number) }
             writer.write(counted.payer)
+            if !semantics.lacksRows { writer.write(counted.plan) }
         }
         writer.write(each: loans) { writer, loan in
             for number in [loan.id, loan.tokens, loan.until] { writer.write(varying: number) }
@@ -121,7 +124,8 @@ extension Pledges {
                     due: reader.readVarying(), run: reader.read(), isDead: reader.readBool()))
             guard !semantics.lacksLedger, try reader.readBool() else { continue }
             turns[turns.count - 1].counted = try Counted(
-                tokens: reader.readVarying(), credits: reader.readVarying(), payer: reader.read())
+                tokens: reader.readVarying(), credits: reader.readVarying(), payer: reader.read(),
+                plan: semantics.lacksRows ? 0 : reader.read())
         }
         for _ in 0..<(try reader.readCount(limit: Pledges.maximumLoans, bytesEach: 11)) {
             loans.append(

@@ -44,13 +44,19 @@ package struct RateRuling: Sendable {
         standing.usage = min(bucket.used + standing.lent, 2 * Limit.maximumTolerance)
     }
 
-    /// Finds out how many requests fit. Each asks for `cost` tokens, on top of `earlier` ones of its call.
+    /// Finds out how many requests fit. Each asks for `cost` tokens, on top of `earlier` ones of its call. If it
+    /// `capsDebt`, a charge always fits, and the key owes no more than it can.
     package mutating func judge(
-        _ request: AccountRequest, _ call: CallTerms, cost: Int64, earlier: Int64, keepsPlaces: Bool
+        _ request: AccountRequest, _ call: CallTerms, cost: Int64, earlier: Int64, keepsPlaces: Bool,
+        capsDebt: Bool = false
     ) {
         let (terms, total): (BucketTerms, Int64) = (standing.terms, (Amount(cost) + earlier).value)
         (fitting, standing.earlier) = (request.count, earlier)
         guard cost > 0, request.purpose == .take || request.purpose == .charge else { return }
+        guard !capsDebt else {
+            time = max(1, min(terms.time(ofCharge: cost) ?? .max, terms.tolerance + terms.maximumDebt - standing.usage))
+            return
+        }
         let isCharge: Bool = request.purpose == .charge
         guard let needed = isCharge ? terms.time(ofCharge: total) : terms.time(of: total, for: call.priority) else {
             (fitting, neverPasses, standing.isShort) = (0, true, true)

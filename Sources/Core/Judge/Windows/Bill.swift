@@ -11,6 +11,8 @@ package struct Bill: Equatable, Sendable, BitwiseCopyable {
         package var fromCredits: Int64
         /// The part of ``limit`` that was granted.
         package var granted: Int64
+        /// Whether the plan has no quota at all, so that its tokens take nothing of another plan's.
+        package var isFree: Bool = false
 
         package init(start: Int64, end: Int64, limit: Int64, plan: PlanID, fromCredits: Int64 = 0, granted: Int64 = 0) {
             (self.start, self.end, self.limit, self.plan) = (start, end, limit, plan)
@@ -18,7 +20,8 @@ package struct Bill: Equatable, Sendable, BitwiseCopyable {
         }
 
         /// False if a request has begun or ended it. No other key has such a window.
-        var hasRoundDates: Bool { start % 1_000_000 == 0 && end % 1_000_000 == 0 }
+        var hasRoundDates: Bool { start % 1_000_000 == 0 && hasRoundEnd }
+        var hasRoundEnd: Bool { end % 1_000_000 == 0 }
 
         /// Follows a step of the clock.
         package mutating func move(by whole: Int64, from clock: ClusterClock) {

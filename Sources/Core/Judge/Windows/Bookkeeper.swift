@@ -18,13 +18,16 @@ package struct Customer: Sendable {
 package struct Bookkeeper {
     private let now: Moment
 
+    /// About a hundred windows that requests have ended.
+    private static let crowdedBytes: Int = 1_024
+
     package init(at now: Moment) { self.now = now }
 
     /// Stores a window that has changed. Most requests change only its counter. A caller's window has no `customer`.
     func store(_ window: Window, of customer: Customer?, in account: inout Account) {
         let terms: CounterTerms = window.terms
         let isSame: Bool = window.counter.end == window.stored?.end && window.stored?.isReset == false
-        var counter: Counter = isSame ? window.counter : dated(window.counter, by: terms, account.policy)
+        var counter: Counter = isSame ? window.counter : dated(window.counter, by: terms, of: customer, in: &account)
         if !isSame { keep(displacedBy: window, of: customer, in: &account) }
         if let customer, !now.semantics.keepsNoNames {
             let stamp: UInt64 = window.stamp(requested: customer.plan)
@@ -34,10 +37,23 @@ package struct Bookkeeper {
                 account[counter: terms.id].slide = Slide(
                     usage: usage, length: terms.period!.length, keptUntil: counter.keptUntil)
             } else if isOutdated {
+                if isSame { closeRow(before: window, in: &account) }
                 writeBill(of: window, as: counter, in: &account)
             }
         }
         account[counter: terms.id].counter = counter
+    }
+
+    /// Keeps what a window has counted so far under the plan and the limit on its bill, if those are about to change.
+    private func closeRow(before window: Window, in account: inout Account) {
+        guard !now.semantics.billsWholeWindows, window.hasRows, window.stored!.used > 0,
+            !account[counter: window.terms.id].hasPlanAndLimit(of: window)
+        else { return }
+        var next: KeptWindow = account[counter: window.terms.id].recorded(window)
+        (next.billed.plan, next.billed.limit) = (window.terms.plan, window.limit ?? -1)
+        next.billed.isFree = window.terms.isFree
+        let splitter = Splitter(at: now)
+        splitter.store(splitter.rows(of: window, in: account), of: next, in: &account)
     }
 
     private func writeBill(of window: Window, as counter: Counter, in account: inout Account) {
@@ -58,10 +74,12 @@ package struct Bookkeeper {
     }
 
     /// A counter that has just opened its window, with the time until which it is kept.
-    private func dated(_ new: Counter, by terms: CounterTerms, _ policy: AccountPolicy?) -> Counter {
+    private func dated(_ new: Counter, by terms: CounterTerms, of customer: Customer?, in account: inout Account)
+        -> Counter
+    {
         var counter: Counter = terms.stored(new, keepsEnds: !now.semantics.movesWindowEnds)
         guard !now.semantics.keepsOneWindow, let period = terms.period, !period.isSliding,
-            let span = policy?.span(ofCounter: period.counter)
+            let span = account.policy(keeping: counter.end, as: customer?.key)?.span(ofCounter: period.counter)
         else { return counter }
         counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))
         return counter
@@ -122,7 +140,8 @@ package struct Bookkeeper {
 
     /// Adds windows to those of a key, unless its rule keeps none that old.
     private func keep(_ windows: [KeptWindow], of customer: Customer?, in account: inout Account) {
-        guard !windows.isEmpty, let customer, let policy = account.policy,
+        guard let last = windows.last, let customer,
+            let policy = account.policy(keeping: last.billed.end, as: customer.key),
             windows.contains(where: { policy.span(ofCounter: $0.counter) != nil && policy.keeps($0, at: now.clock) })
         else { return }
         account.kept = KeptWindows((account.kept?.all ?? []) + windows, under: policy, at: now.clock)
@@ -130,7 +149,10 @@ package struct Bookkeeper {
     }
 
     /// Ends an open window, and begins a whole one. The bill of the ended window stays as it was recorded.
-    func beginWindow(_ terms: CounterTerms, of customer: Customer, in account: inout Account) {
+    ///
+    /// An application may reset a key at each login. So if the key has many windows already, one that `mayJoin` extends
+    /// the window before it, unless that is final.
+    func beginWindow(_ terms: CounterTerms, of customer: Customer, mayJoin: Bool = false, in account: inout Account) {
         let (tally, old): (Tally, Window) = (account[counter: terms.id], account.window(terms, at: now))
         guard old.isOpen || terms.hasWindows else { return }
         var bill: Bill = tally.bill(of: old, at: now.time)
@@ -140,13 +162,18 @@ package struct Bookkeeper {
         // A window without usage has no row, and does not push the one before it out of its export.
         if old.counter.used > 0 {
             let before = KeptWindow(counter: terms.period!.counter, used: counter.previousUsed, billed: bill.previous)
-            if before.used > 0 { leaving.append(before) }
-            (counter.previousUsed, bill.previous) = (
-                old.counter.used, tally.recordedBill(of: old.counter, terms).current
-            )
-            bill.previous.end = now.time
+            var ended: KeptWindow = tally.recorded(old)
+            ended.billed.end = now.time
+            if mayJoin, before.used > 0, account.kept?.bytes.count ?? 0 > Bookkeeper.crowdedBytes,
+                !before.billed.hasRoundEnd, !now.closing.isClosed(before.billed.end, of: terms.period, at: now.clock)
+            {
+                ended = Splitter(at: now).join(before, ended, in: &account)
+            } else if before.used > 0 {
+                leaving.append(before)
+            }
+            (counter.previousUsed, bill.previous) = (ended.used, ended.billed)
         }
-        counter = dated(counter, by: terms, account.policy)
+        counter = dated(counter, by: terms, of: customer, in: &account)
         (bill.current, bill.keptUntil) = (terms.billed(counter, end: counter.end), counter.keptUntil)
         bill.current.start = now.time
         keep(leaving, of: customer, in: &account)
@@ -155,6 +182,28 @@ package struct Bookkeeper {
         account[counter: terms.id].counter = counter
         // The next window has its own notices, even if it has the same end.
         account[counter: terms.id].told = nil
+    }
+
+    /// Takes back the window that has begun at `time`, because the clock was set back before that.
+    func undoWindow(begunAt time: Int64, _ terms: CounterTerms, in account: inout Account) {
+        let window: Window = account.window(terms, at: now)
+        guard window.isOpen, var bill = account[counter: terms.id].bill(of: window.counter) else { return }
+        var counter: Counter = window.counter
+        if counter.previousUsed > 0, bill.previous.end == time {
+            let before = KeptWindow(counter: terms.period!.counter, used: counter.previousUsed, billed: bill.previous)
+            let both: KeptWindow = Splitter(at: now).join(
+                before, account[counter: terms.id].recorded(window), in: &account)
+            (counter.used, counter.previousUsed, counter.start) = (both.used, 0, both.billed.start)
+            counter.granted = min(Quota.maximumTokens, counter.granted + before.billed.granted)
+            if !terms.isFixed { counter.end = terms.end(ofWindowAt: counter.start) }
+            (bill.current, bill.previous) = (both.billed, terms.billed(unusedUntil: both.billed.start))
+            bill.current.end = counter.end
+        } else if bill.current.start == time {
+            bill.current.start = counter.previousUsed > 0 ? bill.previous.end : terms.start(ofWindowEnding: counter.end)
+        }
+        counter.stamp = 1
+        account[counter: terms.id].ownBill = bill
+        account[counter: terms.id].counter = counter
     }
 
     /// Gives a key's counters back the windows that a leap of the clock has displaced. Call it when the leap is undone.
@@ -175,7 +224,10 @@ package struct Bookkeeper {
             if let current {
                 counter.used = (Amount(counter.used) + current.used).value
                 (counter.start, bill.current.start) = (current.billed.start, current.billed.start)
-                bill.current.fromCredits = (Amount(bill.current.fromCredits) + current.billed.fromCredits).value
+                // The bill of the wrong window may have this one as its previous, and then has its credits already.
+                if now.semantics.billsWholeWindows || account[counter: terms.id].ownBill?.previous.end != counter.end {
+                    bill.current.fromCredits = (Amount(bill.current.fromCredits) + current.billed.fromCredits).value
+                }
                 // A kept window has its grants only as a part of its limit.
                 if current.billed.plan == terms.plan, let tokens = terms.tokens {
                     counter.granted = min(Quota.maximumTokens, max(counter.granted, current.billed.limit - tokens))

@@ -17,6 +17,10 @@ package struct CounterTerms {
     package var credits: Int64?
     /// Whether credits are spent once it is used up: it is the longest quota with windows of a key with terms.
     var takesCredits: Bool = false
+    /// The overage that the key may have after this quota and its credits; nil if its plan allows none here.
+    var overage: Int64?
+    /// Whether the key's plan has no quota at all, and its requests are counted all the same.
+    package var isFree: Bool = false
     private let inPlace = InPlace()
 
     /// The account's identity is a keyed hash, so this one is as good.
@@ -62,6 +66,9 @@ package struct CounterTerms {
     /// Whether it is a quota that can take a grant.
     var hasWindows: Bool { tokens != nil && period?.isSliding == false }
 
+    /// Whether requests count in it. `first` is the first of their key's counters.
+    package func counts(after first: CounterTerms) -> Bool { isFree ? !period!.isSliding : first.tokens != nil }
+
     /// Whether its windows are there without a request.
     package var isFixed: Bool {
         switch period {
@@ -104,9 +111,11 @@ package struct CounterTerms {
 
     /// A whole window with this end, under these terms.
     package func billed(_ counter: Counter, end: Int64) -> Bill.Window {
-        Bill.Window(
+        var window = Bill.Window(
             start: start(ofWindowEnding: end), end: end, limit: limit(of: counter) ?? -1, plan: plan,
             granted: counter.granted)
+        window.isFree = isFree
+        return window
     }
 
     package func billed(unusedUntil end: Int64) -> Bill.Window {
@@ -174,17 +183,18 @@ extension CallerWindow.End {
 }
 
 extension AccountPolicy {
-    /// The counters of a key with this plan: those of its quotas, then those that only other plans have. If it has no
-    /// quota, its requests count in none of them.
+    /// The counters of a key with this plan: those of its quotas, then those that only other plans have.
     func forEachCounter(
         of account: BucketID, in tier: Tier, limit: LimitNumber, own: KeyTerms?, _ body: (CounterTerms) -> Void
     ) {
         let quotas: [Quota] = own.map { self.quotas(of: tier, $0) } ?? tier.quotas
         let longest: UInt64? =
-            own == nil ? nil : quotas.lazy.map(\.period).filter { !$0.isSliding }.max { $0.length < $1.length }?.counter
+            own == nil && tier.overage == nil
+            ? nil : quotas.lazy.map(\.period).filter { !$0.isSliding }.max { $0.length < $1.length }?.counter
         func add(_ period: Period, _ quota: Quota?) {
             var terms = CounterTerms(own?.adjusted(period) ?? period, quota: quota, of: account, limit: limit)
-            terms.plan = tier.id
+            (terms.plan, terms.isFree) = (tier.id, quotas.isEmpty && countsAllPlans)
+            if let overage = tier.overage, period.counter == longest { terms.overage = min(overage, own?.cap ?? .max) }
             if let credits = own?.credits {
                 terms.takesCredits = period.counter == longest
                 terms.credits = terms.takesCredits ? credits : 0

@@ -14,7 +14,9 @@ package struct KeptWindow: Equatable, Sendable {
     }
 
     /// Whether its dates stay when an operator sets the clock. Only the counters of durations are large and even.
-    package var isFixed: Bool { counter < Period.lengths.lowerBound || counter & 1 == 1 }
+    package var isFixed: Bool { KeptWindow.isFixed(counter) }
+
+    static func isFixed(_ counter: UInt64) -> Bool { counter < Period.lengths.lowerBound || counter & 1 == 1 }
 
     /// Sorts windows by period and end. Two with the same end become one: the clock was set back in between.
     package static func ordered(_ windows: [KeptWindow]) -> [KeptWindow] {

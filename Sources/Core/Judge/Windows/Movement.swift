@@ -1,19 +1,39 @@
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
-/// What one operation has done to one window of the period that a rule's journal explains.
+/// What one operation has done to one row of the period that a rule's journal explains.
 ///
 /// Movements come from comparing a key before and after, so no operation can forget its line.
 package struct Movement: Sendable {
     /// The start of the window.
     package let start: Int64
     package let tokens: Int64
+    /// That of the whole window.
     package let usedAfter: Int64
     /// Whether its window gains or loses its row, and has begun in the same second as an earlier one.
     package var repeatsStart: Bool = false
+    /// Nil while the log ``Semantics/billsWholeWindows``.
+    package var plan: PlanID?
+
+    /// One movement for each row that differs, those that lose tokens first.
+    fileprivate func divided(from old: [PlanRow], to new: [PlanRow]) -> [Movement] {
+        var changes: [(plan: PlanID, tokens: Int64)] = new.map { row in
+            (row.plan, row.used - (old.first { $0.plan == row.plan }?.used ?? 0))
+        }
+        changes += old.filter { row in !new.contains { $0.plan == row.plan } }.map { ($0.plan, -$0.used) }
+        changes = changes.filter { $0.tokens < 0 } + changes.filter { $0.tokens > 0 }
+        guard !changes.isEmpty, changes.reduce(0, { $0 + $1.tokens }) == tokens else { return [self] }
+        var used: Int64 = usedAfter - tokens
+        return changes.enumerated().map { i, change in
+            used += change.tokens
+            return Movement(
+                start: start, tokens: change.tokens, usedAfter: used, repeatsStart: repeatsStart && i == 0,
+                plan: change.plan)
+        }
+    }
 }
 
 extension Account {
-    /// The windows whose usage differs from that of `old`. If there are none, the window that has the
+    /// The rows whose usage differs from that of `old`. If there are none, the window that has the
     /// time `counted` comes with a change of 0.
     package func movements(since old: Account, orIn counted: Int64?, at now: Moment) -> [Movement] {
         var (before, after): ([KeptWindow], [KeptWindow]) = (old.latestRows(at: now), latestRows(at: now))
@@ -21,6 +41,25 @@ extension Account {
         if hasChanged(.kept) || lacksRow || counted ?? .max < after[0].billed.start {
             (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
         }
+        var moved: [Movement] = Account.movements(from: before, to: after, orIn: counted)
+        guard !now.semantics.billsWholeWindows else { return moved }
+        func window(of movement: Movement, among all: [KeptWindow]) -> KeptWindow? {
+            all.last { $0.billed.start == movement.start }
+        }
+        for i in moved.indices {
+            moved[i].plan = (window(of: moved[i], among: after) ?? window(of: moved[i], among: before))?.billed.plan
+        }
+        guard splits != nil || old.splits != nil else { return moved }
+        return moved.flatMap { movement in
+            movement.divided(
+                from: window(of: movement, among: before).map { Splitter.rows(of: $0, in: old).all } ?? [],
+                to: window(of: movement, among: after).map { Splitter.rows(of: $0, in: self).all } ?? [])
+        }
+    }
+
+    /// The same for whole windows.
+    private static func movements(from old: [KeptWindow], to after: [KeptWindow], orIn counted: Int64?) -> [Movement] {
+        var before: [KeptWindow] = old
         let all: [Movement] = after.enumerated().map { i, row in
             let start: Int64 = row.billed.start
             let used: Int64 = before.firstIndex { $0.billed.start == start }.map { before.remove(at: $0).used } ?? 0
@@ -52,7 +91,9 @@ extension Account {
             $0.period!.counter == period
         }!
         let (tally, window): (Tally, Window) = (self[counter: terms.id], window(terms, at: now))
-        let bill: Bill = tally.bill(of: window, at: now.time)
+        var bill: Bill = tally.bill(of: window, at: now.time)
+        // The tokens belong to the plan on the stored bill.
+        if window.isOpen, !tally.hasPlanAndLimit(of: window) { bill.current.plan = tally.recorded(window).billed.plan }
         var rows: [KeptWindow] = tally.windows(displacedBy: window, at: now)
         if window.counter.previousUsed > 0 {
             rows.append(KeptWindow(counter: period, used: window.counter.previousUsed, billed: bill.previous))

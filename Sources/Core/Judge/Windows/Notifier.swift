@@ -18,7 +18,7 @@ package enum Notifier {
             let window: Window = account.window(terms, at: now)
             if terms.takesCredits { payer = window }
             guard let limit = window.limit, limit > 0 else { continue }
-            let used: Int64 = window.counter.used
+            let used: Int64 = window.counted
             let told: Int = share(toldOf: window, before: new, in: &account, at: now)
             for percent in settings.notifyAt where percent > told {
                 let tokens: Int64 = tokens(reaching: percent, of: limit)
@@ -33,6 +33,7 @@ package enum Notifier {
                 tell(percent, of: window, in: &account, at: now)
             }
         }
+        if payer != nil, !now.semantics.missesCreditNotices { armLevels(of: &account, at: now) }
         guard let payer, let next = armedLevels(of: account).first, account.credits <= next else { return }
         let balance: Int64 = (Amount(account.credits) + Unsettled.credits(of: account, at: now)).value
         if balance - account.reservedCredits > account.credits {
@@ -49,11 +50,13 @@ package enum Notifier {
         let refusing: [Window] = ruling.windows.filter { window in
             guard window.terms.hasWindows, let limit = window.limit else { return false }
             let open = Unsettled(in: window, of: account, at: now)
-            let ofQuota: Int64 = open.spent(of: window.counter.used) - max(0, window.fromCredits - open.credits)
+            let ofQuota: Int64 = open.spent(of: window.counted) - max(0, window.fromCredits - open.credits)
             let credits: Amount =
                 window.terms.takesCredits
                 ? Amount(window.terms.credits ?? 0) + Unsettled.credits(of: account, at: now) : .zero
-            return cost > (credits + max(0, limit - max(0, ofQuota))).value
+            let held: Int64 = window.counted - open.spent(of: window.counted)
+            let overage: Int64 = min(window.terms.overage ?? 0, (Amount(window.overageLeft) + held).value)
+            return cost > (credits + overage + max(0, limit - max(0, ofQuota))).value
         }
         for window in refusing where window.limit! > 0 {
             let told: Int = share(toldOf: window, before: 0, in: &account, at: now)
@@ -62,8 +65,10 @@ package enum Notifier {
             account.effects.append(.notice(notice(last, of: window, isRefusal: true, in: account, at: now)))
             note(told, wasRefused: true, of: window, in: &account, at: now)
         }
-        guard let payer = refusing.first(where: \.terms.takesCredits), let last = armedLevels(of: account).last,
-            !account.terms!.wasRefused
+        let lowest: Int64? =
+            now.semantics.missesCreditNotices ? armedLevels(of: account).last : settings.notifyAtCredits.last
+        guard let payer = refusing.first(where: \.terms.takesCredits), let last = lowest, let own = account.terms,
+            own.hasHadCredits, !own.wasRefused
         else { return }
         var notice: Notice = notice(0, of: payer, isRefusal: true, in: account, at: now)
         (notice.credits, account.terms!.wasRefused) = (last, true)
@@ -79,7 +84,7 @@ package enum Notifier {
     {
         guard let told = account[counter: window.terms.id].told, told.end == window.counter.end else { return 0 }
         if window.limit! > account[counter: window.terms.id].toldLimit {
-            let spent: Int64 = Unsettled(in: window, of: account, at: now).spent(of: window.counter.used)
+            let spent: Int64 = Unsettled(in: window, of: account, at: now).spent(of: window.counted)
             arm(window, above: spent - new, in: &account, at: now)
         }
         return account[counter: window.terms.id].told!.percent
@@ -133,10 +138,23 @@ package enum Notifier {
         return account.policy!.bookkeeping.notifyAtCredits.drop { $0 >= own.armedBelow }
     }
 
+    /// Lets the levels come again that credits have risen above by coming back.
+    private static func armLevels(of account: inout Account, at now: Moment) {
+        guard let own = account.terms, let lowest = account.policy!.bookkeeping.notifyAtCredits.last,
+            case let balance = (Amount(account.credits) + Unsettled.credits(of: account, at: now)).value,
+            balance > own.armedBelow
+        else { return }
+        account.terms!.armedBelow = balance
+        if own.armedBelow <= lowest, lowest < balance { account.terms!.wasRefused = false }
+    }
+
     private static func tell(levelsFrom balance: Int64, _ payer: Window, in account: inout Account, at now: Moment) {
         for level in armedLevels(of: account) where level >= balance {
             var notice: Notice = notice(0, of: payer, in: account, at: now)
             (notice.credits, account.terms!.armedBelow) = (level, level)
+            if level == account.policy!.bookkeeping.notifyAtCredits.last, !now.semantics.missesCreditNotices {
+                account.terms!.wasRefused = true
+            }
             account.effects.append(.notice(notice))
         }
     }

@@ -11,7 +11,10 @@ package struct Review {
     package func visit(_ account: inout Account, cut: Int64) -> [KeptWindow] {
         guard var name = account.name, let policy = account.policy, !policy.periods.isEmpty else { return [] }
         let (dropped, lostCounter) = cut > 0 ? dropWindows(until: cut, of: &account, name.plan, policy) : ([], false)
-        name.usedUntil = max(extendWindows(of: &account, policy), lostCounter ? 0 : name.usedUntil)
+        let end: Int64 = account.tallies.reduce(0) { max($0, $1.counter?.end ?? 0) }
+        let keeping: AccountPolicy = account.policy(keeping: end, as: name.key) ?? policy
+        Splitter.extend(in: &account)
+        name.usedUntil = max(extendWindows(of: &account, keeping), lostCounter ? 0 : name.usedUntil)
         if name != account.name { account.name = now.clock.isPast(name.keptUntil) ? nil : name }
         return dropped.filter { $0.used > 0 && policy.keeps($0, at: now.clock) }
     }

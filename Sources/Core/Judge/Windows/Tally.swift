@@ -111,6 +111,22 @@ package struct Tally: Sendable {
             isFixed: terms.isFixed)
     }
 
+    /// An open window as it is stored, before any tokens that `window` has counted since.
+    package func recorded(_ window: Window) -> KeptWindow {
+        let counter: Counter = window.isOpen ? window.stored ?? window.counter : window.counter
+        let billed: Bill.Window =
+            window.isOpen && window.stored != nil
+            ? recordedBill(of: counter, window.terms).current : window.terms.billed(counter, end: counter.end)
+        return KeptWindow(counter: window.terms.period!.counter, used: counter.used, billed: billed)
+    }
+
+    /// Whether the bill of an open window has the key's present plan and limit.
+    func hasPlanAndLimit(of window: Window) -> Bool {
+        guard let billed = bill(of: window.stored ?? window.counter)?.current else { return true }
+        return billed.plan == window.terms.plan && billed.limit == window.limit ?? -1
+            && billed.isFree == window.terms.isFree
+    }
+
     /// A window's bill under the key's present limits.
     package func bill(of window: Window, keptUntil: UInt32 = 0, at time: Int64) -> Bill {
         let terms: CounterTerms = window.terms

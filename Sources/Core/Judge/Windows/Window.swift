@@ -16,9 +16,25 @@ package struct Window: Sendable {
     /// What reservations hold of it. Only their own ends take that off its usage.
     var held: Int64 = 0
 
-    var limit: Int64? { terms.limit(of: counter) }
+    /// See ``LimitStanding/exempt``. These two are as before the request.
+    var exempt: Int64 = 0
+    var overage: Int64 = 0
+
+    package var limit: Int64? { terms.limit(of: counter) }
+
+    /// Whether it is an open window of a rule, and so on a bill.
+    var hasRows: Bool { isOpen && slide == nil && !terms.limit.isOfCaller }
+
+    /// Whether all that it has counted is included in its quota.
+    package var isPlain: Bool { exempt == 0 && overage == 0 }
+
+    /// The usage that its quota and its notices go by.
+    var counted: Int64 { max(0, counter.used - exempt) }
+
+    /// The overage that it may still have.
+    var overageLeft: Int64 { terms.overage.map { Overage(used: overage, allowed: $0).left } ?? 0 }
     /// What is left of its quota, without credits.
-    var room: Int64? { limit.map { max(0, $0 - max(0, counter.used - fromCredits)) } }
+    var room: Int64? { limit.map { max(0, $0 - max(0, counted - fromCredits)) } }
 
     /// What a rule's window has used, for the history; nil if that is nothing.
     var usage: Quota? {
@@ -27,7 +43,9 @@ package struct Window: Sendable {
 
     /// Whether this window or a later one can have so many tokens. A prepaid key is only ever short of credits.
     package func mayEverHave(_ cost: Int64, afterPaying paid: Int64) -> Bool {
-        terms.tokens.map { $0 == 0 || cost <= max($0, limit ?? 0) + max(0, (terms.credits ?? 0) - paid) } ?? true
+        terms.tokens.map {
+            $0 == 0 || cost <= max($0, limit ?? 0) + max(0, (terms.credits ?? 0) - paid) + (terms.overage ?? 0)
+        } ?? true
     }
 
     package var figures: AccountAnswer.Window? {
@@ -42,6 +60,7 @@ package struct Window: Sendable {
         guard let tokens = terms.tokens else { return nil }
         var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: terms.options.contains(.countsRefused))
         (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide)
+        (known.exempt, known.overage) = (exempt, terms.overage.map { Overage(used: overage, allowed: $0) })
         return known
     }
 
@@ -51,6 +70,8 @@ package struct Window: Sendable {
         state.absorb(UInt64(limit ?? .max))
         state.absorb(UInt64(fromCredits))
         state.absorb(UInt64(counter.end) &+ (terms.period?.counter ?? 0))
+        // Precedents know nothing of rows, so a key with exempt tokens must not look like the others.
+        if terms.isFree || exempt > 0 { state.absorb(UInt64(terms.isFree ? 1 : 2)) }
         return state.finish64(rounds: 2) & ~1 | 2
     }
 

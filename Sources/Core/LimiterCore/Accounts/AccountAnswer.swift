@@ -49,6 +49,9 @@ public struct AccountAnswer: Hashable, Sendable {
         package var countsRefused: Bool
         package var fromCredits: Int64 = 0
         package var credits: Int64 = 0
+        /// See ``LimitStanding/exempt``.
+        package var exempt: Int64 = 0
+        package var overage: Overage?
         /// Nil unless it slides.
         package var slide: SlidingUsage?
 
@@ -89,7 +92,7 @@ public struct AccountAnswer: Hashable, Sendable {
     /// The ``Period/counter``s that have counted its tokens. They go back to these, whatever the rule is by then. If
     /// the key has credits, they pay in the first one.
     package var counters: [UInt64] = []
-    /// One for each window, if the key has terms of its own or a sliding quota.
+    /// One for each window, if the key has terms of its own, overage, exempt tokens or a sliding quota.
     package var particulars: [Particulars]?
     /// With an idempotency key: the reservation that the first call has made, the cost of the one that it has ended, or
     /// when its turn comes.

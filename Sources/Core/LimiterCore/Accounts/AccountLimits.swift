@@ -18,6 +18,13 @@ package enum AccountLimits: Hashable, Sendable, BitwiseCopyable {
         case .window: nil
         }
     }
+
+    package var plan: PlanID {
+        switch self {
+        case .rule(_, let plan), .rateOfPlan(_, let plan): plan
+        case .window, .windowInRule, .ownRate: .none
+        }
+    }
 }
 
 extension RequestedBucket {

@@ -53,8 +53,8 @@ package final class AccountView: @unchecked Sendable {
         (hasRefusedByQuota || tier?.hasNotices != true) && remaining(after: spent) < cost
     }
 
-    /// Whether its requests take tokens from any quota.
-    package var hasQuotas: Bool { !answer.windows.isEmpty }
+    /// Whether any window counts its requests. Under a plan without quotas, the answer shows none of them.
+    package var hasQuotas: Bool { !answer.windows.isEmpty || !answer.counters.isEmpty }
 
     /// Whether the log counts its requests at all, in a quota or in its rate.
     package var isCounted: Bool { hasQuotas || answer.rate != nil }
@@ -107,8 +107,9 @@ package final class AccountView: @unchecked Sendable {
         let (limit, known) = (answer.windows[window].limit, answer.particulars?[window])
         guard let tokens = known?.tokens ?? tier?.quotas.dropFirst(window).first?.tokens else { return limit }
         // A prepaid key is only ever short of credits.
-        return tokens == 0
-            ? .max : (Amount(max(limit, tokens)) + standing(of: window, after: spent, now: heardAt).credits).value
+        guard tokens > 0 else { return .max }
+        let credits: Int64 = standing(of: window, after: spent, now: heardAt).credits
+        return (Amount(max(limit, tokens)) + credits + (known?.overage?.allowed ?? 0)).value
     }
 
     /// Credits extend the longest quota that does not slide.
@@ -119,7 +120,9 @@ package final class AccountView: @unchecked Sendable {
 
     /// How long a request waits until a quota has its tokens. Those that were taken since the answer come back last.
     private func wait(for cost: Int64, in window: Int, _ standing: LimitStanding, now: ClockTime) -> Int64 {
-        if largestCost(in: window) == .max, takesCredits(window) { return Decision.untilCredits }
+        if largestCost(in: window) == .max, takesCredits(window), cost > standing.overage?.allowed ?? 0 {
+            return Decision.untilCredits
+        }
         guard let slide = answer.particulars?[window].slide else {
             return standing.endsAt == nil && standing.limit == 0 ? standing.window : standing.resetAfter
         }

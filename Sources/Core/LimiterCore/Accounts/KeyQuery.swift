@@ -83,17 +83,21 @@ public struct KeyPage: Hashable, Sendable {
     public init() {}
 }
 
-/// One line of a bill: what a key has used in one window. Times are nanoseconds since 1970.
+/// One line of a bill: what a key has used in one window under one plan. Times are nanoseconds since 1970.
 public struct WindowUsage: Hashable, Sendable {
     public var period: Period
+    /// That of its window, which the rows of all plans share.
     public var start: Int64
+    /// When the key has last left the plan, or else when the window ends.
     public var end: Int64
-    /// It includes ``fromCredits``.
+    /// It includes ``fromCredits`` and ``overage``.
     public var used: Int64
     public var fromCredits: Int64 = 0
-    /// Once the window has ended, these two are as its last request or change has left them.
+    /// The part of ``used`` that neither the quota nor credits have paid for.
+    public var overage: Int64 = 0
+    /// The plan that has counted the tokens.
     public var plan: String?
-    /// With what was granted to the window; nil if only other plans have this period.
+    /// With what was granted to the window; nil if the plan has no quota with this period.
     public var limit: Int64?
     /// Whether no call can change the figures any more.
     public var isFinal: Bool = false
@@ -107,17 +111,22 @@ public struct WindowUsage: Hashable, Sendable {
 }
 
 extension [WindowUsage] {
-    /// Gives each window of one key and period an end of its own, since invoices tell windows apart by that.
+    /// Gives each row of one key and period an end of its own, since invoices tell rows apart by that.
     ///
-    /// An export has whole seconds. Windows that end at 10.2 s and 10.7 s show as ending at 11 s and 12 s. Only the
+    /// An export has whole seconds. Rows that end at 10.2 s and 10.7 s show as ending at 11 s and 12 s. Only the
     /// later one moves, so a row keeps the end that it has once had.
     package var datedApart: [WindowUsage] {
         let second: Int64 = 1_000_000_000
         var rows: [WindowUsage] = self
         for i in indices.dropFirst() where rows[i].period.length >= second {
-            let taken: Int64 = ((rows[i - 1].shownEnd ?? rows[i - 1].end) + second - 1) / second * second
-            if rows[i - 1].shownEnd != nil, rows[i].start < taken { rows[i].shownStart = taken }
-            if rows[i].end <= taken { rows[i].shownEnd = taken + second }
+            let last: WindowUsage = rows[i - 1]
+            let taken: Int64 = ((last.shownEnd ?? last.end) + second - 1) / second * second
+            if rows[i].start == last.start {
+                rows[i].shownStart = last.shownStart
+            } else if last.shownEnd ?? 0 > last.end, rows[i].start < taken {
+                rows[i].shownStart = taken
+            }
+            if rows[i].shownEnd ?? rows[i].end <= taken { rows[i].shownEnd = taken + second }
         }
         return rows
     }

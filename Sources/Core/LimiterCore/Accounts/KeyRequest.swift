@@ -4,7 +4,7 @@ public struct KeyRequest: Hashable, Sendable {
     public enum Action: Hashable, Sendable {
         /// Changes nothing.
         case show
-        /// Forgets the key's usage and what was granted to it, and ends its block.
+        /// Lets the key start again, with a full bucket, new windows and no block. Its usage stays on the bill.
         case reset
         /// Blocks the key for so many nanoseconds from now; nil ends its block.
         case block(Int64?)
@@ -21,12 +21,15 @@ public struct KeyRequest: Hashable, Sendable {
         case timeZone(TimeZoneRules?)
         /// None removes the key's own.
         case quotas([Quota])
+        /// Nil removes the key's ``KeyTerms/cap``.
+        case cap(Int64?)
         /// Sets the usage of the current window of a period; with nil, of the key's only quota.
         case used(Int64, per: Period?)
         /// Lets the key's plan end by itself; nil cancels that. From then on, the plan `then` is stored, or none.
+        /// A new window begins then, unless the plan ends with its window.
         case until(PlanEnd.Time?, then: String?)
-        /// Lets a new window begin when the plan ends. It comes right behind the key's `until`.
-        case thenNewWindow
+        /// These two say whether a new window begins when the plan ends. They come right behind the key's `until`.
+        case thenNewWindow, thenSameWindow
         /// Ends the key's open windows, and begins whole ones. The ended ones keep the plan that they had before the
         /// request, so it belongs after the plan and the calendar, and before a usage or a grant.
         case newWindow
@@ -124,7 +127,7 @@ public struct KeyRequest: Hashable, Sendable {
             case .refund(let tokens) where !(1...Quota.maximumTokens).contains(tokens):
                 return "a refund must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
             case .until(nil, .some): return "'then' needs 'until': say when the plan ends"
-            case .thenNewWindow:
+            case .thenNewWindow, .thenSameWindow:
                 if i > 0, items[i - 1].key == item.key, case .until(.some, _) = items[i - 1].action { continue }
                 return "'thenNewWindow' needs 'until': say when the plan ends"
             case .until(_, let name?) where !Rule.isName(name): return KeyRequest.fault(ofPlan: name)
@@ -144,6 +147,8 @@ public struct KeyRequest: Hashable, Sendable {
                 return "a grant must have 1 to \(Quota.maximumTokens) tokens, not \(tokens)"
             case .setCredits(let tokens) where !(0...Quota.maximumTokens).contains(tokens):
                 return "a key can have 0 to \(Quota.maximumTokens) credits, not \(tokens)"
+            case .cap(let tokens?) where !(0...Quota.maximumTokens).contains(tokens):
+                return "a cap must be 0 to \(Quota.maximumTokens) tokens, not \(tokens)"
             case .startDay(let day?) where !(1...31).contains(day):
                 return "a month can start on day 1 to 31, not on day \(day): write 31 for its last day"
             case .quotas(let quotas)

@@ -8,7 +8,7 @@ public struct KeyState: Hashable, Sendable {
     public var blockedUntil: Int64?
     /// The rate, then the quotas. An unlimited plan has none.
     public var limits: [LimitStanding]
-    /// Its own calendar and quotas, and its credits.
+    /// Its own calendar, quotas and cap, and its credits.
     public var terms = KeyTerms()
     /// Nil unless its plan will end by itself.
     public var planEnd: PlanEnd?
@@ -21,6 +21,9 @@ public struct KeyState: Hashable, Sendable {
     package var hasParticulars: Bool {
         terms != KeyTerms() || planEnd != nil || limits.contains { $0.credits > 0 || $0.fromCredits > 0 }
     }
+
+    /// Whether it has a cap, or a plan that allows overage.
+    package var hasOverage: Bool { terms.cap != nil || limits.contains { $0.overage != nil } }
 
     /// The tokens that a request could take now; nil if there is no limit.
     public var remaining: Int64? { blockedUntil != nil ? 0 : limits.map(\.remaining).min() }

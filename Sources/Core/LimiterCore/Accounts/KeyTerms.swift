@@ -7,6 +7,8 @@ public struct KeyTerms: Hashable, Sendable {
     public var quotas: [Quota] = []
     /// Tokens that are spent once the quota with the longest period is used up. They outlive windows, plans and resets.
     public var credits: Int64 = 0
+    /// The most ``Overage`` that it wants in a window. It only lowers that of its plan.
+    public var cap: Int64?
 
     public init() {}
 

@@ -27,6 +27,11 @@ public struct LimitStanding: Hashable, Sendable {
     public var reserved: Int64 = 0
     /// The key's credits, if they are spent once this quota is used up.
     public var credits: Int64 = 0
+    /// The part of ``used`` that takes nothing of this quota: the overage of earlier plans, and what a plan without
+    /// quotas has counted. Embedded clients get ``used`` without it.
+    public var exempt: Int64 = 0
+    /// Nil unless the key's plan allows overage after this quota.
+    public var overage: Overage?
     /// Whether it is a sliding quota. Its window ends when its last token is back. Embedded clients are not told.
     public var isSliding: Bool = false
 
@@ -51,16 +56,38 @@ public struct LimitStanding: Hashable, Sendable {
             resetAfter: max(0, quota.end - time), window: quota.length)
         (unit, previousUsed, endsAt) = (quota.unit, quota.previousUsed, quota.end > 0 ? quota.end : nil)
         guard let known else { return }
-        isSliding = known.slide != nil
-        let room: Int64 = max(0, (Amount(quota.limit) - quota.used + known.fromCredits).value)
-        let paid: Int64 = min(known.credits, max(0, max(0, spent) - room))
+        (isSliding, exempt, overage) = (known.slide != nil, known.exempt, known.overage)
+        let room: Int64 = max(0, (Amount(quota.limit) - quota.used + known.exempt + known.fromCredits).value)
+        let beyond: Int64 = max(0, max(0, spent) - room)
+        let paid: Int64 = min(known.credits, beyond)
         (fromCredits, credits) = ((Amount(known.fromCredits) + paid).value, known.credits - paid)
+        if let before = known.overage?.used { overage?.used = (Amount(before) + beyond - paid).value }
     }
 
-    /// The limit that callers are told. It includes the credits, also those that this window has spent, so it is never
-    /// below ``remaining``. A quota of 0 with 300 credits has 299 of 300 left after one call.
-    public var limitWithCredits: Int64 { (Amount(limit) + fromCredits + credits).value }
+    /// The usage that percentages go by.
+    public var counted: Int64 { max(0, used - exempt) }
 
-    /// The tokens that are left, with the credits.
-    public var remaining: Int64 { (Amount(max(0, (Amount(limit) - used + fromCredits).value)) + credits).value }
+    /// The limit and the remaining tokens with the key's credits, and without overage.
+    public var prepaid: (limit: Int64, remaining: Int64) {
+        let room: Int64 = max(0, (Amount(limit) - used + exempt + fromCredits).value)
+        return ((Amount(limit) + fromCredits + credits).value, (Amount(room) + credits).value)
+    }
+
+    /// The limit that callers are told. It includes the allowed overage and the credits, also those that this window
+    /// has spent, so it is never below ``remaining``. A quota of 0 with 300 credits has 299 of 300 left after one call.
+    public var limitWithCredits: Int64 {
+        guard let overage else { return prepaid.limit }
+        return overage.isUnlimited ? Quota.maximumTokens : (Amount(prepaid.limit) + overage.allowed).value
+    }
+
+    /// The tokens that are left before a refusal, with the credits and the overage.
+    public var remaining: Int64 {
+        guard let overage else { return prepaid.remaining }
+        return overage.isUnlimited ? Quota.maximumTokens : (Amount(prepaid.remaining) + overage.left).value
+    }
+
+    /// By how many tokens a quota is beyond its point of refusal.
+    package var overdraft: Int64 {
+        max(0, overage.map { $0.used - $0.allowed } ?? (Amount(counted) - fromCredits - limit).value)
+    }
 }

@@ -29,6 +29,7 @@ extension JournalLine {
             writer.write(varying: figures.usedAfter)
             writer.write(varying: abs(figures.credits))
             writer.write(varying: figures.creditsAfter)
+            if let plan = figures.plan { writer.write(short: plan.utf8) }
         }
         writer.patch(UInt32(writer.count - start), at: start)
     }
@@ -50,6 +51,7 @@ extension JournalLine {
             window: second * 1_000_000_000, tokens: line.readVarying() * (signs & 1 == 0 ? 1 : -1),
             usedAfter: line.readVarying(), credits: line.readVarying() * (signs & 2 == 0 ? 1 : -1),
             creditsAfter: line.readVarying())
+        if line.remaining > 0 { figures?.plan = String(decoding: try line.readShort(), as: UTF8.self) }
         try line.finish()
     }
 

@@ -27,12 +27,18 @@ public struct JournalLine: Hashable, Sendable {
         /// The start of the window, rounded up to a second as in an export.
         public var window: Int64
         public var tokens: Int64
+        /// The usage of the whole window, under all plans.
         public var usedAfter: Int64
         public var credits: Int64
         public var creditsAfter: Int64
+        /// The plan whose row gets the tokens; empty for the rule's own limits. Lines before log format 15 have none.
+        public var plan: String?
 
-        public init(window start: Int64, tokens: Int64, usedAfter: Int64, credits: Int64, creditsAfter: Int64) {
-            window = Figures.rounded(start)
+        public init(
+            window start: Int64, tokens: Int64, usedAfter: Int64, credits: Int64, creditsAfter: Int64,
+            plan: String? = nil
+        ) {
+            (window, self.plan) = (Figures.rounded(start), plan)
             (self.tokens, self.usedAfter, self.credits, self.creditsAfter) = (tokens, usedAfter, credits, creditsAfter)
         }
 

@@ -7,13 +7,16 @@ package final class AccountPolicy: Sendable {
         /// Nil if there is no rate.
         package let limit: Limit?
         package let quotas: [Quota]
+        package let overage: Int64?
         package let isUnlimited: Bool
         /// Whether a quota's refusal may cause a notice.
         let hasNotices: Bool
 
-        init(id: PlanID, name: String? = nil, limit: Limit?, quotas: [Quota], isUnlimited: Bool = false, of rule: Rule)
-        {
-            hasNotices = rule.bookkeeping.hasNotices
+        init(
+            id: PlanID, name: String? = nil, limit: Limit?, quotas: [Quota], overage: Int64?, isUnlimited: Bool = false,
+            of rule: Rule
+        ) {
+            (hasNotices, self.overage) = (rule.bookkeeping.hasNotices, overage)
             (self.id, self.name, self.limit, self.quotas, self.isUnlimited) = (id, name, limit, quotas, isUnlimited)
         }
     }
@@ -35,6 +38,10 @@ package final class AccountPolicy: Sendable {
     package let journal: UInt64?
     /// For each of ``periods``, how long after its end a window is kept, in nanoseconds.
     package let spans: [Int64]
+    /// The same rule with the shorter ``spans`` of visitors; nil if they are not shorter.
+    package let ofVisitors: AccountPolicy?
+    /// Whether its windows also count the requests under plans without quotas.
+    package let countsAllPlans: Bool
     /// Whether any key can have a rate.
     package let hasRates: Bool
     /// Whether calls over the rate wait for a turn without asking for that.
@@ -45,21 +52,34 @@ package final class AccountPolicy: Sendable {
     /// The narrowest ranges come first.
     private let addresses: [(range: AddressRange, plan: PlanID)]
 
-    package init(_ rule: Rule) {
-        let own = Tier(id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas, of: rule)
+    /// The names of the rules that Envoy's domains become begin with this.
+    package static let prefixOfDomains: String = "envoy."
+
+    /// Unless it `keepsLong`, all keys have the spans of visitors. So do those of Envoy's domains.
+    package init(_ rule: Rule, keepsLong: Bool = true, countsAllPlans: Bool = true) {
+        self.countsAllPlans = countsAllPlans
+        let own = Tier(
+            id: .none, limit: rule.limitsRate ? rule.limit : nil, quotas: rule.quotas, overage: rule.overage, of: rule)
         let others: [Tier] = rule.plans.map { plan in
             Tier(
                 id: PlanID(name: plan.name), name: plan.name, limit: plan.isUnlimited ? nil : plan.limit ?? own.limit,
-                quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas, isUnlimited: plan.isUnlimited, of: rule)
+                quotas: plan.isUnlimited ? [] : plan.quotas ?? own.quotas,
+                overage: plan.overage ?? (plan.quotas == nil && !plan.isUnlimited ? own.overage : nil),
+                isUnlimited: plan.isUnlimited, of: rule)
         }
         (tiers, periods, blockFor) = ([own] + others, rule.periods, rule.shadow ? nil : rule.blockFor)
         (name, bookkeeping, counters) = (rule.name, rule.bookkeeping, periods.map(\.counter))
         let longest: Int64 = periods.longestWithWindows.map(rule.bookkeeping.span) ?? 0
-        spans = periods.map { period in
+        let brief: [Int64] = periods.map { period in
             max(
                 rule.bookkeeping.span(of: period),
                 period.unit != nil && period.unit == rule.bookkeeping.usageBy ? longest : 0)
         }
+        // A rule with a journal bills all its keys.
+        let billsAll: Bool = rule.bookkeeping.journal != nil
+        let isLong: Bool = keepsLong && (billsAll || !rule.name.hasPrefix(AccountPolicy.prefixOfDomains))
+        spans = isLong ? zip(periods, brief).map { max($1, rule.bookkeeping.usualSpan(of: $0)) } : brief
+        ofVisitors = billsAll || spans == brief ? nil : AccountPolicy(rule, keepsLong: false)
         (lendsQuotas, rememberIdsFor) = (blockFor == nil && !rule.exact, rule.rememberIdsFor)
         (staysWithOwners, reserveForCritical) = (rule.countedBy == .owners, rule.reserveForCritical)
         (delaysCalls, journal) = (rule.onLimit != .reject, rule.journalPeriod?.counter)
@@ -80,6 +100,9 @@ package final class AccountPolicy: Sendable {
         for i in 0..<tiers.count where tiers[i].id == plan { return i }
         return nil
     }
+
+    /// The name of a plan; nil for the rule's own limits, and if it has no such plan.
+    package func name(of plan: PlanID) -> String? { index(of: plan).flatMap { tiers[$0].name } }
 
     /// The period that a user means. `15m` also names an aligned or a sliding one, and `hour` a sliding hour.
     package func period(like named: Period) -> Period? {

@@ -2,7 +2,7 @@ import MillraceBasics
 
 /// What a rule keeps of its keys' usage, and when it tells of it.
 public struct Bookkeeping: Hashable, Sendable {
-    /// How many ended windows are kept. Nil means 3 for periods of a week or more, and 1 for shorter ones.
+    /// How many ended windows are kept. With nil, ``usualSpan(of:)`` says how long they are.
     public let keepWindows: Int?
     /// Also counts each day, without a limit. Days are kept as long as the windows of the rule's longest period.
     public let usageBy: CalendarUnit?
@@ -67,9 +67,17 @@ public struct Bookkeeping: Hashable, Sendable {
     /// Whether it has settings that the short encoding lacks.
     private var needsLongEncoding: Bool { !notifyAtCredits.isEmpty || journal != nil }
 
-    /// How long after its end a window of this period is kept, in nanoseconds.
+    /// How long after its end a window of this period is kept at least, in nanoseconds. The windows of visitors, who
+    /// get no invoice, are kept no longer.
     package func span(of period: Period) -> Int64 {
         period.span(ofWindows: keepWindows ?? (period.length >= Period.calendar(.week).length ? 3 : 1))
+    }
+
+    /// How long the windows of customers are kept at least: a year's invoices can be written again, and a month's days
+    /// can be billed in the next one.
+    package func usualSpan(of period: Period) -> Int64 {
+        let day: Int64 = Period.calendar(.day).length
+        return keepWindows != nil || period.length < day ? 0 : period.length < 7 * day ? 40 * day : 400 * day
     }
 
     /// In the byte of `usageBy`, it says that `notifyAtCredits` and `journal` follow.

@@ -13,14 +13,18 @@ extension Rule {
     /// Whether it limits tokens, and not only the requests in progress.
     public var limitsTokens: Bool { limitsRate || hasAccounts }
 
+    /// Whether it or one of its plans allows overage.
+    package var hasOverage: Bool { overage != nil || plans.contains { $0.overage != nil } }
+
     /// The same rule with these quotas and plans. With `blockFor`, a refusal blocks the key for so many nanoseconds.
     /// `planHeader` names the header field in which a reverse proxy says which plan a visitor has.
     public func with(
-        quotas: [Quota] = [], plans: [Plan] = [], blockFor: Int64? = nil, planHeader: String? = nil
+        quotas: [Quota] = [], plans: [Plan] = [], overage: Int64? = nil, blockFor: Int64? = nil,
+        planHeader: String? = nil
     ) throws(RuleError) -> Rule {
         try changed { rule in
             (rule.quotas, rule.plans) = (quotas, plans.sorted { $0.name < $1.name })
-            (rule.blockFor, rule.planHeader) = (blockFor, planHeader)
+            (rule.overage, rule.blockFor, rule.planHeader) = (overage, blockFor, planHeader)
         }
     }
 
@@ -94,6 +98,11 @@ extension Rule {
         {
             return "refused requests would also fill its sliding quota: omit 'countsRefused', or use two rules"
         }
+        if let fault = Rule.fault(ofOverage: overage, after: quotas) { return fault }
+        for plan in plans {
+            guard let fault = Rule.fault(ofOverage: plan.overage, after: plan.quotas ?? quotas) else { continue }
+            return "plan '\(plan.name)': \(fault)"
+        }
         if periods.count > Quota.maximumPeriods {
             return "its quotas can have at most \(Quota.maximumPeriods) different periods"
         }
@@ -119,6 +128,18 @@ extension Rule {
         if onIsolation == .share { return "only a rate can be shared: add one, or use onIsolation: deny or allow" }
         if onLimit != .reject { return "requests can wait only for a rate: add one, or use onLimit: reject" }
         return reserveForCritical > 0 ? "only a rate keeps tokens for critical requests: add one, or keep none" : nil
+    }
+
+    private static func fault(ofOverage overage: Int64?, after quotas: [Quota]) -> String? {
+        guard let overage else { return nil }
+        guard (0...Overage.unlimited).contains(overage) else {
+            return "'overage' must be 0 to \(Quota.maximumTokens) tokens, or unlimited, not \(overage)"
+        }
+        if quotas.allSatisfy(\.period.isSliding) {
+            return "'overage' needs a quota with windows, for the included amount: add one, such as 0/month"
+        }
+        return quotas.contains(where: \.countsRefused)
+            ? "refused requests would be billed as overage: omit 'countsRefused' or 'overage'" : nil
     }
 }
 

@@ -91,7 +91,7 @@ public struct Decision: Equatable, Sendable {
     /// After a charge, how long the key is in debt, in nanoseconds. A quota's debt ends with its window.
     package var debt: Int64 {
         (account?.limits ?? []).reduce(dueIn) { longest, standing in
-            let excess: Int64 = (Amount(standing.used) - standing.fromCredits - standing.limit).value
+            let excess: Int64 = standing.overdraft
             guard standing.kind == .quota, excess > 0 else { return longest }
             return max(longest, AccountAnswer.wait(standing.resetAfter, lacking: excess, borrowed: account!.borrowed))
         }

@@ -2,6 +2,6 @@
 public enum ReservationEnd: UInt8, Sendable {
     /// It was committed or cancelled.
     case settled = 1
-    /// Its time ran out, so all its tokens count as used.
+    /// Its time ran out, and that has billed its progress or all its tokens.
     case expired
 }

@@ -35,7 +35,7 @@ extension ByteWriter {
         write(rule.limit)
         write(rule.maximumWait)
         write(rule.onIsolation.rawValue | (rule.bookkeeping == .standard ? 0 : 0x80))
-        write(rule.exact)
+        write(UInt8(rule.exact ? 1 : 0) | (rule.hasOverage ? 2 : 0))
         let parts: UInt8 =
             (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
             | (rule.visitors == .standard ? 0 : 0x20) | (rule.rememberIdsFor == IdempotencyKey.defaultLife ? 0 : 0x10)
@@ -50,6 +50,8 @@ extension ByteWriter {
         if rule.visitors != .standard { write(rule.visitors) }
         if parts & 0x10 != 0 { write(rule.rememberIdsFor) }
         if rule.bookkeeping != .standard { rule.bookkeeping.encode(into: &self) }
+        guard rule.hasOverage else { return }
+        for overage in [rule.overage] + rule.plans.map(\.overage) { write(varying: overage.map { $0 + 1 } ?? 0) }
     }
 
     private mutating func write(_ visitors: VisitorOptions) {
@@ -62,7 +64,7 @@ extension ByteWriter {
     /// says where the rule is now.
     package mutating func write(_ rule: VersionedRule) {
         write(rule.version)
-        write(rule.rule.withoutKeySource.counted(by: rule.isInLog ? .log : rule.rule.countedBy))
+        write(rule.rule.forClients.counted(by: rule.isInLog ? .log : rule.rule.countedBy))
         write(each: rule.recent) { $0.write($1) }
     }
 
@@ -140,7 +142,8 @@ extension ByteReader {
         guard let isolation = OnIsolation(rawValue: onIsolation & 0x7F) else {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
-        let (exact, flags, reserve) = (try readBool(), try read(UInt8.self), try read(UInt8.self))
+        let more: Int64 = try readVarying(upTo: 3)
+        let (exact, flags, reserve) = (more & 1 != 0, try read(UInt8.self), try read(UInt8.self))
         let kind = flags & 0x03
         guard kind <= 2, let countedBy = CountedBy(rawValue: flags >> 2 & 0x03) else {
             throw DecodingFailure("rule '\(name)' is of an unknown kind \(flags & 0x0F)")
@@ -155,6 +158,7 @@ extension ByteReader {
         let usual: Int64 = IdempotencyKey.defaultLife
         let life: Int64 = flags & 0x10 != 0 ? try read(Int64.self, otherThan: usual) : usual
         let bookkeeping: Bookkeeping = onIsolation & 0x80 != 0 ? try Bookkeeping(from: &self) : .standard
+        let overages: [Int64?] = try readOverages(count: 1 + accounts.plans.count, arePresent: more & 2 != 0)
         do {
             return try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
@@ -163,12 +167,25 @@ extension ByteReader {
                 .trying(beside: tries).keyed(by: source, visitors: visitors).rememberingIds(for: life)
                 .counted(by: countedBy)
                 .with(
-                    quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
+                    quotas: accounts.quotas,
+                    plans: zip(accounts.plans, overages.dropFirst()).map { try $0.with(overage: $1) },
+                    overage: overages[0], blockFor: accounts.blockFor,
                     planHeader: accounts.planHeader
                 ).keeping(bookkeeping)
         } catch {
             throw DecodingFailure("\(error)")
         }
+    }
+
+    /// Those of a rule and of its plans.
+    private mutating func readOverages(count: Int, arePresent: Bool) throws(DecodingFailure) -> [Int64?] {
+        var overages: [Int64?] = Array(repeating: nil, count: count)
+        guard arePresent else { return overages }
+        for i in overages.indices {
+            if case let number = try readVarying(), number > 0 { overages[i] = number - 1 }
+        }
+        guard overages.contains(where: { $0 != nil }) else { throw DecodingFailure("a rule lacks its overage") }
+        return overages
     }
 
     package mutating func readVersionedRule() throws(DecodingFailure) -> VersionedRule {

@@ -56,6 +56,9 @@ public struct Rule: Hashable, Sendable {
     public private(set) var overrides: [Override] = []
     /// Limits for each window. A request passes only if the rate and all quotas have its tokens.
     public internal(set) var quotas: [Quota] = []
+    /// The tokens that a key may use in each window of its longest quota, after that quota and its credits. It may be
+    /// ``Overage/unlimited``.
+    public internal(set) var overage: Int64?
     /// Sorted by name.
     public internal(set) var plans: [Plan] = []
     /// How long a refusal blocks the key, in nanoseconds; nil if it does not.
@@ -221,10 +224,11 @@ public struct Rule: Hashable, Sendable {
         return rule
     }
 
-    /// The rule as embedded clients get it. They serve no proxies.
-    var withoutKeySource: Rule {
+    /// The rule as embedded clients get it. They serve no proxies, and each answer tells them of its overage.
+    var forClients: Rule {
         var rule = self
         (rule.keySource, rule.visitors) = (.address, .standard)
+        if hasOverage { (rule.overage, rule.plans) = (nil, plans.map { try! $0.with(overage: nil) }) }
         return rule
     }
 

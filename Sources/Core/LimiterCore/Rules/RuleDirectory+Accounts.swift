@@ -39,6 +39,15 @@ extension RuleDirectory {
     /// Whether a bucket's rule has a journal. Only then does a call need a ``CallNote``.
     public func hasJournal(_ bucket: RequestedBucket) -> Bool { bucket.isAccount && policy(of: bucket)?.journal != nil }
 
+    /// The place of a permit whose charge is an error, because no rate of its key could owe so much; nil if there is
+    /// none. A charge that a quota bills is never refused.
+    public func rejectedCharge(among permits: [JointCall.Permit]) -> Int? {
+        guard let place = permits.firstIndex(where: { $0.bucket.rejects(charge: $0.cost) }) else { return nil }
+        let isBilled: Bool = permits.contains { !$0.bucket.isShadow && policy(of: $0.bucket)?.periods.isEmpty == false }
+        return isBilled
+            ? permits.firstIndex { $0.cost > Quota.maximumTokens && $0.bucket.rejects(charge: $0.cost) } : place
+    }
+
     /// The account of a bucket's key. If its rule has no accounts, only a block can be in it.
     package func account(of bucket: RequestedBucket, key: @autoclosure () -> [UInt8]) -> RequestedBucket {
         guard !bucket.asksAccount else { return bucket }

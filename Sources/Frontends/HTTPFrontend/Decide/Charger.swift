@@ -11,18 +11,24 @@ struct Charger: Sendable {
         let resolved: ResolvedCall = try resolve(body)
         let permits: [JointCall.Permit] = resolved.permits
         let invocation: Invocation? = try Invocation(of: head)
-        if let place = permits.firstIndex(where: { $0.bucket.rejects(charge: $0.cost) }) {
-            // No plan can owe so much. A look finds the bound of the key's own plan.
+        if let place = acquirer.path.directory?.rejectedCharge(among: permits) {
             let permit: JointCall.Permit = permits[place]
-            let look: Call.Answer = try await decided(
-                acquirer.submit(Call(taking: 0, from: permit.bucket, key: permit.key)))
-            let largest: Int64 = Charger.largestCharge(to: permit.bucket, by: look.decision)
+            let largest: Int64 = try await largestCharge(of: permit)
             // `Acquirer.answer` asks whether a call that throws is a repeat. The log says so for any other.
             throw resolved.problem(Charger.problem(permit.cost, above: largest), ofPermit: place)
         }
         let answer: Call.Answer = try await decided(
             acquirer.submit(Charger.call(for: resolved), of: resolved, by: invocation))
         return answer.decision.isAllowed ? receipt(of: resolved, answer) : refusal(of: resolved, answer, to: head)
+    }
+
+    /// For a charge that no plan can owe. A look finds the bound of the key's own plan.
+    private func largestCharge(of permit: JointCall.Permit) async throws(Problem) -> Int64 {
+        guard permit.bucket.isAccount else { return permit.bucket.terms.largestCharge }
+        // A quota bills all that it can count.
+        if acquirer.path.directory?.policy(of: permit.bucket)?.periods.isEmpty == false { return Quota.maximumTokens }
+        let look: Call.Answer = try await acquirer.submit(Call(taking: 0, from: permit.bucket, key: permit.key))
+        return Charger.largestCharge(to: permit.bucket, by: try decided(look).decision)
     }
 
     private func decided(_ answer: Call.Answer) throws(Problem) -> Call.Answer {
@@ -55,9 +61,6 @@ struct Charger: Sendable {
             look.cost = 0
             var part: ResolvedCall.Part = try acquirer.part(look, priority: .critical, in: bytes)
             part.permit.cost = permit.cost
-            if case let bucket = part.permit.bucket, !bucket.isAccount, bucket.rejects(charge: permit.cost) {
-                throw Charger.problem(permit.cost, above: bucket.terms.largestCharge)
-            }
             return part
         }
     }
@@ -72,8 +75,8 @@ struct Charger: Sendable {
         var json = JSONText()
         json.object { json in
             json.field("charged", resolved.permits.map(\.cost), asList: resolved.isList)
-            json.field("limit", decisions[place].limit)
-            json.field("remaining", decisions[place].remaining)
+            json.field("limit", decisions[place].shownTokens.limit)
+            json.field("remaining", decisions[place].shownTokens.remaining)
             json.field("debtMs", DecisionAnswer.ceiling(debts[place], 1_000_000))
             json.field("resetAfterMs", DecisionAnswer.ceiling(decisions[place].resetAfter, 1_000_000))
             if resolved.isList { json.field("rule", resolved.parts[place].answer.rule) }

@@ -58,11 +58,13 @@ struct DecisionAnswer {
         let who: String = account.plan.map { "the plan '\($0)'" } ?? "a key without a plan"
         // Credits extend only the longest quota, and another limit may be the one that is too small.
         let named: [LimitStanding] = account.limits.filter { $0.limitWithCredits == decision.limit }
-        let (tokens, credits): (Int64, Int64) =
-            named.min { $0.credits < $1.credits }.map { ($0.limit, $0.credits) } ?? (decision.limit, 0)
+        let small: LimitStanding? = named.min { $0.credits < $1.credits }
+        let (credits, overage): (Int64, Int64) = (small?.credits ?? 0, small?.overage?.allowed ?? 0)
+        let withCredits: String = credits > 0 ? " plus \(credits) credits" : ""
+        let withOverage: String = overage > 0 ? " plus \(overage) of overage" : ""
         return .neverPasses(
-            "the cost for this key is above the \(tokens) tokens that \(who) gets at a time"
-                + (credits > 0 ? " plus \(credits) credits" : ""), raise: "the key's limits")
+            "the cost for this key is above the \(small?.limit ?? decision.limit) tokens that \(who) gets at a time"
+                + withCredits + withOverage, raise: "the key's limits")
     }
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
@@ -137,8 +139,9 @@ struct DecisionAnswer {
         // A caller that does not know `needsCredits` sleeps for this time. With 0, it would call again without a pause.
         let retryAfter = decision.isAllowed ? 0 : decision.needsCredits ? decision.resetAfter : decision.retryAfter
         body.add(decision.isAllowed ? #""allowed":true"# : #""allowed":false"#)
-        body.add(#","limit":"#, decision.limit)
-        body.add(#","remaining":"#, decision.remaining)
+        let (limit, remaining): (Int64, Int64) = decision.shownTokens
+        body.add(#","limit":"#, limit)
+        body.add(#","remaining":"#, remaining)
         body.add(#","retryAfterMs":"#, DecisionAnswer.ceiling(retryAfter, 1_000_000))
         body.add(#","resetAfterMs":"#, DecisionAnswer.ceiling(decision.resetAfter, 1_000_000))
         if decision.isAllowed, decision.dueIn > 0 {
@@ -210,7 +213,7 @@ struct DecisionAnswer {
     }
 
     private func isUnlimited(_ decision: Decision) -> Bool {
-        bucket.isAccount && decision.account?.limits.isEmpty == true
+        bucket.isAccount && decision.account?.limits.allSatisfy { $0.neverRefuses } == true
     }
 
     /// The seconds until the bucket has one token more than an admitted request is told; 0 if it is full.
@@ -223,5 +226,16 @@ struct DecisionAnswer {
     /// `value / unit`, rounded up; 0 if `value` is negative.
     static func ceiling(_ value: Int64, _ unit: Int64) -> Int64 {
         value <= 0 ? 0 : value / unit + (value % unit == 0 ? 0 : 1)
+    }
+}
+
+extension Decision {
+    /// Its limit and its remaining tokens for a caller. Unlimited overage has no number, so that is left out.
+    @inline(__always)
+    var shownTokens: (limit: Int64, remaining: Int64) {
+        guard limit == Quota.maximumTokens, let quota = account?.limits.first(where: { $0.neverRefuses }) else {
+            return (limit, remaining)
+        }
+        return (quota.prepaid.limit, min(remaining, quota.prepaid.remaining))
     }
 }

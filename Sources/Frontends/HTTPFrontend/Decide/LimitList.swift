@@ -3,6 +3,7 @@ import MillraceLimiterCore
 /// The limits of a key with an account, as the items of `RateLimit-Policy` and `RateLimit`.
 ///
 /// A rate, and a key's only limit, have the rule's name. Other quotas add their period: `api/month` or `api/900s`.
+/// A quota with unlimited overage limits nothing, so it has no item.
 struct LimitList {
     private let rule: String
     private let decision: Decision
@@ -21,8 +22,9 @@ struct LimitList {
     var violated: String { decision.describedLimit.map { name(of: limits[$0]) } ?? limits.first.map(name) ?? rule }
 
     func writePolicies(into value: inout TextBytes) {
-        for (i, limit) in limits.enumerated() {
-            if i > 0 { value.add(", ") }
+        let first: Int? = firstItem
+        for (i, limit) in limits.enumerated() where !limit.neverRefuses {
+            if i != first { value.add(", ") }
             value.add("", quoted: name(of: limit))
             value.add(";q=", min(limit.limitWithCredits, LimitList.largestNumber))
             value.add(";w=", max(1, LimitList.seconds(limit.window)))
@@ -37,8 +39,9 @@ struct LimitList {
         }
         let isClosed: Bool = decision.hasNoRoom || decision.account?.blockedUntil != nil
         let (refusing, isRefused): (Int?, Bool) = (decision.describedLimit, !decision.isAllowed)
-        for (i, limit) in limits.enumerated() {
-            if i > 0 { value.add(", ") }
+        let first: Int? = firstItem
+        for (i, limit) in limits.enumerated() where !limit.neverRefuses {
+            if i != first { value.add(", ") }
             let seconds: Int64 =
                 isClosed && isRefused || i == refusing ? retrySeconds : LimitList.seconds(timeUntilMore(of: limit))
             LimitList.writeState(
@@ -55,6 +58,8 @@ struct LimitList {
         value.add(";a=", remaining)
         value.add(";w=", seconds)
     }
+
+    private var firstItem: Int? { limits.firstIndex { !$0.neverRefuses } }
 
     private func name(of limit: LimitStanding) -> String {
         guard limits.count > 1, limit.kind == .quota else { return rule }

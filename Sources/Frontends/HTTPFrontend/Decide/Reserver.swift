@@ -40,7 +40,7 @@ struct Reserver: Sendable {
             guard permit.cost > 0 else { throw Reserver.holdsNothing }
             return try acquirer.part(permit, priority: request.priority, in: bytes)
         }
-        return (resolved, ttl, request.onExpiry == .progress)
+        return (resolved, ttl, request.onExpiry != .all)
     }
 
     /// The life of a reservation, in milliseconds. Throws if its times are invalid.
@@ -79,8 +79,11 @@ struct Reserver: Sendable {
             throw Problem(
                 status: .unprocessableContent, name: "no-progress", title: "The reservation takes no progress",
                 detail: "its expiry bills all its tokens; nothing was changed",
-                remedy: #"reserve with "onExpiry":"progress""#)
-        case (nil, .notOpen?): throw Reserver.notOpen(id, since: joint.earlierEnd, billed: joint.billed)
+                remedy: #"reserve without "onExpiry":"all""#)
+        case (nil, .notOpen?):
+            var problem: Problem = Reserver.notOpen(id, since: joint.earlierEnd, billed: joint.billed)
+            if joint.earlierEnd == .expired { problem.remedy = "commit what was used, within an hour of the expiry" }
+            throw problem
         case (nil, .wrongLength(let permits)?): throw Reserver.wrongLength(used, field: "used", permits: permits)
         case (nil, _): throw .unconfirmed("the progress", cause: answer.decision.cause)
         }

@@ -52,6 +52,9 @@ struct JournalJSON: ~Copyable {
             text.add(#","usedAfter":"#, figures.usedAfter)
             text.add(#","credits":"#, figures.credits)
             text.add(#","creditsAfter":"#, figures.creditsAfter)
+            if let plan = figures.plan {
+                if plan.isEmpty { text.add(#","plan":null"#) } else { text.add(#","plan":"#, quoted: plan) }
+            }
         }
         if let reason = line.reason { text.add(#","reason":"#, quoted: "\(reason)") }
         text.add(line.isErased ? #","erased":true}"# : "}")

@@ -69,7 +69,8 @@ enum KeyBody {
         return cursor
     }
 
-    /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. `keys` is their number.
+    /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. A key may have a list of changes, which act in order.
+    /// `keys` is the number of keys.
     static func items(_ body: Span<UInt8>) throws(ScanError) -> (items: [KeyRequest.Item], keys: Int) {
         var json = JSONScanner()
         var zones: [String: TimeZoneRules] = [:]
@@ -88,11 +89,21 @@ enum KeyBody {
                 }
                 json.skipSpace(body)
                 guard json.take(UInt8(ascii: ":"), body) else { throw json.error("expected ':'", body) }
-                for action in try actions(&json, body, zones: &zones) {
-                    items.append(KeyRequest.Item(key: key, action: action))
+                func add(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
+                    items += try actions(&json, body, zones: &zones).map { KeyRequest.Item(key: key, action: $0) }
+                    guard items.count <= KeyRequest.maximumItems else {
+                        throw ScanError(
+                            offset: start, message: "more than \(KeyRequest.maximumItems) changes: split them")
+                    }
                 }
-                guard items.count <= KeyRequest.maximumItems else {
-                    throw ScanError(offset: start, message: "more than \(KeyRequest.maximumItems) changes: split them")
+                json.skipSpace(body)
+                guard isNext("[", json, body) else { return try add(&json, body) }
+                try json.list(body, from: "[", to: "]") {
+                    (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+                    try add(&json, body)
+                }
+                guard items.last?.key == key else {
+                    throw ScanError(offset: start, message: "a key's list has no change")
                 }
             }
         }
@@ -102,7 +113,8 @@ enum KeyBody {
 
     /// The fields of a change in the order in which they act. A usage belongs to the window that the others choose.
     private static let fields: [String] = [
-        "plan", "startDay", "timeZone", "quota", "newWindow", "until", "then", "thenNewWindow", "used", "credits",
+        "plan", "startDay", "timeZone", "quota", "cap", "newWindow", "until", "then", "thenNewWindow", "used",
+        "credits",
         "blockFor",
     ]
 
@@ -111,13 +123,13 @@ enum KeyBody {
         throws(ScanError) -> [KeyRequest.Action]
     {
         var found: [String: [KeyRequest.Action]] = [:]
-        var (until, then): (PlanEnd.Time??, String??) = (nil, nil)
+        var (until, then, thenNewWindow): (PlanEnd.Time??, String??, Bool?) = (nil, nil, nil)
         try object(&json, body, fields: fields) {
             (json: inout JSONScanner, body: Span<UInt8>, name: String) throws(ScanError) in
             switch name {
             case "used": found[name] = try usage(&json, body)
             case "newWindow": found[name] = try json.boolean(body, field: "newWindow") ? [.newWindow] : []
-            case "thenNewWindow": found[name] = try json.boolean(body, field: "thenNewWindow") ? [.thenNewWindow] : []
+            case "thenNewWindow": thenNewWindow = try json.boolean(body, field: "thenNewWindow")
             case "until": until = .some(try planEnd(&json, body))
             case "then": then = .some(try plan(&json, body, field: "then"))
             default: found[name] = [try action(name, &json, body, zones: &zones)]
@@ -128,6 +140,15 @@ enum KeyBody {
         } else if then != nil {
             throw ScanError(
                 offset: json.offset, message: "'then' needs 'until': say when the plan ends", isOfMeaning: true)
+        }
+        let endsPlan: Bool = (until ?? nil) != nil
+        if thenNewWindow == true { found["thenNewWindow"] = [.thenNewWindow] }
+        if thenNewWindow == false, endsPlan { found["thenNewWindow"] = [.thenSameWindow] }
+        if endsPlan, found["plan"] == nil, case .quotas(let own)? = found["quota"]?.first, !own.isEmpty {
+            throw ScanError(
+                offset: json.offset,
+                message: "'until' ends a plan, and not a key's own 'quota': put that quota into a plan, and name it",
+                isOfMeaning: true)
         }
         let actions: [KeyRequest.Action] = fields.flatMap { found[$0] ?? [] }
         guard actions.isEmpty else { return actions }
@@ -159,6 +180,7 @@ enum KeyBody {
         case "credits":
             if isNull { throw ScanError(offset: start, message: "field 'credits': write 0 to remove them") }
             return .setCredits(try json.integer(body, field: "credits"))
+        case "cap": return .cap(isNull ? nil : try json.integer(body, field: "cap", mayBeNegative: true))
         case "quota": return .quotas(isNull ? [] : try quotas(&json, body))
         case "timeZone":
             if isNull { return .timeZone(nil) }

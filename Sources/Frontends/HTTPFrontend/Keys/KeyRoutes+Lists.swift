@@ -24,6 +24,9 @@ extension KeyRoutes {
         if route == .keyUsage { try Self.check(key: target.key) }
         let request = try ListRequest(route, target)
         let page: KeyPage = try await page(of: rule, request, for: caller)
+        // Once it has read a page, this node knows the rule as it is now.
+        if request.lacksPeriod { try Self.checkOnePeriod(of: await control.rule(named: rule)) }
+        try request.checkCompleteness(of: page)
         return try await rendering.run(for: caller) {
             var list = KeyList(page, ofUsage: request.query.usage != nil)
             if let order = request.order { list.keys = order.first(request.query.top, of: list.keys ?? []) }
@@ -67,6 +70,19 @@ extension KeyRoutes {
             list.plans.append(entry)
         }
         return AdminRoutes.ok(encoding: list)
+    }
+
+    /// Throws if a rule counts its tokens in several periods. Their rows would add up to a multiple of the usage.
+    private static func checkOnePeriod(of rule: Rule) throws(Problem) {
+        let names: [String] = Set(AccountPolicy(rule).periods.filter { !$0.isSliding }.map { QuotaText.render($0) })
+            .sorted()
+        guard names.count > 1 else { return }
+        let quoted: String = names.map { RuleFile.quoted($0) }.joined(separator: ",")
+        throw Problem(
+            status: .unprocessableContent, name: "period-needed", title: "The export needs a period",
+            detail: "rule '\(rule.name)' counts each token in several periods: \(names.joined(separator: ", "))",
+            remedy: "name one of them with 'per', or get the rows of all with per=all",
+            members: [("periods", "[\(quoted)]")])
     }
 
     /// The keys of one answer. For a sorted answer, they are all that it has searched.

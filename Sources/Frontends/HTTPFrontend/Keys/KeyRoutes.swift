@@ -47,6 +47,7 @@ struct KeyRoutes: Sendable {
             return AdminRoutes.ok(encoding: ["deleted": true]).marked(replayed: answer.isReplayed)
         case .done(let state?), .replayed(let state?):
             var status = KeyStatus(state)
+            status.noteKeptTerms(after: actions)
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
             return AdminRoutes.ok(encoding: status).marked(replayed: answer.isReplayed)
         case _ where request.isReadOnly:

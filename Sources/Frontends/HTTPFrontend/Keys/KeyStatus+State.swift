@@ -13,9 +13,11 @@ extension KeyStatus {
     init(_ state: KeyState, now: Date = Date()) {
         let now = Int64(exactly: (now.timeIntervalSince1970 * 1e9).rounded()) ?? 0
         let limits: [Limit] = state.limits.map { standing in
+            let shown: (limit: Int64, remaining: Int64) =
+                standing.neverRefuses ? standing.prepaid : (standing.limitWithCredits, standing.remaining)
             var limit = Limit(
-                kind: standing.kind == .rate ? .rate : .quota, limit: standing.limitWithCredits, used: standing.used,
-                remaining: standing.remaining, resetAfterMs: DecisionAnswer.ceiling(standing.resetAfter, 1_000_000))
+                kind: standing.kind == .rate ? .rate : .quota, limit: shown.limit, used: standing.used,
+                remaining: shown.remaining, resetAfterMs: DecisionAnswer.ceiling(standing.resetAfter, 1_000_000))
             if standing.kind == .quota {
                 limit.per = standing.per
                 (limit.resetsAt, limit.previousUsed) = (standing.endsAt.map(TimeText.render), standing.previousUsed)
@@ -23,6 +25,8 @@ extension KeyStatus {
                 limit.credits = standing.credits > 0 ? standing.credits : nil
                 limit.reserved = standing.reserved > 0 ? standing.reserved : nil
                 limit.usedPercent = standing.usedPercent
+                limit.overage = standing.overage?.used
+                limit.overageLimit = standing.neverRefuses ? nil : standing.overage?.allowed
                 limit.sliding = standing.isSliding ? true : nil
             } else if standing.resetAfter > 0 {
                 limit.resetsAt = TimeText.render((Amount(now) + standing.resetAfter).value)
@@ -30,30 +34,50 @@ extension KeyStatus {
             return limit
         }
         self.init(limits: limits)
-        (plan, planStored, remaining) = (state.plan, state.isPlanStored, state.remaining)
+        (plan, planStored) = (state.plan, state.isPlanStored)
+        remaining = state.blockedUntil == nil && state.limits.allSatisfy(\.neverRefuses) ? nil : state.remaining
+        (overage, cap) = (limits.compactMap(\.overage).first, state.terms.cap)
         (until, then) = (state.planEnd.map { TimeText.render($0.until) }, state.planEnd?.then)
         thenNewWindow = state.planEnd?.beginsWindow == true ? true : nil
         blockedUntil = state.blockedUntil.map(TimeText.render)
         (credits, startDay, timeZone) = (state.terms.credits, state.terms.startDay, state.terms.timeZone?.name)
         quota = state.terms.quotas.isEmpty ? nil : state.terms.quotas.map(TermsText.render)
     }
+
+    /// If a change has stored a plan or its end, this names the key's own terms that the plan does not replace.
+    mutating func noteKeptTerms(after actions: [KeyRequest.Action]) {
+        let changesPlan: Bool = actions.contains { action in
+            switch action {
+            case .plan, .until(.some, _): true
+            default: false
+            }
+        }
+        let kept: [String] = (quota == nil ? [] : ["quota"]) + (cap == nil ? [] : ["cap"])
+        keptTerms = changesPlan && !kept.isEmpty ? kept : nil
+    }
 }
 
 extension LimitStanding {
-    /// ``used`` in percent of a quota and its grants, rounded down; nil for a rate, or for a quota of 0.
-    var usedPercent: Int64? { kind == .quota && limit > 0 ? Int64(clamping: Int128(used) * 100 / Int128(limit)) : nil }
+    /// ``counted`` in percent of a quota and its grants, rounded down; nil for a rate, or for a quota of 0.
+    var usedPercent: Int64? {
+        kind == .quota && limit > 0 ? Int64(clamping: Int128(counted) * 100 / Int128(limit)) : nil
+    }
+
+    /// Whether unlimited overage follows this quota. Callers are then shown its ``prepaid`` tokens.
+    var neverRefuses: Bool { overage?.isUnlimited == true }
 }
 
 extension KeyHistory {
     /// The cluster remembers `thenNewWindow` as a change of its own. Users know it as a part of their `until`.
     init(_ changes: [PastKeyChange], top: Int, stale: Bool?) {
-        let newWindows: [UInt64: [PastKeyChange]] = Dictionary(
-            grouping: changes.filter { $0.action == .thenNewWindow }, by: \.version)
-        let shown: [Change] = changes.filter { $0.action != .thenNewWindow }.prefix(top).map { past in
+        func isOfWindow(_ change: PastKeyChange) -> Bool {
+            change.action == .thenNewWindow || change.action == .thenSameWindow
+        }
+        let choices: [UInt64: [PastKeyChange]] = Dictionary(grouping: changes.filter(isOfWindow), by: \.version)
+        let shown: [Change] = changes.filter { !isOfWindow($0) }.prefix(top).map { past in
             var change = Change(past)
-            let isFollowed: Bool =
-                newWindows[past.version]?.contains { $0.rule == past.rule && $0.key == past.key } == true
-            if change.until != nil, isFollowed { change.thenNewWindow = true }
+            let choice: PastKeyChange? = choices[past.version]?.first { $0.rule == past.rule && $0.key == past.key }
+            if change.until != nil, let choice { change.thenNewWindow = choice.action == .thenNewWindow }
             return change
         }
         self.init(changes: shown, stale: stale)
@@ -84,6 +108,8 @@ extension KeyHistory.Change {
         case .newWindow: action = "newWindow"
         case .refund(let refunded): (action, tokens) = ("refund", refunded)
         case .thenNewWindow: (action, thenNewWindow) = ("until", true)
+        case .thenSameWindow: (action, thenNewWindow) = ("until", false)
+        case .cap(let most): (action, cap) = ("cap", most)
         case .erase: action = "delete"
         }
         if !change.forgotten.isEmpty {
@@ -115,6 +141,7 @@ extension KeyList {
                 (row.plan, row.fromCredits, row.limit, row.final) = (
                     window.plan, window.fromCredits, window.limit, window.isFinal
                 )
+                row.overage = window.overage
                 return row
             }
         }

@@ -1,3 +1,4 @@
+import HTTPTypes
 import MillraceAdminAPI
 import MillraceLimiterCore
 import MillraceRuleFiles
@@ -10,15 +11,21 @@ struct ListRequest: Sendable {
     /// Only the keys that have used at least so many percent of a quota.
     private(set) var above: Int64?
     private(set) var order: KeyOrder?
+    /// The parameters that the request has.
+    private let names: Set<String>
+    /// Whether the caller takes an export that may lack windows.
+    private var isPartial: Bool = false
 
     private static let filters: [String] = ["plan", "blocked", "prefix", "top", "after"]
 
     /// `route` is that of the keys, of their usage, or of the usage of the key in the path.
     init(_ route: Route, _ target: RequestTarget) throws(Problem) {
+        names = Set(target.query.map(\.name))
         let known: [String]
         switch route {
-        case .usage: (known, query.usage) = (["window", "since", "per", "format"] + Self.filters, .current)
-        case .keyUsage: (known, query.usage, query.key) = (["since", "per", "format"], .since(0), target.key)
+        case .usage: (known, query.usage) = (["window", "since", "per", "partial", "format"] + Self.filters, .current)
+        case .keyUsage:
+            (known, query.usage, query.key) = (["since", "per", "partial", "format"], .since(0), target.key)
         default: known = ["above", "sort"] + Self.filters
         }
         for (name, value) in target.query {
@@ -29,13 +36,34 @@ struct ListRequest: Sendable {
             }
             try read(name, value)
         }
-        guard Set(target.query.map(\.name)).isSuperset(of: ["window", "since"]) else { return }
+        guard names.isSuperset(of: ["window", "since"]) else { return }
         throw .malformed("both 'window' and 'since' are given", remedy: "omit one of them")
     }
 
     /// Whether a key that the node has found belongs in the list.
     func wants(_ entry: KeyPage.Entry) -> Bool {
         above.map { least in entry.state.limits.contains { $0.usedPercent ?? -1 >= least } } ?? true
+    }
+
+    /// Whether it is an export that does not say which periods it wants.
+    var lacksPeriod: Bool { query.usage != nil && !names.contains("per") }
+
+    /// Throws if an export may lack windows that were asked for. A key's export without `since` asks for all that are
+    /// kept.
+    func checkCompleteness(of page: KeyPage) throws(Problem) {
+        let missingUntil: String? = names.contains("since") ? page.missingUntil.map(TimeText.render) : nil
+        guard query.usage != nil, !isPartial, missingUntil != nil || page.isIncomplete else { return }
+        var problem = Problem(
+            status: .gone, name: "usage-incomplete", title: "The export cannot be complete",
+            detail: "the rule has counters without a key's name, which no export has",
+            remedy: "add partial=true to get what is there")
+        if let missingUntil {
+            problem.detail = "windows that ended up to \(missingUntil) are no longer kept"
+            problem.remedy = "ask since that time, or " + problem.remedy
+            problem.members = [("missingUntil", RuleFile.quoted(missingUntil))]
+        }
+        if page.isIncomplete { problem.members.append(("incomplete", "true")) }
+        throw problem
     }
 
     private mutating func read(_ name: String, _ value: String) throws(Problem) {
@@ -64,9 +92,13 @@ struct ListRequest: Sendable {
         case "since":
             guard let time = TimeText.parse(value) else { throw .malformed(found, remedy: "use \(TimeText.shape)") }
             query.usage = .since(min(max(0, time), Period.latestTime))
+        case "partial": isPartial = try choice(of: "true", over: "false")
+        case "per" where value == "all": query.per = nil
         case "per":
             query.per = QuotaText.parse(period: value[...])
-            if query.per == nil { throw .malformed(found, remedy: "use a period of the rule, such as month or 15m") }
+            if query.per == nil {
+                throw .malformed(found, remedy: "use a period of the rule, such as month or 15m, or all")
+            }
         default:
             table = UsageRow.Form(rawValue: value)
             if table == nil, value != "json" { throw .malformed(found, remedy: "use csv, spreadsheet or json") }

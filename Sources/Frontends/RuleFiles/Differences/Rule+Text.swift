@@ -2,12 +2,14 @@ public import MillraceLimiterCore
 
 /// A rule in words.
 extension Rule {
-    /// One line for a list: the name, the rate, the quotas, the slots, the plans' names, the lock-out and the methods.
+    /// One line for a list: the name, the rate, the quotas, the overage, the slots, the plans' names, the lock-out and
+    /// the methods.
     public var summary: String {
         let padding = String(repeating: " ", count: max(0, 24 - name.count))
         let parts: [String?] = [
             limitsRate ? "\(RateText.render(limit)), burst \(limit.burst)" : nil,
             quotas.isEmpty ? nil : "quota \(Rule.text(quotas))",
+            overage.map { "overage \(QuotaText.render(overage: $0))" },
             concurrency.map { "\($0.slots) at a time, lease \(DurationText.render($0.lease))" },
             plans.isEmpty ? nil : "plan\(plans.count == 1 ? "" : "s") \(plans.map(\.name).joined(separator: ", "))",
             blockFor.map { "blocks for \(DurationText.render($0))" },
@@ -45,6 +47,7 @@ extension Rule {
                 plan.isUnlimited ? "unlimited" : nil,
                 plan.limit.map { "rate \(RateText.render($0)), burst \($0.burst)" },
                 plan.quotas.map { "quota \(Rule.text($0))" },
+                plan.overage.map { "overage \(QuotaText.render(overage: $0))" },
             ].compactMap { $0 }
             return [("plan \(plan.name)", limits.isEmpty ? "the rule's limits" : limits.joined(separator: ", "))]
                 + plan.addresses.map { ("addresses \($0)", "plan \(plan.name)") }
@@ -55,7 +58,7 @@ extension Rule {
     package var furtherSettings: [(name: String, value: String)] {
         let defaults: [(name: String, value: String)] = (try? Rule(name: name, limit: limit))?.settings ?? []
         return settings.filter { setting in
-            !["quota", "concurrency", "lease", "blockFor"].contains(setting.name)
+            !["quota", "overage", "concurrency", "lease", "blockFor"].contains(setting.name)
                 && !defaults.contains { $0 == setting }
         }
     }

@@ -5,6 +5,7 @@ extension RuleReader {
     struct AccountParts {
         var quotas: [Quota]
         var plans: [Plan]
+        var overage: Int64?
         var blockFor: Int64?
         var planHeader: String?
         var rememberIdsFor: Int64
@@ -14,6 +15,7 @@ extension RuleReader {
     mutating func accountParts(_ fields: [String: Document], limit: Limit?, path: String) -> AccountParts? {
         let quotas: [Quota]? = fields["quota"].map { self.quotas($0, path: path) } ?? []
         let plans: [Plan]? = fields["plans"].map { self.plans($0, of: limit, quotas ?? [], path: path) } ?? []
+        let overage: Int64?? = fields["overage"].map { self.overage($0, path: path) }
         let blockFor: Int64?? = fields["blockFor"].map {
             duration($0, path: path, name: "blockFor", range: Rule.blockTimes)
         }
@@ -22,9 +24,23 @@ extension RuleReader {
             fields["rememberIdsFor"].map {
                 duration($0, path: path, name: "rememberIdsFor", range: IdempotencyKey.lives)
             } ?? IdempotencyKey.defaultLife
-        guard let quotas, let plans, let life, blockFor != .some(nil), header != .some(nil) else { return nil }
+        guard let quotas, let plans, let life, overage != .some(nil), blockFor != .some(nil), header != .some(nil)
+        else { return nil }
         return AccountParts(
-            quotas: quotas, plans: plans, blockFor: blockFor ?? nil, planHeader: header ?? nil, rememberIdsFor: life)
+            quotas: quotas, plans: plans, overage: overage ?? nil, blockFor: blockFor ?? nil, planHeader: header ?? nil,
+            rememberIdsFor: life)
+    }
+
+    private mutating func overage(_ node: Document, path: String) -> Int64? {
+        if text(node) == "unlimited" { return Overage.unlimited }
+        guard node.scalar?.first?.isNumber == true else {
+            report(
+                node.position,
+                "\(path): field 'overage': found \(node.summary); expected 0 or more tokens, or unlimited"
+                    + hint(text(node) ?? "", among: ["unlimited"]))
+            return nil
+        }
+        return integer(node, path: path, name: "overage", range: 0...Quota.maximumTokens)
     }
 
     private mutating func planHeader(_ node: Document, path: String) -> String? {
@@ -48,23 +64,23 @@ extension RuleReader {
             return nil
         }
         let plans: [Plan] = entries.compactMap { entry in
-            let path: String = "\(path): plan '\(Document.excerpt(entry.key))'"
-            let plan: Plan? = self.plan(entry, of: limit, path: path)
-            warnOfOtherWindows(plan?.quotas ?? [], than: quotas, at: entry.position, path: path)
-            return plan
+            self.plan(entry, of: limit, quotas, path: "\(path): plan '\(Document.excerpt(entry.key))'")
         }
         return plans.count == entries.count ? plans : nil
     }
 
-    private mutating func plan(_ entry: Document.Entry, of ruleLimit: Limit?, path: String) -> Plan? {
-        let known: [String] = ["rate", "burst", "quota", "unlimited", "addresses"]
+    private mutating func plan(_ entry: Document.Entry, of ruleLimit: Limit?, _ ruleQuotas: [Quota], path: String)
+        -> Plan?
+    {
+        let known: [String] = ["rate", "burst", "quota", "overage", "unlimited", "addresses"]
         // A plan that names no limit has those of the rule.
         guard let fields = entry.value.isNull && !isJSON ? [:] : values(of: entry.value, path: path, known: known)
         else { return nil }
         let limit: Limit?? = (fields["rate"] ?? fields["burst"]).map { _ in
             self.limit(fields, of: entry.value, path: path, rateOf: ruleLimit == .unlimited ? nil : ruleLimit)
         }
-        let quotas: [Quota]?? = fields["quota"].map { self.quotas($0, path: path) }
+        let quotas: [Quota]?? = fields["quota"].map { self.quotas($0, inheritingFrom: ruleQuotas, path: path) }
+        let overage: Int64?? = fields["overage"].map { self.overage($0, path: path) }
         let isUnlimited: Bool? = flag(fields["unlimited"], path: path, name: "unlimited")
         let addresses: [AddressRange]? = fields["addresses"].map { self.addresses($0, path: path) } ?? []
         guard Rule.isName(entry.key) else {
@@ -73,13 +89,16 @@ extension RuleReader {
                 "\(path): a name must have 1 to \(Rule.maximumNameLength) characters of a-z, 0-9, '.', '_' and '-'")
             return nil
         }
-        guard let isUnlimited, let addresses, limit != .some(nil), quotas != .some(nil) else { return nil }
+        guard let isUnlimited, let addresses, limit != .some(nil), quotas != .some(nil), overage != .some(nil) else {
+            return nil
+        }
         guard
             let plan = try? Plan(
-                name: entry.key, limit: limit ?? nil, quotas: quotas ?? nil, isUnlimited: isUnlimited,
-                addresses: addresses)
+                name: entry.key, limit: limit ?? nil, quotas: quotas ?? nil, overage: overage ?? nil,
+                isUnlimited: isUnlimited, addresses: addresses)
         else {
-            report(entry.position, "\(path): an unlimited plan can have no rate or quota: omit one or the other")
+            report(
+                entry.position, "\(path): an unlimited plan can have no rate, quota or overage: omit one or the other")
             return nil
         }
         return plan
@@ -100,19 +119,5 @@ extension RuleReader {
             return nil
         }
         return ranges.count == items.count ? ranges : nil
-    }
-
-    /// A plan's quota does not inherit the time zone and the start day, which is easy to overlook.
-    private mutating func warnOfOtherWindows(_ quotas: [Quota], than own: [Quota], at position: Position, path: String)
-    {
-        for quota in quotas {
-            guard let unit = quota.period.unit, quota.period == .calendar(unit),
-                let other = own.first(where: { $0.period.unit == unit && $0.period != quota.period })
-            else { continue }
-            warn(
-                position,
-                "\(path): its \(unit.name) follows UTC and the usual start, unlike the rule's "
-                    + "\(QuotaText.render(other)): repeat 'timeZone' and 'startDay' if they should be the same")
-        }
     }
 }

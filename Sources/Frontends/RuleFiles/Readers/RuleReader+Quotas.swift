@@ -4,8 +4,9 @@ import MillraceLimiterCore
 extension RuleReader {
     static let quotaFields: [String] = ["tokens", "per", "timeZone", "startDay", "aligned", "sliding", "countsRefused"]
 
-    /// One quota or a list of them; nil after a problem.
-    mutating func quotas(_ node: Document, path: String) -> [Quota]? {
+    /// One quota or a list of them; nil after a problem. A plan's quotas get the time zone and the start day that they
+    /// do not name from those of its `rule`.
+    mutating func quotas(_ node: Document, inheritingFrom rule: [Quota] = [], path: String) -> [Quota]? {
         let items: [Document] = if case .list(let items) = node.content { items } else { [node] }
         guard items.count <= Quota.maximumPeriods else {
             report(
@@ -14,12 +15,16 @@ extension RuleReader {
             return nil
         }
         let quotas: [Quota] = items.compactMap { item in
-            if case .map = item.content { longQuota(item, path: path) } else { shortQuota(item, path: path) }
+            if case .map = item.content {
+                longQuota(item, rule, path: path)
+            } else {
+                shortQuota(item, rule, path: path)
+            }
         }
         return quotas.count == items.count ? quotas : nil
     }
 
-    private mutating func shortQuota(_ node: Document, path: String) -> Quota? {
+    private mutating func shortQuota(_ node: Document, _ rule: [Quota], path: String) -> Quota? {
         guard let (tokens, per) = text(node).flatMap(RateText.split), let period = QuotaText.parse(period: per) else {
             report(
                 node.position,
@@ -27,10 +32,11 @@ extension RuleReader {
                     + "10000/month, 1000/day or 5/15m" + periodHint(text(node).flatMap(RateText.split)?.period ?? ""))
             return nil
         }
-        return quota(tokens, per: period, countsRefused: false, at: node.position, path: path)
+        let inherited: Period? = period.unit.map { InheritedCalendar(of: $0, from: rule).period }
+        return quota(tokens, per: inherited ?? period, countsRefused: false, at: node.position, path: path)
     }
 
-    private mutating func longQuota(_ node: Document, path: String) -> Quota? {
+    private mutating func longQuota(_ node: Document, _ rule: [Quota], path: String) -> Quota? {
         guard let fields = values(of: node, path: "\(path): field 'quota'", known: RuleReader.quotaFields) else {
             return nil
         }
@@ -41,7 +47,7 @@ extension RuleReader {
         let tokens: Int64? = fields["tokens"].flatMap {
             integer($0, path: path, name: "quota.tokens", range: 0...Quota.maximumTokens)
         }
-        let period: Period? = fields["per"].flatMap { self.period($0, fields, path: path) }
+        let period: Period? = fields["per"].flatMap { self.period($0, fields, rule, path: path) }
         let countsRefused: Bool? = flag(fields["countsRefused"], path: path, name: "quota.countsRefused")
         guard let tokens, let period, let countsRefused else { return nil }
         return quota(tokens, per: period, countsRefused: countsRefused, at: node.position, path: path)
@@ -59,7 +65,9 @@ extension RuleReader {
     // MARK: The period
 
     /// What `per`, `timeZone`, `startDay`, `aligned` and `sliding` describe.
-    private mutating func period(_ per: Document, _ fields: [String: Document], path: String) -> Period? {
+    private mutating func period(_ per: Document, _ fields: [String: Document], _ rule: [Quota], path: String)
+        -> Period?
+    {
         guard let period = text(per).flatMap({ QuotaText.parse(period: $0[...]) }) else {
             report(
                 per.position,
@@ -87,8 +95,9 @@ extension RuleReader {
                 field.position,
                 "\(path): field 'quota.aligned' belongs to durations, but \(per.summary) follows the calendar: omit it")
         }
-        let zone: TimeZoneRules? = fields["timeZone"].map { timeZone($0, path: path) } ?? .utc
-        let day: Int? = fields["startDay"].map { startDay($0, of: unit, path: path) } ?? 1
+        let inherited = InheritedCalendar(of: unit, from: rule)
+        let zone: TimeZoneRules? = fields["timeZone"].map { timeZone($0, path: path) } ?? inherited.zone
+        let day: Int? = fields["startDay"].map { startDay($0, of: unit, path: path) } ?? inherited.startDay
         guard let zone, let day else { return nil }
         return .calendar(unit, zone: zone, startDay: day)
     }

@@ -16,7 +16,8 @@ package struct RuleReader {
     static let ruleFields =
         [
             "name", "rate", "burst", "onLimit", "onIsolation", "exact", "shadow", "reserveForCritical", "overrides",
-            "concurrency", "lease", "weights", "tries", "key", "quota", "plans", "planFrom", "blockFor", "methods",
+            "concurrency", "lease", "weights", "tries", "key", "quota", "overage", "plans", "planFrom", "blockFor",
+            "methods",
             "rememberIdsFor", "countedBy",
         ] + bookkeepingFields
 
@@ -127,7 +128,7 @@ package struct RuleReader {
             ).reserving(percentForCritical: reserve).overriding(overrides).limiting(to: concurrency).trying(
                 beside: tries ?? nil
             ).keyed(by: keySource, visitors: visitors).with(
-                quotas: accounts.quotas, plans: accounts.plans, blockFor: accounts.blockFor,
+                quotas: accounts.quotas, plans: accounts.plans, overage: accounts.overage, blockFor: accounts.blockFor,
                 planHeader: accounts.planHeader
             ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy).keeping(bookkeeping)
             if rule.needsLog, let warning = rule.shortBurstWarning { warn(node.position, warning) }

@@ -24,6 +24,9 @@ package enum QuotaText {
     /// The value of `per`, such as `month` or `15m`.
     package static func render(_ period: Period) -> String { period.unit?.name ?? DurationText.render(period.length) }
 
+    /// The value of `overage`.
+    static func render(overage: Int64) -> String { overage == Overage.unlimited ? "unlimited" : String(overage) }
+
     /// A quota in words, such as `10000/month (Europe/Berlin, from day 15)`. Without the parentheses, a rules file can
     /// have it.
     package static func render(_ quota: Quota) -> String {

@@ -63,6 +63,15 @@ package enum TermsText {
         return tokens
     }
 
+    /// The most overage that a key wants; nil for `none`.
+    package static func cap(_ text: String) throws(Fault) -> Int64? {
+        if text.lowercased() == "none" { return nil }
+        guard let tokens = number(text), tokens <= Quota.maximumTokens else {
+            throw fault(text, "0 or more tokens without separators, such as 1234, or none")
+        }
+        return tokens
+    }
+
     /// When a plan ends: `14d`, a date or a time, or `windowEnd`.
     package static func planEnd(_ text: String) throws(Fault) -> PlanEnd.Time {
         if text.lowercased() == "windowend" { return .windowEnd }

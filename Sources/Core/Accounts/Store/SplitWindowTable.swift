@@ -1,0 +1,33 @@
+import MillraceBasics
+import MillraceJudge
+import MillraceLimiterCore
+import MillraceTables
+
+/// The ``SplitWindows`` of all keys, by their accounts.
+struct SplitWindowTable: Sendable {
+    private(set) var cells: ShardedTable<SplitWindows> = ShardedTable()
+    private(set) var allocatedBytes: Int = 0
+
+    /// Its part of the budget: its memory, and its bytes in a snapshot, which are about half as many.
+    var places: Int { 3 * allocatedBytes / 2 / AccountBudget.bytesPerPlace }
+
+    mutating func set(_ account: BucketID, to windows: SplitWindows?) {
+        allocatedBytes += (windows?.allocatedBytes ?? 0) - (cells.set(account, to: windows)?.allocatedBytes ?? 0)
+    }
+
+    mutating func sweep(_ steps: Int, at clock: ClusterClock) {
+        cells.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
+    }
+
+    // MARK: Snapshots
+
+    func encode(into writer: inout ByteWriter, at clock: ClusterClock) {
+        writer.write(cells, where: { !clock.isPast($0.keptUntil) }) { $1.encode(into: &$0) }
+    }
+
+    mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
+        for _ in 0..<(try reader.readCount(bytesEach: 20, for: &cells)) {
+            try set(reader.readBucketID(), to: SplitWindows(from: &reader))
+        }
+    }
+}

@@ -1,0 +1,50 @@
+package import MillraceLimiterCore
+
+/// What one plan has counted in one window, by what has paid for the tokens.
+package struct PlanRow: Equatable, Sendable {
+    package let plan: PlanID
+    /// The plan's quota with grants, as it was last recorded; nil if the plan has none with this period.
+    package var limit: Int64?
+    /// When the key has last left the plan. It means nothing in a window's last row.
+    package var leftAt: Int64 = 0
+    /// The tokens that count against the window's quota, whichever plan the key has.
+    package var included: Int64 = 0
+    package var fromCredits: Int64 = 0
+    package var overage: Int64 = 0
+    /// The tokens that were counted while the plan had no quota at all.
+    package var free: Int64 = 0
+
+    package init(plan: PlanID, limit: Int64?) { (self.plan, self.limit) = (plan, limit) }
+
+    package var used: Int64 { included + fromCredits + overage + free }
+
+    /// Takes tokens off, and returns how many of them credits had paid for.
+    ///
+    /// Overage goes first, then up to `paid` credits, and then what the quota has paid. A key that `hasCredits` has
+    /// run up no overage since it has paid, so those credits go before the overage. `held` credits stay.
+    mutating func takeOff(_ tokens: Int64, paid: Int64, hasCredits: Bool, held: Int64) -> Int64 {
+        var rest: Int64 = tokens
+        func take(upTo most: Int64) -> Int64 {
+            let part: Int64 = max(0, min(rest, most))
+            rest -= part
+            return part
+        }
+        let own: Int64 = min(paid, fromCredits - held)
+        var credits: Int64 = hasCredits ? take(upTo: own) : 0
+        overage -= take(upTo: overage)
+        credits += take(upTo: own - credits)
+        included -= take(upTo: included)
+        free -= take(upTo: free)
+        credits += take(upTo: fromCredits - credits)
+        fromCredits -= credits
+        return credits
+    }
+}
+
+/// What open reservations and waiting calls hold of one plan's row.
+package struct PlanHold: Sendable {
+    /// A ``PlanID/number``; 0 if the plan is not known.
+    let plan: UInt32
+    let tokens: Int64
+    let credits: Int64
+}

@@ -1,0 +1,71 @@
+import MillraceLimiterCore
+import Testing
+
+@testable import MillraceAccounts
+@testable import MillraceJudge
+
+/// A reservation of 30 tokens has expired.
+struct ExpiredReservationTests {
+    private let log = RateLog(shop().journaling())
+
+    private func expire(billsProgress: Bool = true, progress: Int64 = 0) {
+        log.reserve(billsProgress: billsProgress)
+        if progress > 0 { log.progress(.all(progress)) }
+        log.wait(64 * second)
+        log.apply([.readClock])
+    }
+
+    @Test func aJobThatRunsAgainSharesTheReservationOfItsSlowWorker() {
+        expire()
+        let again: AccountAnswer = log.reserve(Invoked(attempt: 2), as: 2, billsProgress: true)
+        #expect(again.fate == .expired && again.firstResult == 1)
+        #expect(log.undo() == .replayed)
+        for id: UInt64 in [1, 2, 1] { log.end(id, actual: 12) }
+        #expect(log.bill == ["- 12 0 0"])
+    }
+
+    @Test(arguments: [(true, 0), (true, 5), (true, 20), (false, 0)] as [(Bool, Int64)])
+    func aLateCommitBillsItsNumberOnce(billsProgress: Bool, progress: Int64) {
+        expire(billsProgress: billsProgress, progress: progress)
+        log.end(1, actual: 12)
+        #expect(log.apply([.end(reservation: 1, actual: .all(12))]) == [.notEnded(.notOpen(.settled))])
+        #expect(log.bill == ["- 12 0 0"] && log.undo() == .committed)
+    }
+
+    @Test func itDoesSoAfterManyOtherExpiries() {
+        expire()
+        log.snapshotInterval = 1_000
+        var part = Reserved.Part(account: log.ledger.account("other"), rule: 0, cost: 0)
+        part.time = 1
+        for first in stride(from: UInt64(2), to: 5_000, by: 1_000) {
+            log.apply(
+                (first..<first + 1_000).map {
+                    .reserve(Reserved(id: $0, life: 1, caller: 9, cost: 0, parts: [part]), call: 0)
+                })
+            log.wait(second)
+        }
+        log.end(1, actual: 12)
+        #expect(log.ledger.table.holds.expiredCount > 4_096 && log.bill == ["- 12 0 0"])
+    }
+
+    @Test func afterAnHourItsCallerLearnsWhatWasBilled() {
+        expire(progress: 5)
+        log.wait(hour)
+        #expect(log.apply([.end(reservation: 1, actual: .all(12))]) == [.notEnded(.expired(billed: [5]))])
+    }
+
+    @Test func itBringsNoErasedNameBack() {
+        expire()
+        log.edit(.erase)
+        log.end(1, actual: 12)
+        #expect(log.state == nil && !log.page().isIncomplete)
+    }
+
+    @Test(arguments: [true, false]) func anUndoHasTheLastWord(billsProgress: Bool) {
+        log.take(50)
+        expire(billsProgress: billsProgress)
+        #expect(log.undo() == .undone)
+        log.end(1, actual: 12)
+        #expect(log.bill == ["- 50 0 0"])
+    }
+}
