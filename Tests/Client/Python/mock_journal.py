@@ -4,6 +4,7 @@ import copy
 import itertools
 import threading
 import uuid
+from collections import Counter
 from datetime import UTC, datetime, timedelta
 from urllib.parse import parse_qsl, urlsplit
 
@@ -24,6 +25,8 @@ class MockJournal:
         self.freed = 0
         self.acknowledged = 0
         self.used, self.from_credits, self.credits = {}, {}, {}
+        self.by_plan = {}
+        """For a key and window, the usage under named plans."""
         self.rule = {"name": "api", "journal": "month", "quota": [{"per": "month"}]}
         self.window = JANUARY
         self.page_size = 10000
@@ -48,6 +51,8 @@ class MockJournal:
         used = self.used[key, window] = self.used.get((key, window), 0) + tokens
         balance = self.credits[key] = self.credits.get(key, 0) + credits
         self.from_credits[key, window] = self.from_credits.get((key, window), 0) - credits * (kind != "credits")
+        if plan := fields.get("plan"):
+            self.by_plan.setdefault((key, window), Counter())[plan] += tokens
         if not silently:
             figures = {"tokens": tokens, "usedAfter": used, "credits": credits, "creditsAfter": balance}
             self.write(kind, rule="api", key=key, window=window, **figures, **fields)
@@ -97,12 +102,17 @@ class MockJournal:
 
     def _usage(self, query):
         since = max(query["since"], self.export_fields.get("missingUntil", ""))
-        rows = [
-            {"key": key.replace("\\x00", "\0"), "start": start, "used": used}
-            | {"fromCredits": self.from_credits[key, start]}
-            for (key, start), used in self.used.items()
-            if used and (FEBRUARY if start == JANUARY else MARCH) > since
-        ]
+        if "missingUntil" in self.export_fields and "partial" not in query:
+            return problem(410, "usage-incomplete")
+        rows = []
+        for (key, start), total in self.used.items():
+            plans = self.by_plan.get((key, start), Counter())
+            paid = self.from_credits[key, start]
+            for plan, used in {None: total - plans.total(), **plans}.items():
+                if used and (FEBRUARY if start == JANUARY else MARCH) > since:
+                    name = key.replace("\\x00", "\0")
+                    rows.append({"key": name, "plan": plan, "start": start, "used": used, "fromCredits": paid})
+                    paid = 0
         return 200, {"usage": rows, "next": None, **self.export_fields}
 
     def _journal(self, query):

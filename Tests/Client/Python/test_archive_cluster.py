@@ -40,7 +40,7 @@ def test_the_guide_bills_a_job_with_its_further_charges_in_its_own_window(databa
         limiter, archive = nodes.client(timeout=90), Archive(database, nodes.addresses)
         archive.copy()
         limiter.reserve("llm", "ann", 600, idempotency_key="job:restore", labels={"model": "large"}).commit(1200)
-        slow = limiter.reserve("llm", "ann", 100, idempotency_key="slow", ttl=1, on_expiry="progress")
+        slow = limiter.reserve("llm", "ann", 100, idempotency_key="slow", ttl=1)
         eventually(lambda: not limiter.key_state("llm", "ann").limits[0].reserved)
         slow.commit(130)
         limiter.set_key("llm", "ann", time_zone="Asia/Tokyo", new_window=True)
@@ -49,7 +49,7 @@ def test_the_guide_bills_a_job_with_its_further_charges_in_its_own_window(databa
         assert "lines have waited for" in archive.verify(code=1)
         archive.copy()
     assert [row[1:3] for row in ask(archive, "from_credits")] == [("job:restore", 1200), ("slow", 130)]
-    assert ask(archive, "AS model") == [("large", 1200), (None, 130)]
+    assert ask(archive, "AS model") == [("", "large", 1200), ("", None, 130)]
     assert ask(archive, "AS billed") == [("ann", "slow", 130)]
 
 
@@ -59,19 +59,25 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
         {"name": "month", "journal": "month", **quotas},
         {"name": "day", "journal": "day", **quotas},
         {"name": "hour", "journal": "1h", "quota": "400/1h", "plans": {"pro": {"quota": "2000/1h"}}},
-        {"name": "plain", "journal": "month", "quota": "300/month", "plans": {"pro": {"quota": "600/month"}}},
+        {
+            "name": "plain",
+            "journal": "month",
+            "quota": "300/month",
+            "plans": {"pro": {"quota": "600/month", "overage": 300}},
+        },
+        {"name": "open", "journal": "month", "quota": "300/month", "plans": {"pro": {"unlimited": True}}},
         {"name": "busy", "journal": "month", "quota": "1000000000/month"},
     ]
     chance, stop, held = random.Random(os.environ.get("SEED", "1")), threading.Event(), []
 
     def change():
-        rule, key = chance.choice(["month", "day", "hour", "plain"]), chance.choice(["ann", "bob", "cy"])
-        cost, per = chance.randrange(1, 200), {"hour": "1h", "plain": "month"}.get(rule, rule)
+        rule, key = chance.choice(["month", "day", "hour", "plain", "open"]), chance.choice(["ann", "bob", "cy"])
+        cost, per = chance.randrange(1, 200), {"hour": "1h", "plain": "month", "open": "month"}.get(rule, rule)
         rare = [
             lambda: limiter.reset(rule, key),
             lambda: limiter.delete_key(rule, key),
             lambda: limiter.set_key(rule, key, new_window=True),
-            lambda: limiter.set_key(rule, key, plan=chance.choice(["pro", None])),
+            lambda: limiter.grant(rule, key, -5 * cost, lasting=True),
             lambda: limiter.set_key(rule, key, credits=7, used={per: 9}, plan=None),
             lambda: held and held.pop().cancel(),
         ]
@@ -82,6 +88,7 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
             lambda: held.extend(filter(None, [limiter.reserve(rule, key, cost, ttl=3600)])),
             lambda: len(held) > 5 and held.pop(chance.randrange(len(held))).commit(cost),
             lambda: limiter.refund(rule, key, cost),
+            lambda: limiter.set_key(rule, key, plan=chance.choice(["pro", None])),
             lambda: limiter.grant(rule, key, cost, lasting=True),
         ]
         chance.choice([*usual, chance.choice(rare)])()
@@ -130,7 +137,7 @@ def test_credits_that_come_back_after_the_usage_was_set_are_no_difference(databa
         assert archive.verify() == "checked 5 lines and 1 row of the export: no difference\n"
         archive.sql("UPDATE millrace_journal SET credits = 0 WHERE kind = 'commit'")
         archive.sql("UPDATE millrace_journal SET credits = -190 WHERE kind = 'reserve'")
-        assert "the export has 150 from credits, and the lines have 140" in archive.verify(code=1)
+        assert "the export has 0 from credits, and the lines have 140" in archive.verify(code=1)
 
 
 def test_odd_bytes_stay_text(database):

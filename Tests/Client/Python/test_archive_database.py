@@ -264,11 +264,15 @@ def test_an_archive_of_release_0_5_0_opens_whole(database, mock):
     assert before.endswith("1 difference\n")
 
     assert Archive(database, mock.addresses).copy("--acknowledge-after", "0") == "copied 0 lines\n"
-    assert (as_owner.select("*"), as_owner.verify(code=1), journal.acknowledged) == (rows, before, 7)
+    assert as_owner.select("*") == [(*row, None) for row in rows]
+    assert (as_owner.verify(code=1), journal.acknowledged) == (before, 7)
     access = [readable(database, role) for role in (owner, anonymous, analyst)]
     assert access == [RELATIONS, [], ["millrace_journal"]]
     journal.call("ann", 0, 100, kind="credits", id="order-2")
-    assert as_owner.copy() == "copied 1 line\n"
+    journal.call("ann", 4, id="chat-9", plan="pro")
+    assert as_owner.copy() == "copied 2 lines\n"
     as_owner.verify()
-    query = f"SELECT job, tokens, from_credits FROM millrace_items WHERE key = 'ann' AND window_start = '{JANUARY}'"
-    assert as_owner.sql(query) == [("chat-1", 30, 20)]
+    query = (
+        f"SELECT job, plan, tokens, from_credits FROM millrace_items WHERE key = 'ann' AND window_start = '{JANUARY}'"
+    )
+    assert sorted(as_owner.sql(query)) == [("chat-1", None, 30, 20), ("chat-9", "pro", 4, 0)]

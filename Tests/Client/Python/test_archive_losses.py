@@ -19,7 +19,7 @@ def loss(*clusters):
         lost_at = index if 0 < index < len(clusters) - 1 else None
         for kind, name, credits in lines:
             tokens = 0 if kind == "credits" else -credits
-            entries.append(Entry(len(entries) + 1, 0, kind, WINDOW, tokens, 0, credits, 0, name, lost_at))
+            entries.append(Entry(len(entries) + 1, 0, kind, WINDOW, tokens, 0, credits, 0, name, lost_at, "pro"))
     return loss_of(entries)
 
 
@@ -31,7 +31,7 @@ def loss(*clusters):
 def test_a_reservation_from_the_backup_returns_its_credits_once(name, again, credits):
     before = [("reserve", name, -8000)], [("commit", name, 7500)]
     assert loss(*before, []) == Loss(is_pending=True)
-    expected = Loss([(credits, "lost-2-1")], {WINDOW: -credits}) if credits else Loss()
+    expected = Loss([(credits, "lost-2-1")], {(WINDOW, "pro"): -credits}) if credits else Loss()
     assert loss(*before, [(again[0], name, again[1]), ("reserve", None, -9)]) == expected
 
 
@@ -40,7 +40,7 @@ def test_a_late_charge_stands_for_the_lost_commit():
 
 
 def test_an_undo_is_due_at_once_unless_it_has_ended_a_reservation():
-    assert loss([("call", "a", -5)], [("undo", "a", 5)], []) == Loss([(5, "lost-2-1")], {WINDOW: -5})
+    assert loss([("call", "a", -5)], [("undo", "a", 5)], []) == Loss([(5, "lost-2-1")], {(WINDOW, "pro"): -5})
     assert loss([("reserve", "a", -5)], [("undo", "a", 5)], []).is_pending
 
 

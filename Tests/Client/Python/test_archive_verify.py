@@ -53,6 +53,31 @@ def test_it_names_each_key_and_window_that_differs(february, archive):
     ]
 
 
+def test_it_compares_each_plans_row_if_all_lines_name_their_plan(february, archive):
+    for key in ("bob", "cy"):  # Bob's first line is of an earlier release.
+        february.call(key, 5, plan=None)
+        february.call(key, 7, plan="pro")
+    archive.copy()
+    february.after["usage"] = lambda: february.call("cy", 1, plan="pro")
+    archive.verify()
+    for key in ("bob", "cy"):
+        february.by_plan[key, FEBRUARY]["pro"] += 2
+    subject = f"differs: rule api, key 'cy', window {FEBRUARY}"
+    assert archive.verify(code=1).splitlines()[:-2] == [
+        f"{subject}: the export has 3 under the rule's own limits, and the lines have 5",
+        f"{subject}: the export has 10 under the plan 'pro', and the lines have 8",
+    ]
+    assert archive.select("plan", "key = 'bob'") == [None, "", "pro"]
+
+
+@pytest.mark.parametrize(("plan", "changed"), [("pro", "'free'"), ("pro", "NULL"), (None, "NULL")])
+def test_a_change_of_a_lines_plan_fails(journal, archive, plan, changed):
+    journal.call("ann", 0, plan=plan)
+    archive.copy()
+    archive.sql(f"UPDATE millrace_journal SET plan = {changed}")
+    assert "position 1 was changed" in archive.verify(code=1)
+
+
 def test_it_compares_balances_and_what_credits_have_paid(february, archive):
     february.credits |= {"ann": 96, "cy": 7}
     february.from_credits["bob", FEBRUARY] = 3

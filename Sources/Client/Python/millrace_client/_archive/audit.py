@@ -1,11 +1,13 @@
 """Checks that a key's lines add up, and end at its rows in the export and at its balance. It does no I/O."""
 
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .figures import Figures
 from .scratch import Entry
+from .text import plan_text
 
 SECOND = 1
 """A window's start is rounded up by less than this."""
@@ -46,6 +48,8 @@ class _Window:
     used: int = 0
     from_credits: int | None = 0
     """None if lines that it needs are missing, since no line has the total."""
+    by_plan: dict[str, int] | None = field(default_factory=dict)
+    """The usage of the plans that have any. None if lines are missing, or do not name their plan."""
     first: int = 0
     position: int = 0
     """Those of its first and its last line."""
@@ -53,6 +57,7 @@ class _Window:
     """It is certain to end late enough for the export."""
     had_exported_value: bool = False
     had_exported_credits: bool = False
+    had_exported_plans: bool = False
     twin: Break | None = None
     """Two windows have this start."""
 
@@ -68,7 +73,8 @@ class Audit:
         self._rows_since = None if figures is None else figures.since
         self._rows_show_credits = figures is not None and figures.shows_credits and key not in figures.exceptions
         self._rows: dict[float, int] = {}
-        self._from_credits: dict[float, int] = {}
+        self._rows_by_plan: defaultdict[float, dict[str, int]] = defaultdict(dict)
+        self._from_credits: Counter[float] = Counter()
         self._windows: dict[float, _Window] = {}
         self._balance = self._listed_balance = 0
         self._had_listed_balance = False
@@ -83,7 +89,8 @@ class Audit:
         for entry in entries:
             if entry.position == 0 and entry.window is not None:
                 self._rows[entry.window] = self._rows.get(entry.window, 0) + entry.used_after
-                self._from_credits[entry.window] = -entry.credits
+                self._from_credits[entry.window] -= entry.credits
+                _add(self._rows_by_plan[entry.window], entry.plan or "", entry.used_after)
             elif entry.position == 0:
                 self._listed_balance = entry.credits_after
             elif entry.kind == "erase":
@@ -116,6 +123,7 @@ class Audit:
             text = f"the line at position {entry.position} begins at {before}, after a usage of {window.used}"
             yield Finding(start, text, self._excuse(window.position, entry.position, start))
         self._follow_credits(entry, window, start)
+        self._follow_plans(entry, window, start)
         window.used, window.first, window.position = entry.used_after, window.first or entry.position, entry.position
         if (since := self._rows_since) is not None:
             window.is_exported |= start >= since or (entry.kind == "call" and entry.at > since)
@@ -137,6 +145,14 @@ class Audit:
             window.from_credits = None
         else:
             window.from_credits -= entry.credits
+
+    def _follow_plans(self, entry: Entry, window: _Window, start: float) -> None:
+        if entry.used_after - entry.tokens != window.used or (entry.tokens and entry.plan is None):
+            window.by_plan = None
+        if entry.position > self._scope.settled:
+            window.had_exported_plans |= window.by_plan == self._rows_by_plan[start]
+        if window.by_plan is not None:
+            _add(window.by_plan, entry.plan or "", entry.tokens)
 
     def _follow_balance(self, entry: Entry) -> Iterator[Finding]:
         before = entry.credits_after - entry.credits
@@ -164,8 +180,19 @@ class Audit:
             if window.used != row and not window.had_exported_value and (window.is_exported or start in self._rows):
                 text = f"the export has {row}, and the lines end at {window.used}"
                 yield Finding(start, text, twin or self._excuse(min(window.position, self._scope.settled), None, start))
-            elif row and not twin and self._rows_show_credits:
-                yield from self._compare_credits(window, start)
+            elif row and not twin:
+                yield from self._compare_plans(window, start)
+                if self._rows_show_credits:
+                    yield from self._compare_credits(window, start)
+
+    def _compare_plans(self, window: _Window, start: float) -> Iterator[Finding]:
+        if (lines := window.by_plan) is None or window.had_exported_plans:
+            return
+        rows = self._rows_by_plan[start]
+        for plan in sorted(rows.keys() | lines.keys()):
+            if (row := rows.get(plan, 0)) != (summed := lines.get(plan, 0)):
+                text = f"the export has {row} under {plan_text(plan)}, and the lines have {summed}"
+                yield Finding(start, text, self._excuse(window.first, None, start))
 
     def _compare_credits(self, window: _Window, start: float) -> Iterator[Finding]:
         if window.from_credits not in (None, paid := self._from_credits[start]) and not window.had_exported_credits:
@@ -191,3 +218,8 @@ class Audit:
 
 def _is_one_change(first: Entry, second: Entry) -> bool:
     return (first.at, first.kind, first.id) == (second.at, second.kind, second.id)
+
+
+def _add(by_plan: dict[str, int], plan: str, tokens: int) -> None:
+    if total := by_plan.pop(plan, 0) + tokens:
+        by_plan[plan] = total

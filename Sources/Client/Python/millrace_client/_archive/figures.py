@@ -29,24 +29,25 @@ class Figures:
 
 def load_figures(source: Source, scratch: Scratch, rule: dict[str, Any], since: float) -> Figures:
     name, period, rows = rule["name"], rule["journal"], 0
-    for page in source.pages(name, "usage", per=period, since=utc(since)):
+    for page in source.pages(name, "usage", per=period, since=utc(since), partial="true"):
         if "missingUntil" in page:
             since = max(since, seconds(page["missingUntil"]))
         scratch.add(
-            _row(name, row["key"], seconds(row["start"]), row["used"], -row["fromCredits"]) for row in page["usage"]
+            _row(name, row["key"], seconds(row["start"]), row["used"], -row["fromCredits"], row["plan"] or "")
+            for row in page["usage"]
         )
         rows += len(page["usage"])
     quotas = list(_periods_of_plans(rule))
     has_one_period = all(other == period for periods in quotas for other in periods)
     exceptions: set[str] = set()
     for page in source.pages(name, "keys"):
-        scratch.add(_row(name, key["key"], None, 0, key["credits"]) for key in page["keys"] if key.get("credits"))
+        scratch.add(_row(name, key["key"], None, 0, key["credits"], None) for key in page["keys"] if key.get("credits"))
         exceptions.update(stored(key["key"]) for key in page["keys"] if "quota" in key and not has_one_period)
     return Figures(rows, since, all(_is_longest(period, periods) for periods in quotas), frozenset(exceptions))
 
 
-def _row(rule: str, key: str, window: float | None, used: int, credits: int) -> Row:
-    return (rule, stored(key), 0, 0, "", window, used, used, credits, credits, None, None, 0, None, False, False)
+def _row(rule: str, key: str, window: float | None, used: int, credits: int, plan: str | None) -> Row:
+    return (rule, stored(key), 0, 0, "", window, used, used, credits, credits, None, None, plan, 0, None, False, False)
 
 
 def _periods_of_plans(rule: dict[str, Any]) -> Iterator[list[str]]:

@@ -28,8 +28,8 @@ class Grant(NamedTuple):
 class Loss:
     grants: list[Grant] = field(default_factory=list)
     """They bring the balance back. Those that add credits come first, since a balance cannot fall below 0."""
-    tokens: dict[float, int] = field(default_factory=dict)
-    """For each window, what its row lacks."""
+    tokens: dict[tuple[float, str], int] = field(default_factory=dict)
+    """For each window and plan, what its row lacks. Lines that name no plan count under the empty text."""
     is_pending: bool = False
     """A reservation from the backup has yet to end again. Until then, only lost purchases are known."""
 
@@ -57,11 +57,11 @@ def loss_of(lines: Iterable[Entry]) -> Loss:
         return Loss([grant for grant in grants if grant.credits > 0], is_pending=True)
     if rest := sum(line.credits for line in owed) - sum(grant.credits for grant in grants):
         grants.append(Grant(rest, f"lost-{max(lost)}-{len(repairs) + 1}"))
-    tokens: Counter[float] = Counter()
+    tokens: Counter[tuple[float, str]] = Counter()
     for line in owed:
-        tokens[line.window or 0] += line.tokens
+        tokens[line.window or 0, line.plan or ""] += line.tokens
     grants.sort(key=lambda grant: grant.credits < 0)
-    return Loss(grants, {window: count for window, count in sorted(tokens.items()) if count})
+    return Loss(grants, {row: count for row, count in sorted(tokens.items()) if count})
 
 
 @dataclass(slots=True)

@@ -56,6 +56,7 @@ def _row(line: Line, position: int) -> Row:
             get("creditsAfter", 0),
             call and stored(call),
             None,
+            (line["plan"] or "") if "plan" in line else None,
         ),
         *(line["number"], get("reason"), get("erased", False), False),
     )

@@ -9,11 +9,6 @@ from .scratch import Row, Scratch
 from .stride import Stride
 from .tables import State
 
-_ROWS = f"""
-    SELECT rule, key, position, date_part('epoch', at), kind, date_part('epoch', window_start), coalesce(tokens, 0),
-        coalesce(used_after, 0), coalesce(credits, 0), coalesce(credits_after, 0), id, date_part('epoch', lost_at),
-        number, reason, erased, checksum <> {tables.checksum()}
-    FROM millrace_journal"""
 _MOST_ROWS = 20_000
 _EPOCH, _MICROSECOND = datetime(1970, 1, 1, tzinfo=UTC), timedelta(microseconds=1)
 _UNDO_LIFE = timedelta(minutes=61)
@@ -33,10 +28,9 @@ class Reader:
 
         def read(after: int, through: int) -> tuple[int, list[Row]]:
             with self._database.transaction() as connection:
-                if tables.state(connection).position < through:
+                if (state := tables.state(connection)).position < through:
                     raise Behind("it has gone back in time, and lacks lines that it had")
-                query = _ROWS + " WHERE position > %s AND position <= %s"
-                return through, connection.execute(query, (after, through), binary=True).fetchall()
+                return through, connection.execute(_rows_query(state), (after, through), binary=True).fetchall()
 
         def go_on() -> None:
             nonlocal after
@@ -115,3 +109,13 @@ class Reader:
             return connection.execute(query, values).fetchall()
 
         return self._database.ask(select)
+
+
+def _rows_query(state: State) -> str:
+    """Only `copy` migrates the tables, so they may have no column for plans yet."""
+    plan = "plan" if state.version >= 3 else "NULL::text"
+    return f"""
+        SELECT rule, key, position, date_part('epoch', at), kind, date_part('epoch', window_start), coalesce(tokens, 0),
+            coalesce(used_after, 0), coalesce(credits, 0), coalesce(credits_after, 0), id, date_part('epoch', lost_at),
+            {plan}, number, reason, erased, checksum <> {tables.checksum(plan=plan)}
+        FROM millrace_journal WHERE position > %s AND position <= %s"""

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from .audit import SWITCHES, Break, Finding
 from .losses import Loss
 from .restores import PENDING
-from .text import counted, shown, utc
+from .text import counted, plan_text, shown, utc
 
 _EXCUSES = {
     "gap": "lines are missing in a gap",
@@ -39,10 +39,12 @@ class Report:
         self._explained(f"lines are missing in a gap at position {gap.position}{until}", gap)
 
     def loss(self, rule: str, key: str, loss: Loss) -> None:
-        texts = [(None, PENDING)] * loss.is_pending
+        texts: list[tuple[float | None, str]] = [(None, PENDING)] * loss.is_pending
         if loss.grants:
             texts.append((None, f"the balance is {_off(sum(grant.credits for grant in loss.grants), 'credit')}"))
-        for window, text in (*texts, *((at, f"the row is {_off(n, 'token')}") for at, n in loss.tokens.items())):
+        for (start, plan), tokens in loss.tokens.items():
+            texts.append((start, f"the row{plan and ' of ' + plan_text(plan)} is {_off(tokens, 'token')}"))
+        for window, text in texts:
             self._has_losses = True
             self.difference(f"{subject(rule, key, window)}: after a restore, {text}")
 

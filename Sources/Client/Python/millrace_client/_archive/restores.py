@@ -57,10 +57,12 @@ def print_losses(database: Database) -> None:
     if (first := reader.first_position_of_losses(state)) is not None:
         reader.load(first - 1, state.position)
     restores, table = Restores(scratch, state), csv.writer(sys.stdout, lineterminator="\n")
-    table.writerow(("rule", "key", "credits", "id", "window", "tokens"))
+    table.writerow(("rule", "key", "credits", "id", "window", "tokens", "plan"))
     for rule, key, loss in restores.losses():
-        table.writerows((rule, key, *grant, None, None) for grant in loss.grants)
-        table.writerows((rule, key, None, None, utc(window), tokens) for window, tokens in loss.tokens.items())
+        table.writerows((rule, key, *grant, None, None, None) for grant in loss.grants)
+        table.writerows(
+            (rule, key, None, None, utc(window), tokens, plan) for (window, plan), tokens in loss.tokens.items()
+        )
         if loss.is_pending:
             log.warning("rule %s, key '%s': %s", rule, key, PENDING)
     for text in restores.undone_erasures():

@@ -23,6 +23,7 @@ _FIELDS = {
     "id": ("id", "text"),
     "by": ("made_by", "text"),
     "window": ("window_start", "timestamptz"),
+    "plan": ("plan", "text"),
     "tokens": ("tokens", "bigint"),
     "usedAfter": ("used_after", "bigint"),
     "credits": ("credits", "bigint"),
@@ -36,7 +37,8 @@ _SEPARATOR, _NULL = "\n", "\t"
 # COPY would need a temporary table, since the database computes the checksum. Texts are faster than arrays or JSON.
 _INSERT = f"""
     INSERT INTO millrace_journal
-    SELECT {", ".join(tables.COLUMNS)}, {tables.checksum()}, lag(at, 1, %(previous)s::timestamptz) OVER (ORDER BY place)
+    SELECT {", ".join(tables.COLUMNS)}, {tables.checksum()},
+        lag(at, 1, %(previous)s::timestamptz) OVER (ORDER BY place), plan
     FROM (
         SELECT %(position)s::bigint + place AS position, place, NULL::timestamptz AS lost_at,
             {", ".join(f"{column}::{kind}" for column, kind in _FIELDS.values())},
@@ -46,6 +48,7 @@ _INSERT = f"""
             jsonb_array_elements(%(labels)s::jsonb)
         ) WITH ORDINALITY AS line ({", ".join(column for column, _ in _FIELDS.values())}, labels, place)
         OFFSET 0) AS lines"""
+_FORMS: dict[str, Callable[[Any], str]] = {"key": stored, "id": stored, "by": stored, "plan": lambda plan: plan or ""}
 _NAMES = ("key", "id", "labels")
 _LOST = {"lost_at": "%(at)s::timestamptz"}
 _to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
@@ -133,7 +136,7 @@ def _columns(lines: list[Line]) -> dict[str, str]:
     """The values of the insertion."""
     values = {"separator": _SEPARATOR, "null": _NULL}
     for name in _FIELDS:
-        form = stored if name in ("key", "id", "by") else str
+        form = _FORMS.get(name, str)
         # Without the first separator, one empty text would be no text.
         values[name] = _SEPARATOR + _SEPARATOR.join([form(line[name]) if name in line else _NULL for line in lines])
     labels = (line.get("labels", {}).items() for line in lines)

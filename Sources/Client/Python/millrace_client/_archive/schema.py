@@ -65,7 +65,18 @@ SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS jo
 FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits' AND lost_at IS NULL
 GROUP BY rule, key, window_start, job;
 """
-_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES)
+_PLANS = f"""
+-- It is empty for a rule's own limits, and NULL if the line does not say.
+ALTER TABLE millrace_journal ADD plan text;
+CREATE OR REPLACE VIEW millrace_items AS
+SELECT rule, key, window_start, regexp_replace(id, '{FURTHER_CHARGE}', '') AS job, min(at) AS at,
+    (array_agg(labels ORDER BY position DESC) FILTER (WHERE labels IS NOT NULL))[1] AS labels,
+    sum(tokens)::bigint AS tokens, -sum(credits)::bigint AS from_credits,
+    bool_or(kind = 'expire') AS expired, min(position) AS position, plan
+FROM millrace_journal WHERE window_start IS NOT NULL AND kind <> 'credits' AND lost_at IS NULL
+GROUP BY rule, key, window_start, job, plan;
+"""
+_MIGRATIONS = (_LINES, _ITEMS_AND_PAGES, _PLANS)
 """Each leads to the next version. None may change once it is released, or take longer for a large archive."""
 _RELATIONS = """
     SELECT oid FROM pg_class WHERE oid IN (SELECT to_regclass(name) FROM unnest(

@@ -26,12 +26,14 @@ class Entry(NamedTuple):
     credits_after: int
     id: str | None
     lost_at: float | None
+    plan: str | None
+    """It is empty for the rule's own limits, and None if the line does not say."""
 
 
 Row = tuple[Any, ...]
 """The rule, the key, the fields of an `Entry`, the number, the reason, whether it is erased, and whether changed."""
 
-_ENTRY = 'position, at, kind, "window", tokens, used_after, credits, credits_after, id, lost_at'
+_ENTRY = 'position, at, kind, "window", tokens, used_after, credits, credits_after, id, lost_at, plan'
 
 
 class Scratch:
@@ -40,7 +42,7 @@ class Scratch:
         self._file.execute(f"CREATE TABLE lines (rule, key, {_ENTRY}, number, reason, erased, is_changed)")
 
     def add(self, rows: Iterable[Row]) -> None:
-        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join(16 * '?')})", rows)
+        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join(17 * '?')})", rows)
 
     def run(self, query: str, *values: object) -> sqlite3.Cursor:
         return self._file.execute(query, values)

@@ -7,13 +7,13 @@ from .database import Connection
 from .failure import Exit, Failure
 from .source import Line
 
-VERSION = 2
+VERSION = 3
 
 COLUMNS = (
     *("position", "number", "at", "kind", "rule", "key", "id", "labels", "made_by", "window_start"),
     *("tokens", "used_after", "credits", "credits_after", "reason", "erased", "lost_at"),
 )
-"""Those that a checksum covers."""
+"""Those that a checksum covers, but for `plan`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +62,13 @@ def times_of_losses(connection: Connection) -> list[datetime]:
 def checksum(**replaced: str) -> str:
     """SQL for a row's checksum, with other expressions in place of some columns. It finds mistakes, not forgeries."""
     row = ", ".join(replaced.get(name, name) for name in COLUMNS)
-    return f"('x' || encode(substr(sha256(record_send(ROW({row}))), 1, 8), 'hex'))::bit(64)::bigint"
+    plan = replaced.get("plan", "plan")
+    # A row without a plan keeps the checksum that it had before there was such a column.
+    return f"({_hash(row)} # CASE WHEN {plan} IS NULL THEN 0 ELSE {_hash(plan)} END)"
+
+
+def _hash(values: str) -> str:
+    return f"('x' || encode(substr(sha256(record_send(ROW({values}))), 1, 8), 'hex'))::bit(64)::bigint"
 
 
 def with_gap(lines: list[Line], *, last_number: int, missed: bool) -> list[Line]:

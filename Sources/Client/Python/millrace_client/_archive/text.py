@@ -31,3 +31,7 @@ def counted(count: int, noun: str) -> str:
 
 def _escaped(character: str) -> str:
     return "".join(f"\\x{byte:02x}" for byte in character.encode(errors="surrogatepass"))
+
+
+def plan_text(plan: str) -> str:
+    return f"the plan '{plan}'" if plan else "the rule's own limits"
