@@ -15,7 +15,7 @@ export class Client {
   acquire(rule: string, key: string, options?: AcquireOptions): Promise<UndoableDecision>;
   /** Takes the tokens of up to 16 permits, or none. */
   acquireAll(permits: readonly Permit[], options?: AcquireAllOptions): Promise<UndoableDecision>;
-  /** Holds tokens until the work's real cost is known. By default, all of them count if the reservation expires. */
+  /** Holds tokens until the work's real cost is known. If the reservation expires, it bills its `progress`. */
   reserve(rule: string, key: string, cost: number, options?: ReserveOptions): Promise<Reservation | Refusal>;
   /** Holds the tokens of up to 16 permits, or none. Commit a list with a number for each. */
   reserveAll(permits: readonly Permit[], options?: ReserveAllOptions): Promise<Reservation | Refusal>;
@@ -37,11 +37,11 @@ export class Client {
     options?: ReserveAllOptions,
   ): Promise<T>;
   /**
-   * Counts tokens that were used without asking. It is refused if the key cannot owe that much.
+   * Counts tokens that were used without asking. Only a rule without a quota refuses what the key cannot owe.
    * A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
    */
   charge(rule: string, key: string, cost: number, options?: ChargeOptions & PlanOption): Promise<Charge | Refusal>;
-  /** Charges up to 16 permits, or none if one of the keys cannot owe its cost. */
+  /** Charges up to 16 permits, all or none. If one of their rules has a quota, it is never refused. */
   chargeAll(permits: readonly Permit[], options?: ChargeOptions): Promise<Charge<number[]> | Refusal>;
   /**
    * Takes tokens off the usage of the key's current windows, and returns spent credits first.
@@ -65,14 +65,14 @@ export class Client {
    * With `lasting`, a negative number takes credits back. The balance never goes below zero.
    */
   grant(rule: string, key: string, tokens: number, options?: GrantOptions): Promise<KeyState | null>;
-  /** Forgets the key's usage and grants, and ends its block. Its plan stays. */
+  /** Lets the key start again, in new windows and without its block. Its plan stays, and so does its bill. */
   reset(rule: string, key: string, options?: ChangeOptions & PlanOption): Promise<KeyState | null>;
   /** Erases the key under this rule: its plan, terms, credits, usage and past windows. It may be unknown. */
   deleteKey(rule: string, key: string, options?: ChangeOptions): Promise<void>;
 
   /** Lists the keys that have usage of a quota, a plan, a block or terms. */
   keys(rule: string, options?: KeysOptions): AsyncGenerator<KeyState, void>;
-  /** Lists the rows of the bill: one for each key, period and window. By default they are of the current windows. */
+  /** Lists the rows of the bill: one for each key, window and plan. By default they are of the current windows. */
   usage(rule: string, options?: UsageOptions): AsyncGenerator<Usage, void>;
   /** Lists the rows of one key, oldest first. By default they are all that are kept. */
   keyUsage(rule: string, key: string, options?: KeyUsageOptions): AsyncGenerator<Usage, void>;
@@ -186,7 +186,10 @@ export interface Permit extends PlanOption {
 export interface ReserveAllOptions extends ChangeOptions, DetailsOption, FailFastOption, LabelsOption {
   /** How long the reservation lasts. The default is a minute, and the maximum an hour. */
   ttlMs?: number | undefined;
-  /** What counts if the reservation expires: all its tokens, which is the default, or the last reported `progress`. */
+  /**
+   * What counts if the reservation expires: the last reported `progress`, which is the default, or all its tokens.
+   * Writing "progress" also says beforehand that the work is a stream: see `ended`.
+   */
   onExpiry?: "all" | "progress" | undefined;
   priority?: Priority | undefined;
 }
@@ -225,11 +228,16 @@ export interface KeysOptions extends ListOptions {
 export interface KeyUsageOptions extends CallOptions {
   /**
    * All windows that end after this time, such as "2027-01-01", which means midnight in UTC. If some of these are no
-   * longer kept, the list throws `UsageMissing` after its last row.
+   * longer kept, the list throws `UsageMissing`.
    */
   since?: string | Date | undefined;
-  /** Only the rows of this period, such as "month". A bill needs that, since a call counts in each period. */
+  /**
+   * Only the rows of this period, such as "month". A call counts in each period, so a rule with several needs this.
+   * With "all", the list has the rows of every period.
+   */
   per?: string | undefined;
+  /** Gives the rows that there are, with a warning in place of `UsageMissing`. */
+  partial?: boolean | undefined;
 }
 
 export interface UsageOptions extends ListOptions, KeyUsageOptions {
@@ -344,17 +352,21 @@ export interface Reservation {
   readonly cost: number;
   readonly decision: Decision;
   /**
-   * The idempotency key belongs to a reservation that has ended in this way, so no tokens are held. With
-   * `onExpiry: "progress"`, reserving throws `InvalidCall` with the code "already-committed" in place of "committed".
+   * The idempotency key belongs to a reservation that has ended in this way, so no tokens are held. If it was
+   * committed, `progress` throws `InvalidCall` with the code "already-committed". With `onExpiry: "progress"`,
+   * reserving throws that.
    */
   readonly ended?: "cancelled" | "committed" | "expired" | undefined;
   /**
-   * Notes how many tokens the work has used so far, as a list for several permits. It needs `onExpiry: "progress"`.
+   * Notes how many tokens the work has used so far, as a list for several permits. It throws with `onExpiry: "all"`.
    * The last number is billed. A rise is reported in the background, every five seconds or third of `ttlMs`. That does
    * not extend the reservation.
    */
   progress(used: number | readonly number[]): void;
-  /** Commits the last `progress`, or repeats an earlier commit, so it suits a `finally` block. */
+  /**
+   * Commits a stream's last `progress`, or repeats its earlier commit, so it suits a `finally` block. Before the first
+   * `progress`, it needs `onExpiry: "progress"`, so that a cost that is undefined by mistake does not bill 0.
+   */
   commit(): Promise<Settlement>;
   /**
    * Counts `actual` tokens: unused ones go back, and those above the reservation are charged.
@@ -362,11 +374,11 @@ export interface Reservation {
    * permit, and throws `InvalidCall` if their reserved costs differ.
    *
    * After `Unavailable` or an abort, the commit goes on in the background. It is safe to call this again with the same
-   * `actual`. It throws `Refused` if a key cannot owe the tokens that must be charged: the commit has happened then,
-   * but without those tokens.
+   * `actual`. It throws `Refused` if no rule has a quota, and a key cannot owe the tokens that must be charged: the
+   * commit has happened then, but without those tokens.
    *
-   * If the reservation has expired, all its tokens count, and this throws `InvalidCall`. With `onExpiry: "progress"`,
-   * it charges the tokens beyond the last reported progress instead.
+   * A commit after the reservation's expiry counts too. With `onExpiry: "all"`, it must come within an hour, or it
+   * throws `InvalidCall`.
    *
    * If another holder of the idempotency key has committed another number, this throws `InvalidCall` and changes
    * nothing. If that one has cancelled, this commit still counts.
@@ -438,8 +450,8 @@ export interface KeyChange {
   until?: string | Date | null;
   /** The plan that follows at `until`. By default the key has no stored plan then. */
   then?: string | null;
-  /** Begins new windows at `until`, so that a trial's usage stays apart from the first paid month. */
-  thenNewWindow?: boolean;
+  /** Whether new windows begin at `until`. By default they do, so the next plan has its whole quota. */
+  thenNewWindow?: boolean | undefined;
   /** Ends the key's open windows now, keeps their rows for the bill, and begins whole ones. */
   newWindow?: boolean;
   /** A duration, such as "1h". */
@@ -448,6 +460,8 @@ export interface KeyChange {
   timeZone?: string | null;
   /** Its own quotas, such as "50000/month". */
   quota?: string | readonly string[] | null;
+  /** The most overage that the key may use in a window. It only lowers the plan's, and outlives plans. */
+  cap?: number | null;
   /** Replaces the usage of its only quota, or of each period: `{ month: 1234 }`. */
   used?: number | Readonly<Record<string, number>>;
   /** Replaces the credits that it has left. */
@@ -473,6 +487,11 @@ export interface KeyState {
   startDay?: number;
   timeZone?: string;
   quota?: string[];
+  /** The window's overage so far, if the plan has overage. */
+  overage?: number;
+  cap?: number;
+  /** After a change of plan, the key's own terms that still override it. */
+  keptTerms?: ("quota" | "cap")[];
   /** For an address, the key under which a proxy's visitors from there count, if that differs. */
   visitorKey?: string;
 }
@@ -494,18 +513,25 @@ export interface Limit {
   sliding?: boolean;
   /** The share of the quota and its grants that is used. It may exceed 100. A rate and a quota of 0 have none. */
   usedPercent?: number;
+  /** The window's overage so far, if overage follows this quota. */
+  overage?: number;
+  /** The most overage that the plan and the key's cap allow, unless it is unlimited. */
+  overageLimit?: number;
 }
 
-/** What a key has used in one window. */
+/** What a key has used in one window under one plan. */
 export interface Usage {
   key: string;
   plan: string | null;
   per: string;
   start: string;
+  /** The end of the window, or the time when the key last left this plan. */
   end: string;
   used: number;
   /** The part of `used` that credits have paid. */
   fromCredits: number;
+  /** The part of `used` that neither the quota nor credits have paid. */
+  overage: number;
   limit: number | null;
   /** No call can change the row any more. */
   final: boolean;
@@ -556,6 +582,8 @@ export interface JournalLine {
   by?: string;
   /** The `start` of the window's row in `usage`. */
   window?: string;
+  /** The plan of the row that the line changes; null for the rule's own limits. Lines of earlier releases lack it. */
+  plan?: string | null;
   /** The change of the window's usage. */
   tokens?: number;
   usedAfter?: number;
@@ -599,10 +627,10 @@ export class Refused extends MillraceError {
 /** A slot's lease has ended before its release. */
 export class SlotLost extends MillraceError {}
 
-/** An export was asked for more than is kept. */
+/** An export cannot be complete. With `partial`, it gives the rows that there are. */
 export class UsageMissing extends MillraceError {
   constructor(message: string, until: string);
-  /** Windows that ended up to this time may be missing from its rows. */
+  /** Windows that ended up to this time may be missing. */
   readonly until: string;
 }
 
@@ -635,11 +663,11 @@ export interface Acquirer {
 /** The middleware needs `rule` and `proxies`, `rule` and `key`, or `permits`. */
 export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priority" | "waitMs" | "timeoutMs"> {
   rule?: string;
-  /** Finds the key. Without it, and for a request that has none, the visitor's address counts. */
+  /** Finds the key. Without it, and for a request that has none, the visitor's address counts: see `proxies`. */
   key?: FromRequest<Request, RequestKey | Exempt>;
   /** In place of `rule`, `key`, `cost` and `plan`: finds up to 16 permits, which are taken all or none. */
   permits?: FromRequest<Request, readonly RequestPermit[] | Exempt>;
-  /** The number of proxies in front of the application, as in `AddressOptions`. It has no default. */
+  /** The number of proxies in front of the application, as in `AddressOptions`. Counting by address needs it. */
   proxies?: number | undefined;
   cost?: number | FromRequest<Request, number> | undefined;
   /** Never let visitors choose their plan. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { all, eventually } from "./support/helpers.mjs";
-import { busy, hangUp, inTurn, mockNode, patient, silence } from "./support/mock.mjs";
+import { busy, hangUp, inTurn, mockNode, patient, problem, silence } from "./support/mock.mjs";
 import { Client, NoticesMissed, Unavailable } from "./support/package.mjs";
 
 const [january, february] = ["2027-01-01T00:00:00Z", "2027-02-01T00:00:00Z"];
@@ -17,12 +17,20 @@ async function setUp(t, ...answers) {
   return { client: new Client(node.address, patient), node, queries };
 }
 
-test("an export that lacks windows says so after its last row", async (t) => {
-  const { client, queries } = await setUp(t, usage("a", "1", february), usage("b", "2", january), usage("c", null));
-  const rows = client.usage("api", { since: new Date("2026-01-01"), per: "month" });
-  for (const key of ["a", "b", "c"]) assert.equal((await rows.next()).value.key, key);
-  await assert.rejects(rows.next(), { name: "UsageMissing", until: february, message: /keepWindows/ });
-  assert.deepEqual(queries()[2], { since: "2026-01-01T00:00:00.000Z", per: "month", after: "2" });
+test("an export that cannot be complete fails, unless a partial one will do", async (t) => {
+  const { status, body } = problem(410, "usage-incomplete");
+  const pages = [usage("a", "1", february), usage("b", "2", january), usage("c", null)];
+  const { client, queries } = await setUp(t, { status, body: { ...body, missingUntil: february } }, ...pages);
+  const options = { since: new Date("2026-01-01"), per: "month" };
+  await assert.rejects(client.usage("api", options).next(), {
+    name: "UsageMissing",
+    until: february,
+    message: /partial: true/,
+  });
+  const warn = t.mock.method(console, "warn", () => {});
+  assert.equal((await all(client.usage("api", { ...options, partial: true }))).length, 3);
+  assert.match(warn.mock.calls[0].arguments[0], /ended up to 2027-02-01/);
+  assert.deepEqual(queries()[3], { since: "2026-01-01T00:00:00.000Z", per: "month", partial: "true", after: "2" });
 });
 
 test("nothing is missing from all that is kept", async (t) => {

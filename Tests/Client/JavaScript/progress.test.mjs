@@ -68,6 +68,24 @@ test("progress is reported only when it has risen, capped for each permit, and a
   );
 });
 
+test("by default, a reservation is a stream from its first progress on", async (t) => {
+  const { client, node, answers, steps } = await setUp(t);
+  const work = async (reservation) => {
+    reservation.progress(70);
+    await eventually(() => steps().length > 0);
+  };
+  await client.withReservation("llm", "ann", 900, work, { ttlMs: 30 });
+  assert.equal(node.calls[0].body.onExpiry, "progress");
+  assert.deepEqual(steps(), [
+    ["progress", { used: 70 }],
+    ["commit", { actual: 70 }],
+  ]);
+
+  answers.reserve = allowed({ id: "f1", ended: "committed" });
+  const repeat = await client.reserve("llm", "ann", 900, { idempotencyKey: "job" });
+  assert.throws(() => repeat.progress(1), { code: "already-committed" });
+});
+
 test("wrong progress is an error at once, and changes nothing", async (t) => {
   const { client, steps } = await setUp(t);
   const reservation = await client.reserveAll(permits, streaming);
@@ -75,7 +93,7 @@ test("wrong progress is an error at once, and changes nothing", async (t) => {
     assert.throws(() => reservation.progress(used), /'used'/);
   await reservation.commit();
   assert.deepEqual(steps(), [["commit", { actual: [0, 0] }]]);
-  const plain = await client.reserve("llm", "ann", 900);
+  const plain = await client.reserve("llm", "ann", 900, { onExpiry: "all" });
   assert.throws(() => plain.progress(1), { code: "no-progress", message: /onExpiry/ });
 });
 
@@ -118,5 +136,5 @@ test("a cancel without a verdict goes on, and undoes a reservation that has expi
   await assert.rejects((await client.reserve("llm", "ann", 900)).cancel({ timeoutMs: 100 }), Unavailable);
   answers.cancel = expired();
   assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
-  assert.deepEqual(steps().at(-1), ["undo", { rule: "llm", key: "ann", cost: 900 }]);
+  assert.deepEqual(steps().at(-1), ["undo", { rule: "llm", key: "ann", cost: 900, onExpiry: "progress" }]);
 });

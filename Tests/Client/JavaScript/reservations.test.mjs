@@ -120,10 +120,8 @@ test("the tokens above a reservation are charged even if its commit gets no verd
 
 test("the rest of an open job is charged before its commit", async (t) => {
   for (const [options, id] of [
-    [{}, "rest-f1"],
-    [{ labels: { a: "b" } }, "job:rest:f1"],
-    [{ onExpiry: "progress" }, "job:rest:f1"],
-    [{ onExpiry: "progress", idempotencyKey: "ä".repeat(124) }, "rest-f1"],
+    [{}, "job:rest:f1"],
+    [{ idempotencyKey: "ä".repeat(124) }, "rest-f1"],
   ]) {
     const { client, node } = await setUp(t);
     await (await client.reserve("llm", "ann", 900, { idempotencyKey: "job", ...options })).commit(1_000);

@@ -23,6 +23,7 @@ rules:
     quota: 100/720h
     plans:
       pro: {quota: 1000000/720h}
+      metered: {quota: 200/720h, overage: 500}
   - {name: monthly, quota: [100/month, 1000/year]}
   - {name: bill, quota: 100000000/720h}
   - {name: noticed, quota: 100/720h, notifyAt: [80%, 100%]}

@@ -64,11 +64,36 @@ def test_new_windows_keep_their_rows_for_the_export(limiter, key):
     for _ in range(2):
         limiter.set_key("kept", key, plan="pro", new_window=True, idempotency_key="upgrade")
         limiter.acquire("kept", key, 200)
-    assert rows(limiter.usage("kept", since=YESTERDAY, prefix=key)) == [(None, 70), ("pro", 400)]
-    assert rows(limiter.key_usage("kept", key)) == [(None, 70), ("pro", 400)]
+    assert rows(limiter.usage("kept", since=YESTERDAY, per="all", prefix=key)) == [(None, 70), ("pro", 400)]
+    assert rows(limiter.key_usage("kept", key, per="all")) == [(None, 70), ("pro", 400)]
     assert sum(row.used for row in limiter.key_usage("kept", key, per="day")) == 470
     # The cluster is younger than this date, so it has lost nothing.
-    assert rows(limiter.key_usage("kept", key, since=YESTERDAY - timedelta(days=61))) == [(None, 70), ("pro", 400)]
+    assert rows(limiter.key_usage("kept", key, per="all", since=YESTERDAY - timedelta(days=61))) == [
+        (None, 70),
+        ("pro", 400),
+    ]
+
+
+def test_a_rule_with_two_periods_is_not_exported_twice_by_mistake(limiter):
+    with pytest.raises(InvalidCall, match="day"):
+        next(limiter.usage("kept"))
+
+
+@pytest.mark.parametrize(("choice", "begins"), [(None, True), (True, True), (False, False)])
+def test_a_planned_end_begins_a_new_window_unless_told_otherwise(limiter, key, choice, begins):
+    assert limiter.set_key("api", key, plan="pro", until="1d", then_new_window=choice).then_new_window is begins
+
+
+def test_overage_comes_after_credits_and_ends_at_the_cap(limiter, key):
+    limiter.set_key("api", key, cap=30, credits=5)
+    assert limiter.set_key("api", key, plan="metered").kept_terms == ("cap",)
+    assert [limiter.acquire("api", key, cost).allowed for cost in (225, 11)] == [True, False]
+    state = limiter.key_state("api", key)
+    assert (state.overage, state.cap, state.limits[0].overage, state.limits[0].overage_limit) == (20, 30, 20, 30)
+    assert [(row.used, row.from_credits, row.overage) for row in limiter.key_usage("api", key)] == [(225, 5, 20)]
+    with pytest.raises(InvalidCall, match="cap"):
+        limiter.set_key("api", key, cap=-1)
+    assert limiter.set_key("api", key, cap=None).limits[0].overage_limit == 500
 
 
 def test_notices_and_lists_find_the_keys_at_a_share(limiter, key):

@@ -158,7 +158,13 @@ _backlog.Crew.drain = go_on_and_exit_again
 
 
 def test_an_exit_stops_streams_bills_late_ones_and_survives_a_second_exit(mock):
-    mock.answers = [lambda request: RESERVED if request.path == "/v1/reserve" else SETTLED]
+    def answer(request):
+        if request.path == "/v1/reserve":
+            return RESERVED
+        eventually(lambda: mock.paths.count("/v1/reserve") == 2)  # The exit must find a commit to wait for.
+        return SETTLED
+
+    mock.answers = [answer]
     environment = {**os.environ, "PYTHONPATH": str(ROOT / "Sources/Client/Python")}
     command = [sys.executable, "-c", EXITING_TWICE, mock.addresses[0]]
     assert subprocess.run(command, env=environment, stdout=subprocess.PIPE, timeout=300).stdout == b"client-closed\n"

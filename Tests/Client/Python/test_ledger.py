@@ -15,7 +15,7 @@ RULES = """
 rules:
   - {name: api, quota: 100/720h}
   - {name: prepaid, quota: 0/720h, notifyAtCredits: [10]}
-  - {name: noted, quota: 1000/720h, journal: 720h}
+  - {name: noted, quota: 1000/720h, journal: 720h, plans: {pro: {quota: 9000/720h}}}
   - {name: trial, quota: 1/720h, plans: {trial: {quota: 5/720h}}}
 """
 
@@ -130,7 +130,7 @@ def test_a_huge_progress_loses_nothing(limiter, key, used, error, bill):
 
 def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter, key):
     permits = [Permit("api", key, 1), Permit("noted", key, 800)]
-    with limiter.reserve_all(permits, ttl=3, on_expiry="progress") as reservation:
+    with limiter.reserve_all(permits, ttl=3) as reservation:
         reservation.progress([1, 70])
         eventually(lambda: quota(limiter, key, "noted")[1] == 0)
         assert quota(limiter, key, "noted") == (70, 0)
@@ -138,12 +138,28 @@ def test_an_expiry_bills_the_progress_and_the_end_of_the_stream_the_rest(limiter
     assert (quota(limiter, key), quota(limiter, key, "noted")) == ((1, 0), (900, 0))
 
 
-def test_an_expired_reservation_can_be_undone(limiter, key):
-    reservation = limiter.reserve("api", key, 90, ttl=0.1)
+@pytest.mark.parametrize(("on_expiry", "at_expiry"), [(None, 0), ("all", 40)])
+@pytest.mark.parametrize("actual", [12, 55])
+def test_a_late_commit_is_billed_once_however_often_the_job_runs(limiter, key, on_expiry, at_expiry, actual):
+    first = job(limiter, key, ttl=0.1, on_expiry=on_expiry)
+    eventually(lambda: quota(limiter, key) == (at_expiry, 0))
+    second = job(limiter, key, ttl=0.1, on_expiry=on_expiry)
+    assert second.ended == "expired"
+    for run in (second, second, first):
+        assert run.commit(actual).committed == min(actual, 40)
+        assert quota(limiter, key) == (actual, 0)
+    assert job(limiter, key, ttl=0.1, on_expiry=on_expiry).ended == "committed"
+
+
+@pytest.mark.parametrize("step", ["cancel", "undo"])
+def test_an_expired_reservation_can_be_taken_back(limiter, key, step):
+    reservation = limiter.reserve("api", key, 90, ttl=0.1, on_expiry="all")
     eventually(lambda: quota(limiter, key) == (90, 0))
-    with pytest.raises(InvalidCall):
+    if step == "cancel":
         reservation.cancel()
-    assert (awaited(limiter, reservation.decision.undo()).outcome, quota(limiter, key)) == ("undone", (0, 0))
+    else:
+        assert awaited(limiter, reservation.decision.undo()).outcome == "undone"
+    assert quota(limiter, key) == (0, 0)
 
 
 def test_the_journal_explains_a_key(limiter, key):
@@ -161,6 +177,14 @@ def test_the_journal_explains_a_key(limiter, key):
     ]
     assert (page.lines[0].id, [(line.key, line.labels) for line in page.lines]) == (key, 5 * [(key, labels)])
     assert (limiter.acknowledge_journal(page.next), limiter.journal().lines) == (0, ())
+
+
+def test_lines_name_their_plan(limiter, key):
+    start = limiter.journal(after="now").next
+    for plan in (None, "pro"):
+        limiter.acquire("noted", key, plan=plan)
+    page = limiter.journal(after=start, wait=60)
+    assert [(line.plan, line.used_after) for line in page.lines] == [(None, 1), ("pro", 2)]
 
 
 def test_a_plan_can_end_into_a_new_window(limiter, key):

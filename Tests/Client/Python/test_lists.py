@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl, urlsplit
 import pytest
 
 from millrace_client import InvalidCall, NoticesMissed, Unavailable, UsageMissing
-from mock_nodes import DROP, UNDECIDED
+from mock_nodes import DROP, UNDECIDED, problem
 
 JANUARY, FEBRUARY = "2027-01-01T00:00:00Z", "2027-02-01T00:00:00Z"
 ROW = {"plan": None, "per": "month", "start": JANUARY, "end": FEBRUARY, "used": 5, "fromCredits": 0, "limit": 9}
@@ -27,14 +27,16 @@ def queries(mock):
     return [dict(parse_qsl(urlsplit(path).query)) for path in mock.paths]
 
 
-def test_an_export_that_lacks_windows_says_so_after_its_last_row(connect, mock):
-    mock.answers = [usage("a", "1", missingUntil=FEBRUARY), usage("b", "2", missingUntil=JANUARY), usage("c", None)]
-    rows = connect(mock.addresses).usage("api", since=date(2026, 1, 1), per="month")
-    assert [row.key for row in islice(rows, 3)] == ["a", "b", "c"]
-    with pytest.raises(UsageMissing, match="keepWindows") as caught:
-        next(rows)
+def test_an_export_that_cannot_be_complete_fails_unless_a_partial_one_will_do(connect, mock, caplog):
+    incomplete = 410, {**problem(410, "usage-incomplete")[1], "missingUntil": FEBRUARY}
+    mock.answers = [incomplete, usage("a", "1", missingUntil=FEBRUARY), usage("b", None, missingUntil=FEBRUARY)]
+    limiter, options = connect(mock.addresses), {"since": date(2026, 1, 1), "per": "month"}
+    with pytest.raises(UsageMissing, match="partial=True") as caught:
+        next(limiter.usage("api", **options))
     assert pickle.loads(pickle.dumps(caught.value)).until == datetime(2027, 2, 1, tzinfo=UTC)
-    assert queries(mock)[2] == {"since": "2026-01-01", "per": "month", "after": "2"}
+    assert [row.key for row in limiter.usage("api", partial=True, **options)] == ["a", "b"]
+    assert caplog.text.count(f"ended up to {FEBRUARY}") == 1
+    assert queries(mock)[2] == {"since": "2026-01-01", "per": "month", "partial": "true", "after": "1"}
 
 
 def test_nothing_is_missing_from_all_that_is_kept(connect, mock):

@@ -33,7 +33,7 @@ def bodies(mock, path):
 def test_however_the_block_is_left_the_last_number_is_committed(connect, mock, answers, error):
     with (
         pytest.raises(error) if error else contextlib.nullcontext(),
-        connect(mock.addresses).reserve("llm", "ann", 8000, on_expiry="progress") as reservation,
+        connect(mock.addresses).reserve("llm", "ann", 8000) as reservation,
     ):
         for used in (10, 901, 900):
             reservation.progress(used)
@@ -47,7 +47,7 @@ def test_however_the_block_is_left_the_last_number_is_committed(connect, mock, a
 
 def test_a_cancelled_task_and_a_dropped_stream_commit_too(mock, answers):
     async def stream(limiter, used):
-        async with limiter.reserve("llm", "ann", 8000, on_expiry="progress") as reservation:
+        async with limiter.reserve("llm", "ann", 8000) as reservation:
             reservation.progress(used)
             yield
             await asyncio.Event().wait()
@@ -67,7 +67,7 @@ def test_a_number_is_reported_when_it_has_risen_and_is_capped(connect, mock, ans
     monkeypatch.setattr(_progress, "REPORT_SECONDS", 0.01)
     answers[COMMIT] = (200, {"returned": [0, 0]})
     permits = [Permit("calls", "ann"), Permit("llm", "ann", 100)]
-    with connect(mock.addresses).reserve_all(permits, ttl=600, on_expiry="progress") as reservation:
+    with connect(mock.addresses).reserve_all(permits, ttl=600) as reservation:
         for reports, used in enumerate([[1, 70], [1, 130]], 1):
             time.sleep(0.1)
             reservation.progress(used)
@@ -84,8 +84,10 @@ def test_the_reports_end_with_the_reservation(connect, mock, answers, loop):
     limiter = connect(mock.addresses[0])
     limiter.charge("llm", "ann", 1)
     before = {*threading.enumerate(), *asyncio.all_tasks(loop)}
-    with limiter.reserve("llm", "ann", 100, ttl=3600, on_expiry="progress"):
-        assert reporters()
+    with limiter.reserve("llm", "ann", 100, ttl=3600) as reservation:
+        assert not reporters()
+        reservation.progress(1)
+        eventually(reporters)
     eventually(lambda: not reporters())
 
 
@@ -124,12 +126,21 @@ def test_a_stream_that_ends_in_an_outage_is_committed_afterwards(connect, mock, 
     assert bodies(mock, CHARGE)[0]["cost"] == 20
 
 
+def test_a_job_that_was_committed_takes_no_progress(connect, mock, answers):
+    answers[RESERVE] = 200, {**RESERVED[1], "ended": "committed"}
+    with connect(mock.addresses).reserve("llm", "ann", 100, idempotency_key="job") as reservation:
+        assert reservation.ended == "committed"
+        with pytest.raises(InvalidCall, match="committed already"):
+            reservation.progress(1)
+    assert mock.paths == [RESERVE]
+
+
 def test_wrong_progress_is_refused_at_once(connect, mock, answers):
     limiter = connect(mock.addresses)
     with pytest.raises(InvalidCall, match="'on_expiry' is 'none'"):
         limiter.reserve("llm", "ann", 100, on_expiry="none")
-    with pytest.raises(InvalidCall, match="reserve with on_expiry"):
-        limiter.reserve("llm", "ann", 100).progress(1)
+    with pytest.raises(InvalidCall, match="reserve without on_expiry"):
+        limiter.reserve("llm", "ann", 100, on_expiry="all").progress(1)
     assert mock.requests[0].body["onExpiry"] == "all"
     with limiter.reserve("llm", "ann", 100, on_expiry="progress") as reservation:
         for used in (-1, None, "7", [1, 2]):

@@ -79,19 +79,10 @@ def test_the_rest_is_charged_under_the_same_plan_even_if_the_reservation_has_exp
 STILL_OPEN = problem(400, "actual-of-wrong-length")
 
 
-@pytest.mark.parametrize(
-    ("name", "options", "id"),
-    [
-        ("job", {}, "rest-abc"),
-        ("job", {"labels": {"a": "b"}}, "job:rest:abc"),
-        ("job", {"on_expiry": "progress"}, "job:rest:abc"),
-        (124 * "ä", {"on_expiry": "progress"}, "rest-abc"),
-    ],
-    ids=["as released", "labels", "progress", "too long"],
-)
-def test_the_rest_of_an_open_job_is_charged_before_its_commit(connect, mock, name, options, id):
+@pytest.mark.parametrize(("name", "id"), [("job", "job:rest:abc"), (124 * "ä", "rest-abc")], ids=["short", "too long"])
+def test_the_rest_of_an_open_job_is_charged_before_its_commit(connect, mock, name, id):
     mock.answers = [RESERVED, STILL_OPEN, CHARGED, SETTLED]
-    connect(mock.addresses).reserve("llm", "ann", 900, idempotency_key=name, **options).commit(1000)
+    connect(mock.addresses).reserve("llm", "ann", 900, idempotency_key=name).commit(1000)
     assert [request.id for request in mock.requests[2:]] == [id, "commit-abc"]
 
 

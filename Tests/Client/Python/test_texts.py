@@ -86,7 +86,7 @@ def test_each_call_of_the_client(make_client, address, kind):
         with limiter.take_slot("job", key, client=key):
             state = limiter.key_state("api", key)
         assert (state.plan, state.credits, state.limits[0].used) == ("pro", 3, 13), key
-        assert {(row.key, row.used) for row in limiter.key_usage("api", key)} == {(key, 13)}
+        assert [(row.key, row.used) for row in limiter.key_usage("api", key)] == [(key, 50), (key, 13)]
         assert key in [state.key for state in limiter.keys("api", prefix=key)]
 
     assert {row.key: row.used for row in limiter.usage("api")} == {"one key": len(keys)} | dict.fromkeys(keys, 13)

@@ -1,10 +1,15 @@
 """The tutorial, docs/guides/billing.md, does what it says."""
 
+import os
+import random
+from collections import Counter
+
 import pytest
 
 from guide import Step, follow, step_with, steps_of
+from millrace_client import testing
 from mock_nodes import ALLOWED, DROP, UNDECIDED
-from real_nodes import free_dev_offset
+from real_nodes import BINARY, free_dev_offset
 
 INVOICES = "from accounts import limiter; from invoice import invoices; billed = set()"
 
@@ -28,7 +33,7 @@ def test_the_tutorial_prints_what_it_shows(database, tmp_path):
 
 @pytest.mark.system
 def test_a_call_is_invoiced_once_although_it_counts_in_two_periods(tmp_path):
-    rules = "rules: [{name: teams, quota: 10/day, keepWindows: 100, plans: {pro: {quota: 1000000/month}}}]"
+    rules = "rules: [{name: teams, quota: 10/day, plans: {pro: {quota: 2000/month, overage: unlimited}}}]"
     steps = [
         step_with("cat > invoice.py", "billing"),
         Step(
@@ -39,9 +44,10 @@ open("rules.yaml", "w").write("{rules}")
 with cluster(rules="rules.yaml", date="2027-01-10") as nodes:
     limiter = nodes.client()
     limiter.set_key("teams", "acme", plan="pro")
-    limiter.acquire("teams", "acme", 1500)
+    limiter.acquire("teams", "acme", 3500)
     nodes.skip_to("2027-02-17")
-    print(len(list(limiter.usage("teams", since="2027-01-01"))), *invoices(limiter, "2027-01-01", set()))
+    rows = list(limiter.usage("teams", since="2027-01-10", per="all"))
+    print(len(rows), *invoices(limiter, "2027-01-01", set()))
 END""",
             ["2 ('acme', 1500)"],
         ),
@@ -49,8 +55,61 @@ END""",
     follow(steps, ["unused"], tmp_path)
 
 
-def test_only_final_rows_are_invoiced_and_without_what_credits_have_paid(mock, tmp_path):
-    acme = {"key": "acme", "plan": "pro", "per": "month", "used": 1800, "fromCredits": 200, "limit": 1000000}
+def released_invoices(limiter, since, billed):
+    """As the tutorial of 5355d903 has it."""
+    for row in limiter.usage("teams", per="month", since=since):
+        if row.final and row.plan == "pro" and (row.key, row.end) not in billed:
+            billed.add((row.key, row.end))
+            yield row.key, row.used - row.from_credits
+
+
+@pytest.mark.system
+def test_the_released_invoice_bills_what_pro_has_counted_however_plans_change():
+    plans = {"free": {}, "pro": {"quota": "1000000/month"}}
+    rules = {"rules": [{"name": "teams", "quota": "100000/month", "plans": plans}]}
+    chance, owed, paid, billed = random.Random(os.environ.get("SEED", "1")), Counter(), Counter(), set()
+    with testing.cluster(rules, date="2027-01-10", program=BINARY) as nodes:
+        limiter = nodes.client(exactly_once=True, timeout=90)
+
+        def use(team, cost):
+            decision = limiter.acquire("teams", team, cost)
+            owed[team] += cost * (decision.allowed and decision.plan == "pro")
+
+        def invoice():
+            for team, tokens in released_invoices(limiter, "2027-01-10", billed):
+                paid[team] += tokens
+
+        for team, steps in {"down": [("pro", 5000), ("free", 1)], "up": [("free", 60), ("pro", 7)]}.items():
+            for plan, cost in steps:
+                limiter.set_key("teams", team, plan=plan)
+                use(team, cost)
+        for _ in range(12):
+            for team in chance.choices(["ann", "bob", "cy"], k=8):
+                trial = {"plan": "pro", "until": "3d", "then": "free", "then_new_window": chance.random() < 0.5}
+                limiter.set_key(
+                    "teams", team, **chance.choice([{"plan": "pro"}, {"plan": "free"}, {"plan": None}, trial])
+                )
+                use(team, chance.randrange(1, 900))
+                if chance.random() < 0.1:
+                    limiter.reset("teams", team)
+            nodes.skip(f"{chance.randrange(1, 12)}d")
+            invoice()
+        nodes.skip("60d")
+        invoice()
+    assert (paid["down"], paid["up"]) == (5000, 7)
+    assert paid == owed
+
+
+def test_only_the_overage_of_final_rows_is_invoiced(mock, tmp_path):
+    acme = {
+        "key": "acme",
+        "plan": "pro",
+        "per": "month",
+        "used": 1800,
+        "fromCredits": 200,
+        "limit": 1000,
+        "overage": 600,
+    }
     january = {**acme, "start": "2027-01-01T00:00:00Z", "end": "2027-02-01T00:00:00Z", "final": True}
     february = {**acme, "start": "2027-02-01T00:00:00Z", "end": "2027-03-01T00:00:00Z", "final": False}
     mock.answers = [(200, {"usage": [january, february], "next": None})]
@@ -58,7 +117,7 @@ def test_only_final_rows_are_invoiced_and_without_what_credits_have_paid(mock, t
     steps = [
         step_with("cat > accounts.py", "billing"),
         step_with("cat > invoice.py", "billing"),
-        Step(f"python3 -c '{INVOICES}{twice}'", ["[('acme', 1600)]", "[]"]),
+        Step(f"python3 -c '{INVOICES}{twice}'", ["[('acme', 600)]", "[]"]),
     ]
     follow(steps, mock.addresses, tmp_path)
     assert all("since=2027-01-01" in path for path in mock.paths)

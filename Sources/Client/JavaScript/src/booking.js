@@ -7,7 +7,7 @@ import { Refused } from "./errors.js";
 /**
  * `isShared` says that others may hold the reservation too, since the application has chosen its idempotency key.
  * @typedef {{ permits: (API.Permit & { cost: number })[], receipt: Receipt, isShared: boolean }} Holding
- * @typedef {Pick<API.ReserveAllOptions, "labels" | "onExpiry"> & Holding} Terms
+ * @typedef {Pick<API.ReserveAllOptions, "labels"> & Holding} Terms
  */
 
 /**
@@ -16,13 +16,12 @@ import { Refused } from "./errors.js";
  * The ids of the commit, of its charges and of the cancel follow from the reservation's own. So each counts once, even
  * if another process repeats the reservation with its idempotency key and commits again.
  *
- * These calls go before others that wait for a place, since a reservation that expires is billed in full.
+ * These calls go before others that wait for a place, since a reservation holds its tokens until it ends.
  */
 export class Booking {
   #cluster;
   #permits;
   #labels;
-  #onExpiry;
   #receipt;
   #node;
   #isShared;
@@ -38,7 +37,7 @@ export class Booking {
    * @param {Terms} terms
    * @param {Answer} answer
    */
-  constructor(cluster, { permits, labels, receipt, isShared, onExpiry }, answer) {
+  constructor(cluster, { permits, labels, receipt, isShared }, answer) {
     /** @type {string} */
     this.id = answer.body.id;
     this.reserved = permits.map((permit) => permit.cost);
@@ -48,7 +47,6 @@ export class Booking {
     this.#cluster = cluster;
     this.#permits = permits;
     this.#labels = labels;
-    this.#onExpiry = onExpiry;
     this.#receipt = receipt;
     this.#isShared = isShared;
     // A node that was cut off has kept the reservation to itself.
@@ -104,7 +102,7 @@ export class Booking {
     this.#isRestCharged ||= chargesFirst && !above;
     const answer = await this.#settle("commit", { actual: oneOrList(held) }, options);
     /**
-     * If it has expired, only the progress that the cluster had heard is billed.
+     * If it has expired too long ago for this commit, only the progress that the cluster had heard is billed.
      * @type {number[] | undefined}
      */
     let billed = answer.body.billed;
@@ -184,7 +182,7 @@ export class Booking {
     });
     if (answer.status !== 200 || answer.body.isolated) receipt.disown();
     if (!decisionOf(answer).allowed) return null;
-    const terms = { permits: this.#permits, labels: this.#labels, onExpiry: this.#onExpiry, receipt, isShared: true };
+    const terms = { permits: this.#permits, labels: this.#labels, receipt, isShared: true };
     return new Booking(this.#cluster, terms, answer);
   }
 
@@ -215,14 +213,12 @@ export class Booking {
   }
 
   /**
-   * It begins with the reservation's idempotency key, so that the journal shows both as one item. The rest of a
-   * reservation without labels or progress has a short id, which all clients of a job must share.
+   * It begins with the reservation's idempotency key, so that the journal shows both as one item.
    * @type {(step: string) => string}
    */
   #idOfCharge(step) {
     const readable = `${this.#receipt.idempotencyKey}:${step}:${this.id}`;
-    const isLong = step !== "rest" || Object.keys(this.#labels ?? {}).length > 0 || this.#onExpiry === "progress";
-    return isLong && new TextEncoder().encode(readable).length <= 255 ? readable : `${step}-${this.id}`;
+    return new TextEncoder().encode(readable).length <= 255 ? readable : `${step}-${this.id}`;
   }
 
   /** @type {(step: string) => string} */

@@ -15,7 +15,7 @@ import {
   rulePath,
   subjectOf,
 } from "./encoding.js";
-import { InvalidCall, Refused } from "./errors.js";
+import { Refused } from "./errors.js";
 import { Hold } from "./hold.js";
 import { journal, notices, rows } from "./lists.js";
 import { Receipt, undoable } from "./receipt.js";
@@ -277,15 +277,10 @@ export class Client {
   async #reserve(subject, permits, options) {
     const { failFast, ...others } = checkOptions(options);
     const { call, fields } = splitChange(others);
-    const receipt = new Receipt(this.#cluster, call.idempotencyKey, { ...fields, ...subject });
+    const body = { ...fields, onExpiry: fields.onExpiry ?? "progress", ...subject };
+    const receipt = new Receipt(this.#cluster, call.idempotencyKey, body);
     const isShared = Boolean(options.idempotencyKey);
-    const terms = {
-      onExpiry: fields.onExpiry,
-      labels: fields.labels && { ...fields.labels },
-      permits,
-      receipt,
-      isShared,
-    };
+    const terms = { labels: fields.labels && { ...fields.labels }, permits, receipt, isShared };
     const request = { method: "POST", path: "/v1/reserve", expects: ["allowed"], receipt };
     let answer;
     try {
@@ -293,14 +288,6 @@ export class Client {
     } finally {
       // A node that was cut off has a reservation of its own, so nobody would end the one of an earlier attempt.
       if (answer?.status !== 200 || answer.body.isolated) receipt.disown();
-    }
-    // The node does not say how much was committed, so the rest could not be charged.
-    if (answer.body.ended === "committed" && fields.onExpiry === "progress") {
-      throw new InvalidCall(
-        "a reservation with this idempotency key was committed already, so further progress cannot be billed: " +
-          "skip the work, or reserve with another idempotency key to bill it again",
-        "already-committed",
-      );
     }
     if (answer.status !== 200) return refusalOf(answer);
     return new Reservation(new Hold(new Booking(this.#cluster, terms, answer), this.#cluster.backlog, fields));

@@ -3,7 +3,7 @@
 import { InvalidCall } from "./errors.js";
 
 const MAXIMUM_KEY_BYTES = 4_096;
-const FLAGS = ["blocked", "details", "exactlyOnce", "failFast", "failOpen", "follow", "lasting"];
+const FLAGS = ["blocked", "details", "exactlyOnce", "failFast", "failOpen", "follow", "lasting", "partial"];
 
 const encoder = new TextEncoder();
 

@@ -22,12 +22,17 @@ let watchesExit = false;
 /**
  * What the application has done with a reservation.
  *
+ * It is a stream from its first `progress` on, or from its start if the application says so.
+ *
  * The client ends it by itself if the application drops it, and commits a stream when it closes. After that,
  * `progress` throws, so that the stream stops. A later commit charges what is not paid yet.
  */
 export class Hold {
   #backlog;
+  /** @type {Progress | undefined} */
   #progress;
+  #billsAll;
+  #ttlMs;
   #expiresAt;
   /**
    * How the caller has ended it. That holds from the first attempt, which may take effect without an answer.
@@ -56,9 +61,10 @@ export class Hold {
   constructor(booking, backlog, { onExpiry, ttlMs }) {
     this.booking = booking;
     this.#backlog = backlog;
-    this.#expiresAt = performance.now() + (ttlMs ?? DEFAULT_TTL_MS);
-    if (onExpiry === "progress")
-      this.#progress = new Progress(booking.reserved.length, ttlMs, (used) => booking.report(used));
+    this.#billsAll = onExpiry === "all";
+    this.#ttlMs = ttlMs ?? DEFAULT_TTL_MS;
+    this.#expiresAt = performance.now() + this.#ttlMs;
+    if (onExpiry === "progress") this.#stream();
     unfinished.add(this);
     if (!watchesExit) Reflect.get(globalThis, "process")?.on?.("beforeExit", dropAll);
     watchesExit = true;
@@ -79,11 +85,25 @@ export class Hold {
 
   /** @type {API.Reservation["progress"]} */
   progress(used) {
-    if (!this.#progress)
-      throw new InvalidCall(`progress needs a reservation with { onExpiry: "progress" }`, "no-progress");
+    if (this.#billsAll) throw new InvalidCall(`to note progress, reserve without { onExpiry: "all" }`, "no-progress");
     if (this.#isInterrupted)
       throw new InvalidCall("the client was closed, and has committed this stream: stop the work", "client-closed");
-    this.#progress.note(this.#forEachPermit("used", used));
+    const numbers = this.#forEachPermit("used", used);
+    if (this.#progress || this.#end === undefined) this.#stream().note(numbers);
+  }
+
+  #stream() {
+    const { booking } = this;
+    // The node does not say how much was committed, so the rest could not be charged.
+    if (booking.ended === "committed") {
+      throw new InvalidCall(
+        "a reservation with this idempotency key was committed already, so further progress cannot be billed: " +
+          "skip the work, or reserve with another idempotency key to bill it again",
+        "already-committed",
+      );
+    }
+    this.#progress ??= new Progress(booking.reserved.length, this.#ttlMs, (used) => booking.report(used));
+    return this.#progress;
   }
 
   /** @type {(actual: unknown, options: API.CallOptions) => Promise<API.Settlement[]>} */

@@ -22,15 +22,20 @@ export async function* rows(cluster, { rule, path, name }, options) {
   let after = null;
   let isIncomplete = false;
   let restored;
-  /** @type {string[]} */
-  const gaps = [];
+  let missingUntil = "";
   do {
-    const page = bodyOf(await cluster.ask({ ...call, path: `${path}/${name}${query({ ...filters, after })}` }));
+    const answer = await cluster.ask({ ...call, path: `${path}/${name}${query({ ...filters, after })}` });
+    if (answer.problem === "usage-incomplete") {
+      const remedy = "to get the rows that there are, pass { partial: true }";
+      const until = answer.body.missingUntil ?? new Date().toISOString(); // Keys may lack their names.
+      throw new UsageMissing(`${answer.body.detail}; ${remedy}`, until);
+    }
+    const page = bodyOf(answer);
     for (const row of page[name]) yield { ...row, key: keyFromList(row.key) };
     after = page.next;
     isIncomplete ||= page.incomplete;
     restored ??= page.restored;
-    if (page.missingUntil) gaps.push(page.missingUntil);
+    if (page.missingUntil > missingUntil) missingUntil = page.missingUntil;
   } while (after);
   if (isIncomplete) {
     console.warn(`millrace-client: the list of '${rule}' lacks keys that release 0.2.0 has stored without names`);
@@ -39,10 +44,8 @@ export async function* rows(cluster, { rule, path, name }, options) {
     const gap = `the calls from ${restored.backupAt} to ${restored.at}`;
     console.warn(`millrace-client: the cluster was restored from a backup, so the usage of '${rule}' lacks ${gap}`);
   }
-  const [missingUntil] = gaps.sort((a, b) => Date.parse(b) - Date.parse(a));
-  if (missingUntil && options.since) {
-    const problem = `the rule '${rule}' no longer keeps all windows that ended up to ${missingUntil}`;
-    throw new UsageMissing(`${problem}; use a later 'since', and raise the rule's 'keepWindows'`, missingUntil);
+  if (missingUntil && options.partial) {
+    console.warn(`millrace-client: the usage of '${rule}' may lack windows that ended up to ${missingUntil}`);
   }
 }
 

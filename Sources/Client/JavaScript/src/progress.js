@@ -16,7 +16,7 @@ export class Progress {
 
   /**
    * @param {number} length The number of permits.
-   * @param {number | undefined} ttlMs
+   * @param {number} ttlMs
    * @param {(used: number[]) => Promise<unknown>} report
    */
   constructor(length, ttlMs, report) {
@@ -24,7 +24,7 @@ export class Progress {
     this.used = Array(length).fill(0);
     this.#report = report;
     // Otherwise a short reservation would expire before its first report.
-    this.#intervalMs = Math.min(INTERVAL_MS, (ttlMs ?? Infinity) / 3);
+    this.#intervalMs = Math.min(INTERVAL_MS, ttlMs / 3);
   }
 
   /** @param {number[]} used */

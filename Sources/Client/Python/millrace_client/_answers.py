@@ -40,6 +40,10 @@ class Limit:
     """The share of the quota and its grants that is used. It may exceed 100. A rate and a quota of 0 have none."""
     reserved: int = 0
     """The part of `used` that open reservations hold. Only a key's state has it."""
+    overage: int | None = None
+    """The window's overage so far. None unless overage follows this quota."""
+    overage_limit: int | None = None
+    """The most overage that the plan and the key's cap allow. None if it is unlimited, or if there is none."""
 
 
 class BaseDecision:
@@ -170,23 +174,31 @@ class KeyState:
     visitor_key: str | None
     then_new_window: bool = False
     """A new window begins at `until`."""
+    overage: int | None = None
+    """The window's overage so far. None unless the plan has overage."""
+    cap: int | None = None
+    kept_terms: tuple[str, ...] = ()
+    """After a change of plan, the key's own terms that still override it: "quota" and "cap"."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Usage:
-    """What a key has used in one window: a row of the bill."""
+    """What a key has used in one window under one plan: a row of the bill."""
 
     key: str
     plan: str | None
     per: str
     start: datetime
     end: datetime
+    """The end of the window, or the time when the key last left this plan."""
     used: int
     from_credits: int
     """The part of `used` that credits have paid."""
     limit: int | None
     final: bool
     """No call can change the row any more."""
+    overage: int = 0
+    """The part of `used` that neither the quota nor credits have paid."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -277,6 +289,9 @@ def key_state_of(body: dict[str, Any], key: str | None = None) -> KeyState:
         time_zone=body.get("timeZone"),
         quota=tuple(body.get("quota", ())),
         visitor_key=body.get("visitorKey"),
+        overage=body.get("overage"),
+        cap=body.get("cap"),
+        kept_terms=tuple(body.get("keptTerms", ())),
     )
 
 
@@ -291,6 +306,7 @@ def usage_of(row: dict[str, Any]) -> Usage:
         from_credits=row["fromCredits"],
         limit=row["limit"],
         final=row["final"],
+        overage=row.get("overage", 0),
     )
 
 
@@ -327,4 +343,6 @@ def _limit_of(body: dict[str, Any]) -> Limit:
         sliding=body.get("sliding", False),
         used_percent=body.get("usedPercent"),
         reserved=body.get("reserved", 0),
+        overage=body.get("overage"),
+        overage_limit=body.get("overageLimit"),
     )

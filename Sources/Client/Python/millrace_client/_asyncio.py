@@ -6,6 +6,7 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator, Sequence
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from functools import partial
 from types import GenericAlias, TracebackType
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, overload
 
@@ -27,15 +28,13 @@ class AsyncReservation(BaseReservation):
     """Tokens that the cluster holds for work in progress.
 
     An `async with` block raises `Refused` if the reservation was refused, and cancels it if the block ends without a
-    commit. With `on_expiry="progress"`, it commits the last `progress` instead, however the block is left. A commit or
-    a cancel that has begun goes on even if its task is cancelled.
+    commit. If the work has noted its `progress`, it commits the last number instead, however the block is left. A
+    commit or a cancel that has begun goes on even if its task is cancelled.
     """
 
     def __init__(self, driver: Driver, hold: Hold) -> None:
-        super().__init__(hold)
+        super().__init__(hold, partial(driver.spawn, asyncio.get_running_loop()))
         self._driver = driver
-        if reports := hold.reports():
-            hold.stop_reports = driver.spawn(reports)
 
     @overload
     async def commit(self, actual: int) -> Settlement: ...

@@ -58,21 +58,22 @@ class Driver:
                     case Sleep(seconds):
                         await asyncio.sleep(seconds)
                     case Spawn(background):
-                        self.spawn(background)
+                        _start(self.run(background), self._state().probes)
         except StopIteration as end:
             return cast(T, end.value)
         finally:
             steps.close()
 
-    def spawn(self, steps: Steps[None]) -> Callable[[], None]:
-        """Performs the steps until the client is closed. Any thread may call the result, which stops them."""
-        task = _start(self.run(steps), self._state().probes)
+    def spawn(self, loop: asyncio.AbstractEventLoop, steps: Steps[None]) -> Callable[[], None]:
+        """Performs the steps in that loop until the client closes, or the result is called. Any thread may do both."""
+        tasks: list[asyncio.Task[None]] = []
 
-        def stop() -> None:
+        def soon(action: Callable[[], object]) -> None:
             with suppress(RuntimeError):  # The loop is closed.
-                task.get_loop().call_soon_threadsafe(task.cancel)
+                loop.call_soon_threadsafe(action)
 
-        return stop
+        soon(lambda: tasks.append(_start(self.run(steps), self._state().probes)))
+        return lambda: soon(lambda: tasks[0].cancel())
 
     async def finish(self, steps: Steps[T]) -> T:
         """Goes on with the steps even if the caller is cancelled. Then asyncio logs their error, if they have one."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ssl
-import threading
 from collections.abc import Callable, Iterator, Sequence
 from types import GenericAlias
 from typing import Concatenate, ParamSpec, Self, TypeVar, overload
@@ -25,16 +24,12 @@ class Reservation(BaseReservation):
     """Tokens that the cluster holds for work in progress.
 
     A `with` block raises `Refused` if the reservation was refused, and cancels it if the block ends without a commit.
-    With `on_expiry="progress"`, it commits the last `progress` instead, however the block is left.
+    If the work has noted its `progress`, it commits the last number instead, however the block is left.
     """
 
     def __init__(self, driver: Driver, hold: Hold) -> None:
-        super().__init__(hold)
+        super().__init__(hold, driver.spawn)
         self._driver = driver
-        if reports := hold.reports():
-            stop = threading.Event()
-            hold.stop_reports = stop.set
-            driver.spawn(reports, stop)
 
     @overload
     def commit(self, actual: int) -> Settlement: ...
@@ -68,15 +63,14 @@ class Slot(BaseSlot):
     def __init__(self, driver: Driver, lease: Lease) -> None:
         super().__init__(lease)
         self._driver = driver
-        self._stop = threading.Event()
 
     def __enter__(self) -> Self:
         self._lease.require()
-        self._driver.spawn(self._lease.keep(), self._stop)
+        self._stop = self._driver.spawn(self._lease.keep())
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._stop.set()
+        self._stop()
         if not self._driver.run(self._lease.release()) and kind is None:
             raise lost()
 

@@ -4,6 +4,7 @@ import os
 import ssl
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import CancelledError
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -51,13 +52,17 @@ class Driver:
         finally:
             steps.close()
 
-    def spawn(self, steps: Steps[None], stop: threading.Event) -> None:
+    def spawn(self, steps: Steps[None], shared_stop: threading.Event | None = None) -> Callable[[], None]:
+        """Performs the steps in a thread. The result stops them."""
+        stop = shared_stop or threading.Event()
+
         def work() -> None:
             with suppress(CancelledError):
                 if not stop.is_set():
                     self.run(steps, stop)
 
         threading.Thread(target=work, name="millrace-client", daemon=True).start()
+        return stop.set
 
     def close(self) -> None:
         if (state := self._processes.pop(os.getpid(), None)) is not None:

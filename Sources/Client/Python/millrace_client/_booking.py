@@ -83,7 +83,7 @@ class Booking:
                 successor._rest = self._rest or successor._rest
                 return (yield from successor.commit(costs, timeout))
             billed = len(costs) * [0]
-        if billed is not None:
+        if billed is not None:  # The node has not taken this commit, so the client charges what is missing.
             late, committed = above(committed, billed), billed
             charges.append((late, (yield from self._charge("late", late, timeout))))
         if answer.status in (200, 404) or billed is not None:
@@ -158,13 +158,9 @@ class Booking:
         return counts if len(counts) > 1 else counts[0]
 
     def _id_of_charge(self, step: str) -> str:
-        """It begins with the reservation's idempotency key, so that the journal shows both as one item.
-
-        The rest of a reservation without labels or progress has a short id, which all clients of a job must share.
-        """
+        """It begins with the reservation's idempotency key, so that the journal shows both as one item."""
         readable = f"{self._invocation.idempotency_key}:{step}:{self.id}"
-        is_long = step != "rest" or self._labels or self.bills_progress
-        return readable if is_long and len(readable.encode()) <= MAXIMUM_ID_BYTES else self._id_of(step)
+        return readable if len(readable.encode()) <= MAXIMUM_ID_BYTES else self._id_of(step)
 
     def _id_of(self, step: str) -> str:
         return call_id(f"{step}-{self.id}")

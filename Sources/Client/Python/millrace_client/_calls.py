@@ -114,7 +114,7 @@ class Calls:
         cost: int,
         *,
         ttl: float = 60,
-        on_expiry: OnExpiry = "all",
+        on_expiry: OnExpiry | None = None,
         plan: str | None = None,
         priority: Priority | None = None,
         details: bool = False,
@@ -123,22 +123,25 @@ class Calls:
         timeout: float | None = None,
         fail_fast: bool = False,
     ) -> Steps[Hold]:
-        """Holds tokens until the work's real cost is known. After `ttl` seconds without a commit, all of them count.
+        """Holds tokens until the work's real cost is known, for at most `ttl` seconds.
 
-        With `on_expiry="progress"`, only those count that the reservation's `progress` has reported. Then an
-        `idempotency_key` whose reservation was committed raises `InvalidCall`, with the code "already-committed".
+        If the reservation expires, it bills the `progress` that was reported, or nothing. With `on_expiry="all"`, it
+        bills all its tokens. Either way, a commit within the next hour puts the bill right.
+
+        `on_expiry="progress"` is like the default, but says beforehand that the work is a stream. Then an
+        `idempotency_key` whose reservation was committed raises `InvalidCall` here, and not in the first `progress`.
 
         Keep the result until you have ended it. A reservation that you drop ends as its block would.
         """
-        options = _options(priority, details, labels) | _expiry(ttl, on_expiry)
-        return self._reserve(_permit(rule, key, cost, plan) | options, idempotency_key, timeout, fail_fast)
+        body = _permit(rule, key, cost, plan) | _options(priority, details, labels)
+        return self._reserve(body, ttl, on_expiry, idempotency_key, timeout, fail_fast)
 
     def reserve_all(
         self,
         permits: Sequence[Permit],
         *,
         ttl: float = 60,
-        on_expiry: OnExpiry = "all",
+        on_expiry: OnExpiry | None = None,
         priority: Priority | None = None,
         details: bool = False,
         labels: Mapping[str, str] | None = None,
@@ -147,8 +150,8 @@ class Calls:
         fail_fast: bool = False,
     ) -> Steps[Hold]:
         """Holds the tokens of up to 16 permits, or none. Commit a list with a number for each, in their order."""
-        options = _options(priority, details, labels) | _expiry(ttl, on_expiry)
-        return self._reserve({"permits": _permits(permits)} | options, idempotency_key, timeout, fail_fast)
+        body = {"permits": _permits(permits)} | _options(priority, details, labels)
+        return self._reserve(body, ttl, on_expiry, idempotency_key, timeout, fail_fast)
 
     def charge(
         self,
@@ -162,7 +165,8 @@ class Calls:
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
-        """Counts tokens that were used without asking. It is refused only if the key cannot owe that much.
+        """Counts tokens that were used without asking. Only a rule without a quota can refuse that, if the
+        key cannot owe so much.
 
         A rule with `countedBy: owners` takes no ids. Under it, a charge whose answer is lost may count more than once.
         """
@@ -183,7 +187,7 @@ class Calls:
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[Decision]:
-        """Charges up to 16 permits, or none if one of the keys cannot owe its cost."""
+        """Charges up to 16 permits, all or none. If one of their rules has a quota, it is never refused."""
         body = {"permits": _permits(permits)} | _options(None, details, labels)
         call = Call("POST", target("charge"), ("charged", "allowed"), body, call_id(idempotency_key))
         return decision_of((yield from self._cluster.ask(call, timeout)))
@@ -280,7 +284,7 @@ class Calls:
         idempotency_key: str | None = None,
         timeout: float | None = None,
     ) -> Steps[KeyState | None]:
-        """Forgets the key's usage and grants, and ends its block. Its plan stays."""
+        """Lets the key start again, in new windows and without its block. Its plan stays, and so does its bill."""
         path = target("key", "reset", rule=rule, key=checked_key(key), plan=plan)
         return self._change(key, "POST", path, None, idempotency_key, timeout)
 
@@ -321,18 +325,19 @@ class Calls:
         plan: str | None = None,
         prefix: str = "",
         blocked: bool = False,
+        partial: bool = False,
         page_size: int | None = None,
         timeout: float | None = None,
     ) -> Iterator[Steps[list[Usage]]]:
-        """Iterates over the rows of the bill: one for each key, period and window. `timeout` is for each page.
+        """Iterates over the rows of the bill: one for each key, window and plan. `timeout` is for each page.
 
         The rows are those of the current windows. With `since`, they are those of all windows that end after that time.
-        If some of these are no longer kept, the iterator raises `UsageMissing` after its last row.
+        If some of these are no longer kept, the iterator raises `UsageMissing`, unless you ask for a `partial` list.
 
-        A call counts in each period of its key. So a bill names one period with `per`, such as "month".
+        A call counts in each period of its key. So if the rule has several, `per` must name one, such as "month". With
+        "all", the list has the rows of every period.
         """
-        windows = {"since": time_text("since", since), "window": window, "per": per}
-        query = _filters(plan, prefix, blocked, page_size) | windows
+        query = _filters(plan, prefix, blocked, page_size) | {"window": window} | _windows(since, per, partial)
         return pages(self._cluster, rule, ("rules", rule_segment(rule), "usage"), query, usage_of, timeout)
 
     def key_usage(
@@ -342,10 +347,11 @@ class Calls:
         *,
         since: str | date | None = None,
         per: str | None = None,
+        partial: bool = False,
         timeout: float | None = None,
     ) -> Iterator[Steps[list[Usage]]]:
-        """Iterates over all rows that are kept of one key, oldest first. `since` and `per` are as for `usage`."""
-        query = {"rule": rule, "key": checked_key(key), "since": time_text("since", since), "per": per}
+        """Iterates over all rows that are kept of one key, oldest first. The other arguments are those of `usage`."""
+        query = {"rule": rule, "key": checked_key(key)} | _windows(since, per, partial)
         return pages(self._cluster, rule, ("key", "usage"), query, usage_of, timeout)
 
     def notices(
@@ -396,21 +402,23 @@ class Calls:
         return decision_of((yield from invocation.ask(timeout)), invocation)
 
     def _reserve(
-        self, body: dict[str, Any], given_id: str | None, timeout: float | None, fail_fast: bool
+        self,
+        body: dict[str, Any],
+        ttl: float,
+        on_expiry: OnExpiry | None,
+        given_id: str | None,
+        timeout: float | None,
+        fail_fast: bool,
     ) -> Steps[Hold]:
         checked_flag("fail_fast", fail_fast)
+        if on_expiry not in (None, "all", "progress"):
+            raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
+        body |= {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry or "progress"}
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
         invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
         answer = yield from invocation.ask(timeout)
         booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
-        # The node does not say how much was committed, so the rest could not be charged.
-        if booking.ended == "committed" and body.get("onExpiry") == "progress":
-            raise InvalidCall(
-                "a reservation with this idempotency key was committed already, so further progress cannot be billed: "
-                "skip the work, or reserve with another idempotency key to bill it again",
-                "already-committed",
-            )
-        return Hold(booking, self._backlog, self._cluster.timeout)
+        return Hold(booking, self._backlog, self._cluster.timeout, is_stream=on_expiry == "progress")
 
 
 def _permit(rule: str, key: str, cost: int, plan: str | None) -> dict[str, Any]:
@@ -425,10 +433,12 @@ def _options(priority: Priority | None, details: bool, labels: Mapping[str, str]
     return present(priority=priority, details=details or None, labels=checked_labels(labels))
 
 
-def _expiry(ttl: float, on_expiry: OnExpiry) -> dict[str, Any]:
-    if on_expiry not in ("all", "progress"):
-        raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
-    return {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry}
+def _windows(since: str | date | None, per: str | None, partial: bool) -> dict[str, Any]:
+    return {
+        "since": time_text("since", since),
+        "per": per,
+        "partial": "true" if checked_flag("partial", partial) else None,
+    }
 
 
 def _permits(permits: Sequence[Permit]) -> list[dict[str, Any]]:

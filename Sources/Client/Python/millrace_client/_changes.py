@@ -15,8 +15,8 @@ class KeyChange(TypedDict, total=False):
     """When the plan ends: after "14d", seconds or a timedelta, at a datetime, or at the longest quota's "windowEnd"."""
     then: str | None
     """The plan that follows at `until`. By default the key has no stored plan then."""
-    then_new_window: bool
-    """Begins a new window at `until`, so that the ended plan's usage has rows of its own."""
+    then_new_window: bool | None
+    """Whether a new window begins at `until`. By default it does, so the next plan has its whole quota."""
     new_window: bool
     """Ends the key's open windows now, keeps their rows for the bill, and begins whole ones."""
     block_for: str | float | timedelta | None
@@ -25,6 +25,8 @@ class KeyChange(TypedDict, total=False):
     time_zone: str | None
     quota: str | list[str] | None
     """The key's own quotas, such as "50000/month"."""
+    cap: int | None
+    """The most overage that the key may use in a window. It only lowers the plan's, and outlives plans."""
     used: int | dict[str, int]
     """Replaces the usage of its only quota, or of each period, as in {"month": 1234}."""
     credits: int
@@ -43,6 +45,8 @@ _JSON_NAMES = {
 def fields_of(change: KeyChange) -> dict[str, Any]:
     """The node refuses names that it does not know."""
     fields = {_JSON_NAMES.get(name, name): value for name, value in change.items()}
+    if change.get("then_new_window") is None:
+        fields.pop("thenNewWindow", None)
     if "until" in change:
         until = change["until"]
         fields["until"] = time_text("until", until) if isinstance(until, date) else duration_text("until", until)

@@ -58,7 +58,10 @@ class SlotLost(MillraceError):
 
 
 class UsageMissing(MillraceError):
-    """An export was asked for more than is kept. Windows that ended up to `until` may be missing from its rows."""
+    """An export cannot be complete. With `partial=True`, it gives the rows that there are.
+
+    Windows that ended up to `until` may be missing.
+    """
 
     def __init__(self, message: str, until: datetime) -> None:
         super().__init__(message, until)

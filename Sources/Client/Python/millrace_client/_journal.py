@@ -38,6 +38,8 @@ class JournalLine:
     """The key was erased, so the line has lost its key, id and labels."""
     raw: dict[str, Any] = field(compare=False, repr=False)
     r"""The line as the node has sent it. There, texts have escapes such as `\x00`, so any database can store them."""
+    plan: str | None = None
+    """The plan of the row that the line changes. None for the rule's own limits, and in lines of earlier releases."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,6 +70,7 @@ def _line_of(line: dict[str, Any]) -> JournalLine:
         labels={key_from_list(name): key_from_list(value) for name, value in line.get("labels", {}).items()},
         by=line.get("by"),
         window=time_from(line.get("window")),
+        plan=line.get("plan"),
         tokens=line.get("tokens"),
         used_after=line.get("usedAfter"),
         credits=line.get("credits"),

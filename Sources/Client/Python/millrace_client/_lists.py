@@ -4,12 +4,12 @@ Each function yields the steps of one page after another. The driver must finish
 """
 
 from collections.abc import Callable, Iterator
-from datetime import datetime
+from datetime import UTC, datetime
 from typing import Any
 
 from ._answers import Notice, notice_of
 from ._cluster import Cluster
-from ._encoding import target
+from ._encoding import target, time_from
 from ._errors import NoticesMissed, UsageMissing, log
 from ._exchange import Call
 from ._steps import Steps, T
@@ -29,34 +29,36 @@ def pages(
     """The pages of a list about a rule. The path ends with the name of the list."""
     name = path[-1]
     cursor: str | None = None
-    gaps: list[datetime] = []
-    has_warned = False
+    warnings: set[str] = set()
+
+    def warn(message: str) -> None:
+        if message not in warnings:
+            warnings.add(message)
+            log.warning("%s", message)
 
     def page() -> Steps[list[T]]:
-        nonlocal cursor, has_warned
-        call = Call("GET", target(*path, **query, after=cursor), (name,), is_large=True)
-        body = (yield from cluster.ask(call, timeout)).checked()
+        nonlocal cursor
+        answer = yield from cluster.ask(
+            Call("GET", target(*path, **query, after=cursor), (name,), is_large=True), timeout
+        )
+        if answer.problem == "usage-incomplete":
+            remedy = "to get the rows that there are, pass partial=True"
+            until = time_from(answer.body.get("missingUntil")) or datetime.now(UTC)  # Keys may lack their names.
+            raise UsageMissing(f"{answer.body.get('detail')}; {remedy}", until)
+        body = answer.checked()
         if body.get("incomplete"):
-            log.warning("the list of the rule %r lacks keys that release 0.2.0 or earlier has stored", rule)
-        if (restored := body.get("restored")) and not has_warned:
-            has_warned = True
-            message = "the cluster was restored from a backup: the usage of %r lacks the calls from %s to %s"
-            log.warning(message, rule, restored["backupAt"], restored["at"])
-        if "missingUntil" in body:
-            gaps.append(datetime.fromisoformat(body["missingUntil"]))
+            warn(f"the list of the rule {rule!r} lacks keys that release 0.2.0 or earlier has stored")
+        if restored := body.get("restored"):
+            gap = f"the calls from {restored['backupAt']} to {restored['at']}"
+            warn(f"the cluster was restored from a backup: the usage of {rule!r} lacks {gap}")
+        if "missingUntil" in body and query.get("partial"):
+            warn(f"the usage of {rule!r} may lack windows that ended up to {body['missingUntil']}")
         cursor = body["next"]
         return [read(entry) for entry in body[name]]
 
     yield page()
     while cursor is not None:
         yield page()
-    if gaps and query.get("since") is not None:
-        until = max(gaps)
-        raise UsageMissing(
-            f"the rule {rule!r} no longer keeps all windows that ended up to {until.isoformat()}; "
-            "use a later 'since', and raise the rule's 'keepWindows'",
-            until,
-        )
 
 
 def notice_pages(

@@ -11,11 +11,11 @@ REPORT_SECONDS = 5
 class Progress:
     """A number for each permit. One thread may note them while another reports them."""
 
-    def __init__(self, reserved: Sequence[int], ttl: float) -> None:
+    def __init__(self, reserved: Sequence[int], ttl: float, ends_at: float) -> None:
         self.used = len(reserved) * [0]
         self._reserved = reserved
         self._interval = min(REPORT_SECONDS, ttl / 3)
-        self._ends_at = now() + ttl
+        self._ends_at = ends_at
 
     def report(self, send: Callable[[list[int]], Steps[object]]) -> Steps[None]:
         """Goes on until the reservation has ended, or the driver stops it."""

@@ -4,7 +4,7 @@ import threading
 import weakref
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Literal
+from typing import Any, Literal, TypeAlias
 
 from ._answers import Decision, Refused, Settlement, reason_for
 from ._backlog import Backlog, Task
@@ -17,22 +17,29 @@ from ._steps import Steps, T, now
 MAXIMUM_COUNT = 2**63 - 1
 """A node reads no greater number."""
 
+Stop: TypeAlias = Callable[[], object]
+Start: TypeAlias = Callable[[Steps[None]], Stop]
+"""Performs steps in the background until they are stopped. Any thread may call it, and its result."""
+
 
 class Hold:
     """What the application has done with a reservation.
+
+    It is a stream from its first `progress` on, or from its start if the application says so.
 
     The client ends it by itself if the application drops it, and commits a stream when it closes. After that,
     `progress` raises, so that the stream stops. A later commit charges what is not paid yet.
     """
 
-    def __init__(self, booking: Booking, backlog: Backlog, timeout: float) -> None:
+    def __init__(self, booking: Booking, backlog: Backlog, timeout: float, *, is_stream: bool) -> None:
         self.booking = booking
-        self.stop_reports: Callable[[], object] = lambda: None
-        """Whoever performs `reports` sets this."""
+        self.start: Start | None = None
+        """The client sets this."""
+        self._reports: Stop | None = None
         self._backlog = backlog
         self._timeout = timeout
         self._expires_at = now() + booking.ttl
-        self._progress = Progress(booking.reserved, booking.ttl) if booking.bills_progress else None
+        self._progress = self._new_progress() if is_stream else None
         # This is set before the first attempt, which may take effect without an answer.
         self._end: list[int] | Literal["cancelled"] | None = None
         self._commit: Task[list[Settlement]] | None = None
@@ -49,30 +56,27 @@ class Hold:
         if not (decision := self.booking.decision):
             raise Refused(f"the reservation was refused: {reason_for(decision)}", decision)
 
-    def reports(self) -> Steps[None] | None:
-        """The steps that report the progress in the background, if it is to be reported."""
-        if self._progress is None or not self.booking.decision or self.booking.ended:
-            return None
-        return self._progress.report(self.booking.report)
-
     def progress(self, used: int | Sequence[int]) -> None:
         """Notes how many tokens the work has used so far, in total. It sends nothing, so call it for every chunk.
 
-        The last number is committed when the block is left, and a rise is reported about every five seconds. It needs
-        `on_expiry="progress"`. For several permits, `used` is a list, as in `commit`.
+        The last number is committed when the block is left, and a rise is reported about every five seconds. For
+        several permits, `used` is a list, as in `commit`. A reservation with `on_expiry="all"` has no progress.
 
         Once the client's closing has committed the stream, it raises `InvalidCall` with the code "client-closed". So
         call it before you send the chunk.
         """
         self.require()
-        if self._progress is None:
-            raise InvalidCall("to note progress, reserve with on_expiry='progress'", "no-progress")
+        if not self.booking.bills_progress:
+            raise InvalidCall("to note progress, reserve without on_expiry='all'", "no-progress")
         counts = self._counts("used", used)
         if self._end is not None:
             raise self._over()
         if self._is_interrupted:
             raise InvalidCall("the client was closed, and has committed this stream: stop the work", "client-closed")
-        self._progress.used = counts
+        progress = self._progress or self._new_progress()
+        progress.used, self._progress = counts, progress
+        if self._reports is None and self.start and not self.booking.ended:
+            self._reports = self.start(progress.report(self.booking.report))
 
     def commit(self, actual: int | Sequence[int]) -> Steps[Settlement | list[Settlement]]:
         """Counts `actual` tokens. Unused tokens go back, and tokens above the reservation are charged.
@@ -81,10 +85,12 @@ class Hold:
         each of them, and needs permits that have reserved the same cost.
 
         After `Unavailable`, the commit goes on in the background, and it is safe to commit again with the same
-        `actual`. Raises `InvalidCall` if the reservation has expired with all its tokens; if it has expired with its
-        progress, the rest is charged. Raises `Refused` if a key cannot owe such tokens: the commit has happened then,
-        but without them. If another holder of the idempotency key has committed another number, it raises
-        `InvalidCall` and changes nothing. If that one has cancelled, this commit still counts.
+        `actual`. A commit after the reservation's expiry counts too. With `on_expiry="all"`, it must come within an
+        hour, or it raises `InvalidCall`. Raises `Refused` if no rule has a quota, and a key cannot owe the tokens to be
+        charged: the commit has happened then, but without them.
+
+        If another holder of the idempotency key has committed another number, it raises `InvalidCall` and changes
+        nothing. If that one has cancelled, this commit still counts.
         """
         self.require()
         costs = self._counts("actual", actual)
@@ -112,7 +118,7 @@ class Hold:
     def leave(self, *, has_failed: bool) -> Steps[None]:
         """Ends the reservation if nobody has. A failure to do so does not hide the work's own error."""
         if self._end is not None or self.booking.is_withdrawn:
-            self.stop_reports()
+            self._stop_reports()
             return
         try:
             yield from self.cancel() if self._progress is None else self.commit(self._progress.used)
@@ -133,7 +139,7 @@ class Hold:
 
     def _pay_progress(self) -> None:
         if self._progress and self._end is None and not self.booking.is_withdrawn:
-            self.stop_reports()
+            self._stop_reports()
             used = self._progress.used
             if self._paid is None or any(above(used, self._paid)):
                 self._backlog.add(self._name_of(used), self._payment(used))
@@ -143,13 +149,27 @@ class Hold:
         if self._unconfirmed or not self._backlog.is_watching(self):
             return
         self._backlog.forget(self)
-        self.stop_reports()
+        self._stop_reports()
         if self._progress and any(self._progress.used):
             self._pay_progress()
         elif self._holds_tokens():
             # The garbage collector may yet run a generator's `finally`, which may commit.
             self._paid = len(self.booking.reserved) * [0]
             self._backlog.add(f"the undo of the reservation {self.booking.id}", self.booking.undo)
+
+    def _new_progress(self) -> Progress:
+        # The node does not say how much was committed, so the rest could not be charged.
+        if self.booking.ended == "committed":
+            raise InvalidCall(
+                "a reservation with this idempotency key was committed already, so further progress cannot be billed: "
+                "skip the work, or reserve with another idempotency key to bill it again",
+                "already-committed",
+            )
+        return Progress(self.booking.reserved, self.booking.ttl, self._expires_at)
+
+    def _stop_reports(self) -> None:
+        if self._reports:
+            self._reports()
 
     def _holds_tokens(self) -> bool:
         is_over = self._end or self._paid or self.booking.ended or self.booking.is_withdrawn
@@ -186,7 +206,7 @@ class Hold:
         """If the task gets no answer or is interrupted, the backlog takes over with `later`."""
         if self._end is None:
             self._end, self._unconfirmed = end, (self._name_of(end), later)
-        self.stop_reports()
+        self._stop_reports()
         try:
             return (yield from task(self._timeout))
         except (Unavailable, GeneratorExit):
@@ -219,8 +239,8 @@ def _is_list(counts: object) -> bool:
 class BaseReservation:
     """What the blocking and the async reservation share."""
 
-    def __init__(self, hold: Hold) -> None:
-        self._hold = hold
+    def __init__(self, hold: Hold, start: Start) -> None:
+        self._hold, hold.start = hold, start
         self.decision: Decision = hold.booking.decision
         self.allowed: bool = hold.booking.decision.allowed
         self.id: str | None = hold.booking.id

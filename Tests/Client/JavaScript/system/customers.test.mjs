@@ -9,6 +9,7 @@ import { Client } from "../support/package.mjs";
 const rules = `
 rules:
   - {name: api, quota: 100/720h, notifyAt: [80%, 100%], plans: {pro: {quota: 1000/720h}}}
+  - {name: sold, quota: 100/720h, plans: {pro: {quota: 200/720h, overage: 500}}}
   - {name: kept, quota: 100/720h, keepWindows: 2, usageBy: day, plans: {pro: {quota: 1000/720h}}}
 `;
 const since = new Date(Date.now() - 86_400_000);
@@ -57,7 +58,7 @@ test("new windows keep their rows for the export", async () => {
     await client.setKey("kept", "ann", { plan: "pro", newWindow: true }, { idempotencyKey: "upgrade" });
     await client.acquire("kept", "ann", { cost: 200 });
   }
-  for (const rows of [client.usage("kept", { since }), client.keyUsage("kept", "ann")]) {
+  for (const rows of [client.usage("kept", { since, per: "all" }), client.keyUsage("kept", "ann", { per: "all" })]) {
     assert.deepEqual((await windows(rows)).join(" "), ",70 pro,400");
   }
   const days = await all(client.keyUsage("kept", "ann", { per: "day" }));
@@ -66,7 +67,24 @@ test("new windows keep their rows for the export", async () => {
     470,
   );
   // The cluster is younger than this date, so it has lost nothing.
-  assert.equal((await windows(client.usage("kept", { since: "2026-01-01" }))).join(" "), ",70 pro,400");
+  assert.equal((await windows(client.usage("kept", { since: "2026-01-01", per: "all" }))).join(" "), ",70 pro,400");
+});
+
+test("each plan has its row, and overage comes after credits and ends at the cap", async () => {
+  await client.acquire("sold", "ann", { cost: 60 });
+  await client.setKey("sold", "ann", { cap: 30, credits: 5 });
+  assert.deepEqual((await client.setKey("sold", "ann", { plan: "pro" })).keptTerms, ["cap"]);
+  assert.equal((await client.acquire("sold", "ann", { cost: 165 })).allowed, true);
+  assert.equal((await client.acquire("sold", "ann", { cost: 11 })).allowed, false);
+  const { overage, cap, limits } = await client.keyState("sold", "ann");
+  assert.deepEqual([overage, cap, limits[0].overage, limits[0].overageLimit], [20, 30, 20, 30]);
+  assert.deepEqual(
+    (await all(client.usage("sold"))).map((row) => [row.plan, row.used, row.fromCredits, row.overage]),
+    [
+      [null, 60, 0, 0],
+      ["pro", 165, 5, 20],
+    ],
+  );
 });
 
 test("notices and lists find the keys at a share", async () => {

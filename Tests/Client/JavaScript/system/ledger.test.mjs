@@ -98,13 +98,13 @@ test("a huge progress loses nothing", async () => {
   assert.equal((await quotaOf("huge")).used, 4);
 });
 
-test("an expiry bills the reported progress, and a late commit charges the rest", async () => {
-  const reservation = await client.reserve("api", "stream", 900, { onExpiry: "progress", ttlMs: 4_000 });
+test("an expiry bills the reported progress, and a late commit its own number, once", async () => {
+  const reservation = await client.reserve("api", "stream", 900, { ttlMs: 4_000 });
   reservation.progress(70);
   await eventually(async () => (await quotaOf("stream")).reserved === undefined);
   assert.equal((await quotaOf("stream")).used, 70);
   reservation.progress(100);
-  for (const _ of [1, 2]) assert.deepEqual(await reservation.commit(), { committed: 70, returned: 830, charged: 30 });
+  for (const _ of [1, 2]) assert.deepEqual(await reservation.commit(), { committed: 100, returned: 800, charged: 0 });
   assert.equal((await quotaOf("stream")).used, 100);
 });
 
