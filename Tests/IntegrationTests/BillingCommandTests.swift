@@ -41,10 +41,81 @@ extension SystemTests {
                 #expect(try run("key", "set", "api", "=1+1", "--credits", "2").code == 0)
                 #expect(try run("key", "list", "api", "--plan", "pro").output.hasSuffix("; 2 credits\n"))
                 #expect(try run("key", "reset", "api", "=1+1").code == 0)
-                #expect(try run("key", "history", "--top", "1").output.contains("reset, forgot 950 per 30d"))
+                #expect(try run("key", "history", "--top", "1").output.contains("in api: reset"))
+                #expect(try run("usage", "api", "--key", "=1+1").output.contains(",950,0,900,"))
                 let without: String = try cluster.folder.write("rules.yaml", "rules: [{name: api, quota: 100/720h}]")
                 #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key: "))
                 #expect(try run("rules", "apply", without).errors.contains("'pro' is stored for 1 key: "))
+            }
+        }
+
+        @Test func anExportWithSeveralPlansLoadsAgainAndAgain() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let limits: String =
+                    #""quota":["100/720h","9000/48h"],"plans":{"free":{},"staff":{"unlimited":true},"#
+                    + #""pro":{"quota":["900/720h","9000/48h"],"overage":"unlimited"}}"#
+                try cluster.apply(#"{"rules":[{"name":"old",\#(limits)},{"name":"api",\#(limits)}]}"#)
+                let desk = CommandDesk(cluster: cluster)
+                for (plan, cost) in [("free", 60), ("staff", 5_000), ("pro", 1_000)] {
+                    try desk.run("key plan old ann \(plan)")
+                    let body: String = #"{"rule":"old","key":"ann","cost":\#(cost)}"#
+                    let answer = try HTTPCall.send("POST /v1/acquire", port: cluster.nodes[0].httpPort, body: body)
+                    try #require(answer.status == 200, "\(answer)")
+                }
+                try desk.run("key plan old ann free")
+                func rows(_ rule: String) throws -> [String] {
+                    try (desk.read("usage \(rule) --per 30d", as: CommandDesk.Listed.self).usage ?? []).map {
+                        "\($0.plan ?? "") \($0.used) \($0.overage)"
+                    }
+                }
+                #expect(try rows("old") == ["staff 5000 0", "pro 1000 160", "free 60 0"])
+                try desk.run("key plan old ann pro")
+                #expect(try rows("old") == ["staff 5000 0", "free 60 0", "pro 1000 160"])
+
+                let refusal: String = try desk.run("usage old", code: 64)
+                #expect(refusal.contains("--per 30d") && refusal.contains("--per all"), "\(refusal)")
+                let file: String = try cluster.folder.write("export.csv", desk.run("usage old --per all"))
+                for _ in 0..<2 {
+                    #expect(try !desk.run("key load api \(file)").contains("skipped"))
+                    #expect(try rows("api") == rows("old") && desk.status("ann").plan == "pro")
+                }
+            }
+        }
+
+        @Test func anIncompleteExportPrintsNoRows() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                try cluster.apply(#"{"rules":[{"name":"api","quota":"9/1s"}]}"#)
+                let desk = CommandDesk(cluster: cluster)
+                try desk.spend(4, of: "ann")
+                let words: [String] = ["usage", "api", "--since", "2020-01-01"] + desk.nodes
+                try #require(
+                    try eventually(within: 60, every: 0.3) { try Binary.run(program: Binary.path(), words).code != 0 })
+                let failed: Binary.Result = try Binary.run(program: Binary.path(), words)
+                #expect(failed.code == 1 && failed.output == "" && failed.errors.contains("--partial"), "\(failed)")
+                let part: String = try desk.run("usage api --since 2020-01-01 --partial")
+                #expect(part.hasPrefix(UsageRow.heading) && part.contains("may be missing"), "\(part)")
+            }
+        }
+
+        @Test func overageAndCaps() throws {
+            try ClusterHarness.run(nodes: 1) { cluster in
+                let plans: String = #"{"pro":{"quota":"100/720h","overage":500}}"#
+                try cluster.apply(#"{"rules":[{"name":"api","quota":"10/720h","journal":"720h","plans":\#(plans)}]}"#)
+                let desk = CommandDesk(cluster: cluster)
+                try desk.run("key set api ann --cap 70")
+                #expect(try desk.run("key plan api ann pro").contains("keeps its cap of 70 tokens"))
+                try desk.spend(150, of: "ann")
+                let shown: String = try desk.run("key show api ann")
+                #expect(shown.contains("20 of 170 left") && shown.contains("50 of 70 used"), "\(shown)")
+                #expect(
+                    try desk.run("key list api --above 150%").hasSuffix("150 of 100 used per 30d; 50 overage; cap 70\n")
+                )
+                #expect(try desk.run("usage api").hasSuffix(",150,0,100,false,50\n"))
+                #expect(try desk.run("journal").hasSuffix(",pro\n"))
+                try desk.run("key set api ann --cap=-1", code: 64)
+                #expect(try desk.read("key set api ann --cap none", as: KeyStatus.self).remaining == 450)
+                let history: String = try desk.run("key history api ann")
+                #expect(history.contains("cap 70 set") && history.contains("cap removed"), "\(history)")
             }
         }
 

@@ -24,15 +24,20 @@ extension SystemTests {
                     try go(to: day, shop, clock)
                     try changeTerms(on: day, shop)
                     try work(on: day, shop, cluster)
+                    try shop.closeStreams(on: day)
                     if ["01-11", "02-10", "03-21"].contains(day) { try archive.restartCopier() }
                     if ["01-19", "02-28", "04-09"].contains(day) { try archive.restartDatabase() }
                     try shop.readNotices()
                     if day == "03-02" { try compareInvoices(of: shop, finalUntil: "02-01") }
                     if day == "03-19" { try erase("daniela", shop, cluster, archive) }
+                    if day == "04-01" { try compareDays(of: shop, since: "01-01") }
                 }
                 // The last period has ended on 20 May, and is final half a period later at the latest.
                 try go(to: "06-10", shop, clock)
                 try compareInvoices(of: shop, finalUntil: "05-20")
+                // Days are kept for three months. An export that reaches further back fails.
+                try compareDays(of: shop, since: "03-15")
+                try shop.send("GET /v1/rules/api/usage?since=2027-01-01&per=day", expecting: 410)
                 try compareTheRest(of: shop)
                 try expectNoTrace(of: "daniela", shop, cluster, archive)
                 try compare(archive, with: shop)
@@ -45,6 +50,14 @@ extension SystemTests {
                 try shop.send("POST /v1/rules/api/keys/\(name)/grant", #"{"tokens":\#(tokens),"lasting":true}"#)
                 shop.customers[name]!.credits = max(0, shop.customers[name]!.credits + tokens)
             }
+            func change(_ name: String, to plan: String) throws {
+                try put(name, #"{"plan":"\#(plan)"}"#)
+                shop.customers[name]!.change(to: plan, on: day)
+            }
+            func reset(_ name: String) throws {
+                try shop.send("POST /v1/rules/api/keys/\(name)/reset", "{}")
+                shop.customers[name]!.restart(on: day)
+            }
             switch day {
             case "01-04":
                 try shop.signUp("ann", plan: "trial", appetite: 20)
@@ -52,16 +65,46 @@ extension SystemTests {
                 try put("ann", #"{"until":"2027-01-18","then":"free"}"#)
                 shop.customers["ann"]!.next = ("free", "01-18")
                 try shop.signUp("bob", plan: "pro", appetite: 75)
-                for name in ["cy", "daniela", "eve", "fay"] { try shop.signUp(name, plan: "free", appetite: 12) }
-            case "01-11": try grant(400, to: "eve")
+                for name in ["cy", "daniela", "eve", "fay", "ivy"] { try shop.signUp(name, plan: "free", appetite: 12) }
+                try shop.signUp("gus", plan: "trial", appetite: 15)
+                try shop.signUp("hal", plan: "metered", appetite: 55)
+                try grant(100, to: "hal")
+                try shop.signUp("kim", plan: "pro", appetite: 90)
+            case "01-11":
+                try grant(400, to: "eve")
+                try change("ivy", to: "staff")
+            // The stream holds the rest of her quota, so her calls spend credits until it ends.
+            case "01-17": try shop.openStream(of: "eve", holding: 20, using: 3, on: day)
+            case "01-19": try change("ivy", to: "free")
             case "02-01": shop.customers["fay"]!.isSilent = true
+            case "02-10":
+                try shop.openStream(of: "gus", holding: 60, using: 25, on: day)
+                try put("gus", #"{"until":"1s","then":"pro"}"#)
+                try #require(
+                    try eventually(within: 60, every: 0.1) {
+                        try shop.send("GET /v1/rules/api/keys/gus").json["plan"] as? String == "pro"
+                    })
+                shop.customers["gus"]!.restart(on: day, under: "pro")
+                try shop.openStream(of: "ivy", holding: 30, using: 10, on: day)
+                try reset("ivy")
+            case "02-19":
+                try shop.openStream(of: "hal", holding: 40, using: 15, on: day)
+                try change("hal", to: "pro")
             case "02-20":
                 try put("cy", #"{"plan":"pro","startDay":20,"newWindow":true}"#)
-                shop.customers["cy"]!.upgrade(to: "pro", on: day)
+                shop.customers["cy"]!.restart(on: day, under: "pro", until: "03-20")
+            case "03-02": try shop.outlastReservations(of: "bob", using: 33, on: day)
             case "03-10":
                 try put("bob", #"{"until":"windowEnd","then":"free"}"#)
                 shop.customers["bob"]!.next = ("free", "04-01")
                 try grant(-60, to: "eve")
+                try shop.openStream(of: "kim", holding: 300, using: 120, on: day)
+                try change("kim", to: "free")
+            case "03-19":
+                try put("hal", #"{"cap":130}"#)
+                shop.customers["hal"]!.cap = 130
+                try change("hal", to: "metered")
+            case "03-21": try reset("kim")
             default: break
             }
         }
@@ -111,7 +154,9 @@ extension SystemTests {
             let backup: Binary.Result = try Binary.run(
                 "backup", file, "--http", "127.0.0.1:\(cluster.nodes[0].httpPort)")
             try #require(backup.code == 0, "\(backup)")
-            let paths: [String] = ["rules/api/keys", "rules/api/usage?since=2027-01-01", "keys/history", "notices"]
+            let paths: [String] = [
+                "rules/api/keys", "rules/api/usage?since=2027-01-01&per=month", "keys/history?top=1000", "notices",
+            ]
             return try paths.map { try shop.send("GET /v1/" + $0).body }
                 + [String(decoding: Data(contentsOf: URL(fileURLWithPath: file)), as: UTF8.self)]
                 + [archive.sql("TABLE millrace_journal").joined()]
@@ -124,20 +169,28 @@ extension SystemTests {
                 let invoices: [ShopCustomer.Invoice] = rows.map {
                     .init(
                         end: Shop.day(of: $0.end), plan: $0.plan ?? "none", used: Int($0.used),
-                        fromCredits: Int($0.fromCredits))
+                        fromCredits: Int($0.fromCredits), overage: Int($0.overage))
                 }
-                #expect(invoices == shop.customers[name]?.invoices.filter { $0.used > 0 }, "\(name)")
-                #expect(zip(rows, rows.dropFirst()).allSatisfy { $0.end <= $1.start }, "\(rows)")
+                #expect(invoices == shop.customers[name]?.invoices, "\(name)")
+                for (row, next) in zip(rows, rows.dropFirst()) {
+                    #expect(row.end < next.end && (row.start == next.start || row.end <= next.start), "\(rows)")
+                }
                 #expect(rows.allSatisfy { $0.final || Shop.day(of: $0.end) > last }, "\(rows)")
             }
         }
 
-        private func compareTheRest(of shop: Shop) throws {
-            let days: [String: [UsageRow]] = try export(per: "day", shop)
-            try shop.readNotices()
+        private func compareDays(of shop: Shop, since first: String) throws {
+            let days: [String: [UsageRow]] = try export(per: "day", since: first, shop)
             for (name, customer) in shop.customers {
                 let used: [(String, Int)] = (days[name] ?? []).map { (Shop.day(of: $0.start), Int($0.used)) }
-                #expect(Dictionary(used, uniquingKeysWith: +) == customer.usedByDay.filter { $0.value > 0 }, "\(name)")
+                let expected: [String: Int] = customer.usedByDay.filter { $0.value > 0 && $0.key >= first }
+                #expect(Dictionary(used, uniquingKeysWith: +).filter { $0.value > 0 } == expected, "\(name)")
+            }
+        }
+
+        private func compareTheRest(of shop: Shop) throws {
+            try shop.readNotices()
+            for (name, customer) in shop.customers {
                 #expect(shop.mails[name] ?? [] == customer.mails, "\(name)")
                 #expect(
                     try shop.send("GET /v1/rules/api/keys/\(name)").json["credits"] as? Int ?? 0 == customer.credits)
@@ -146,10 +199,14 @@ extension SystemTests {
             #expect(calls?.first?["used"] as? Int == shop.served)
 
             // The story has taken the turns that it is about.
-            func plans(_ name: String) -> [String] { shop.customers[name]!.invoices.filter { $0.used > 0 }.map(\.plan) }
-            #expect(plans("ann") == ["free", "free", "free", "free"] && shop.customers["ann"]!.invoices[0].used > 100)
-            #expect(plans("bob") == ["pro", "pro", "pro", "free"] && plans("fay") == ["free"])
-            #expect(plans("cy") == ["free", "free", "pro", "pro", "pro"])
+            func plans(_ name: String) -> String { shop.customers[name]!.invoices.map(\.plan).joined(separator: " ") }
+            #expect(plans("ann") == "trial free free free free" && plans("gus") == "trial trial pro pro pro")
+            #expect(plans("bob") == "pro pro pro free" && plans("fay") == "free")
+            #expect(plans("cy") == "free free pro pro pro" && plans("ivy") == "staff free free free free free")
+            #expect(plans("kim") == "pro pro pro free free")
+            #expect(plans("hal") == "metered metered pro pro metered metered")
+            let metered: [ShopCustomer.Invoice] = shop.customers["hal"]!.invoices.filter { $0.plan == "metered" }
+            #expect(metered.allSatisfy { $0.overage > 0 } && metered[0].fromCredits == 100)
             #expect(shop.customers["eve"]!.invoices.contains { $0.fromCredits > 0 })
             #expect(shop.refused > 20 && shop.refunds > 20 && shop.mails.values.joined().count > 20)
         }
@@ -162,7 +219,7 @@ extension SystemTests {
             let items: [String] = try archive.sql(
                 """
                 SELECT id, key, sum(tokens), labels->>'cost' FROM millrace_journal
-                WHERE rule = 'api' AND (\(kinds) OR kind = 'commit') AND NOT erased
+                WHERE rule = 'api' AND labels->>'cost' IS NOT NULL AND NOT erased
                 GROUP BY id, key, labels ORDER BY min(position)
                 """)
             let kept = shop.calls.filter { shop.customers[$0.name] != nil }
@@ -177,9 +234,9 @@ extension SystemTests {
             #expect(changed.code == 1 && changed.output.contains("key 'bob', window 2027-04-01"), "\(changed)")
         }
 
-        /// All rows of the year, by key.
-        private func export(per: String, _ shop: Shop) throws -> [String: [UsageRow]] {
-            let answer: HTTPAnswer = try shop.send("GET /v1/rules/api/usage?since=2027-01-01&per=\(per)")
+        /// The rows by key.
+        private func export(per: String, since day: String = "01-01", _ shop: Shop) throws -> [String: [UsageRow]] {
+            let answer: HTTPAnswer = try shop.send("GET /v1/rules/api/usage?since=2027-\(day)&per=\(per)")
             let page: KeyList = try JSONDecoder().decode(KeyList.self, from: Data(answer.body.utf8))
             #expect(page.next == nil && answer.json["missingUntil"] == nil, "\(answer.json["missingUntil"] ?? "more")")
             return Dictionary(grouping: page.usage ?? [], by: \.key)

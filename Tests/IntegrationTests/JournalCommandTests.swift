@@ -33,7 +33,7 @@ extension SystemTests {
                 try #require(all.map(\.kind) == ["break", "call"] + Array(repeating: "set", count: 1_200))
                 #expect(try lines("journal --after " + all[1_199].cursor, at: shop) == Array(all[1_200...]))
                 let table: [Substring] = try shop.run("journal").split(separator: "\n")
-                #expect(table.count == 1_203 && table[0].hasPrefix("cursor,") && table[2].hasSuffix(",3,3,0,0,,"))
+                #expect(table.count == 1_203 && table[0].hasPrefix("cursor,") && table[2].hasSuffix(",3,3,0,0,,,"))
 
                 let log: String = shop.cluster.folder.file("errors")
                 let failing = try ChildProcess(
@@ -95,14 +95,18 @@ extension SystemTests {
                 for _ in 0..<2 { #expect(try load(ann + "bob,free,,,") == "api: stored plan, until for 2 keys\n") }
                 let status: KeyStatus = try shop.status("ann")
                 #expect(status.until == "2035-02-01T08:30:00Z" && status.then == "free" && status.thenNewWindow == true)
-                #expect(try load("ann,trial,,,").contains("--until 2035-02-01T08:30:00Z --then free --then-new-window"))
+                #expect(try load("ann,trial,,,").contains("--until 2035-02-01T08:30:00Z --then free\n"))
 
                 try shop.spend(20, of: "ann")
                 try shop.run("key set api ann --then-new-window", code: 64)
-                try shop.run("key set api ann --until 1s --then free --then-new-window")
+                try shop.run("key set api ann --until 1s --then free")
                 #expect(try eventually(within: 60, every: 0.1) { try shop.status("ann").plan == "free" })
                 try shop.spend(3, of: "ann")
-                #expect(try shop.rows("ann") == ["trial 20", "free 3"])
+                #expect(try shop.rows("ann") == ["trial 20", "free 3"] && shop.status("ann").limits.last?.used == 3)
+
+                try shop.run("key set api ann --until 1s --then trial --then-same-window")
+                #expect(try eventually(within: 60, every: 0.1) { try shop.status("ann").plan == "trial" })
+                #expect(try shop.status("ann").limits.last?.used == 3)
             }
         }
     }

@@ -48,14 +48,14 @@ extension SystemTests {
                 try desk.send("POST /v1/acquire", call(105), id: "failed")
                 #expect(try desk.send("POST /v1/undo", call(105), id: "failed").json["outcome"] as? String == "undone")
 
-                let stream: String = call(80, #","onExpiry":"progress","ttlMs":4000,"labels":{"model":"large"}"#)
+                let stream: String = call(80, #","ttlMs":4000,"labels":{"model":"large"}"#)
                 let held: String = try #require(desk.send("POST /v1/reserve", stream, id: "chat").json["id"] as? String)
                 try desk.send("POST /v1/reserve/\(held)/progress", #"{"used":70}"#)
                 let before: String = try desk.journal().next
                 #expect(try desk.journal("waitMs=9000&after=" + before).lines.map(\.kind) == ["expire"])
-                let late: HTTPAnswer = try desk.send("POST /v1/reserve/\(held)/commit", #"{"actual":75}"#, status: 404)
-                #expect(late.json["billed"] as? [Int] == [70])
-                try desk.send("POST /v1/refund", call(20), id: "sorry")
+                let late: HTTPAnswer = try desk.send("POST /v1/reserve/\(held)/commit", #"{"actual":75}"#)
+                #expect(late.json["returned"] as? Int == 5)
+                try desk.send("POST /v1/refund", call(25), id: "sorry")
                 try desk.send("POST /v1/charge", call(75), id: "rest")
 
                 let redis: RESPClient = try cluster.nodes[1].client()
@@ -77,26 +77,27 @@ extension SystemTests {
                     texts == [
                         "break started", "credits ann payment user:eve 0 0 30 30", "call ann failed 105 105 -5 25",
                         "undo ann failed -105 0 5 30", "reserve ann chat large 80 80 0 30",
-                        "expire ann chat large -10 70 0 30", "refund ann sorry user:eve -20 50 0 30",
+                        "expire ann chat large -10 70 0 30", "commit ann chat large 5 75 0 30",
+                        "refund ann sorry user:eve -25 50 0 30",
                         "charge ann rest 75 125 -25 5", #"call \xff\x00 "\x00\xc3 1 1 0 0"#,
                         "call bob by-redis 2 2 0 0",
                     ])
                 let rows = try desk.send("GET /v1/rules/llm/keys/ann/usage").json["usage"] as? [[String: Any]]
-                #expect(rows?.map { $0["start"] as? String } == [journal.lines[7].window])
+                #expect(rows?.map { $0["start"] as? String } == [journal.lines[8].window])
 
                 let notices = try desk.send("GET /v1/notices?waitMs=0").json["notices"] as? [[String: Any]]
                 #expect(notices?.map { [$0["credits"] as? Int, $0["percent"] as? Int] } == [[10, nil]])
 
                 let node: ClusterHarness.Node = cluster.nodes[0]
-                #expect(try node.metric("millrace_journal_waiting_lines") == 10)
+                #expect(try node.metric("millrace_journal_waiting_lines") == 11)
                 #expect(try node.metric("millrace_journal_oldest_age_seconds") >= 3)
                 #expect(try node.metric("millrace_journal_outbox_used_ratio") > 0)
-                let through: String = #"{"through":"\#(journal.lines[7].cursor)"}"#
+                let through: String = #"{"through":"\#(journal.lines[8].cursor)"}"#
                 #expect(try desk.send("POST /v1/journal/acknowledge", through).json["waiting"] as? Int == 2)
-                for _ in 0..<3 { #expect(try desk.journal().lines == Array(journal.lines[8...])) }
+                for _ in 0..<3 { #expect(try desk.journal().lines == Array(journal.lines[9...])) }
                 #expect((try node.get("/v1/cluster").json["journal"] as? [String: Any])?["waitingLines"] as? Int == 2)
                 let counters: [String] = ["journal_lines", "journal_dropped_lines", "expired_reservations"]
-                #expect(try counters.map { try node.metric("millrace_\($0)_total") } == [10, 0, 1])
+                #expect(try counters.map { try node.metric("millrace_\($0)_total") } == [11, 0, 1])
 
                 let trial: String = #"{"plan":"trial","until":"14d","thenNewWindow":true}"#
                 #expect(try desk.send("PUT /v1/rules/llm/keys/cy", trial).json["thenNewWindow"] as? Bool == true)

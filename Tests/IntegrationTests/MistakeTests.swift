@@ -49,8 +49,12 @@ extension SystemTests {
 
         @Test func aKeysOwnQuotaDoesNotEndSilently() throws {
             try withDesk { desk in
-                let answer: String = try desk.run("key set api ann --quota 5000/720h --until 2d")
-                #expect(answer.contains("own quota stays"), "\(answer)")
+                let refusal: String = try desk.run("key set api ann --quota 5000/720h --until 2d", code: 64)
+                #expect(try refusal.contains("ends only a plan") && desk.status("ann").isBlank, "\(refusal)")
+                try desk.run("key set api ann --quota 5000/720h")
+                for change in ["key plan api ann free", "key set api ann --until 2d"] {
+                    #expect(try desk.run(change).contains("keeps its own quota of 5000/30d"))
+                }
                 #expect(try desk.run("key set api bob --credits 5 --until 2d").contains("keeps its credits"))
                 #expect(try !desk.run("key set api cy --until 2d").contains("warning"))
             }

@@ -48,7 +48,7 @@ extension SystemTests {
             }
 
             private func stream(_ key: String) async throws -> Int {
-                switch try await client.reserve("api", key: key, cost: 7, for: .seconds(600), onExpiry: .progress) {
+                switch try await client.reserve("api", key: key, cost: 7, for: .seconds(600)) {
                 case .refused(let decision): return refused(decision)
                 case .reserved(let reservation):
                     try reservation.progress(2)
@@ -99,9 +99,10 @@ extension SystemTests {
                 let told = Dictionary(
                     uniqueKeysWithValues: applications.flatMap { $0.billed.withLock { Array($0) } }.map { ($0, $1) })
                 try cluster.waitUntilWhole()
-                let rows: [UsageRow] =
-                    try CommandDesk(cluster: cluster).read("usage api", as: CommandDesk.Listed.self).usage ?? []
-                #expect(Dictionary(rows.map { ($0.key, $0.used) }, uniquingKeysWith: +) == told && told.count == 16)
+                let desk = CommandDesk(cluster: cluster)
+                let rows: [UsageRow] = try desk.read("usage api", as: CommandDesk.Listed.self).usage ?? []
+                #expect(Dictionary(rows.map { ($0.key, $0.used) }, uniquingKeysWith: +) == told)
+                #expect(told.count == 16)
             }
         }
 
@@ -119,7 +120,7 @@ extension SystemTests {
                     try await client.grant("api", key: "k", tokens: 5, lasting: true, idempotencyKey: "f")
                     let result: MillraceClient.ReserveResult = try await client.reserveAll(
                         permits, for: .seconds(600), idempotencyKey: "g", labels: labels)
-                    if case .reserved(let reservation) = result { try reservation.commit() }
+                    if case .reserved(let reservation) = result { try reservation.commit(2) }
                     application.running.cancel()
                     try await application.running.value
                 }.get()

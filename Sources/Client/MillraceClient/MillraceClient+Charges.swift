@@ -5,18 +5,19 @@ extension MillraceClient {
     public enum ChargeResult: Sendable {
         /// The key was charged. If it is in debt, or above a quota, it refuses requests for this long.
         case charged(debt: Duration)
-        /// Nothing was charged: the bucket's debt would be too large, there is no room for a new key, or the cluster
-        /// could not be asked.
+        /// Nothing was charged: the debt under a rule without quotas would be too large, there is no room for a new
+        /// key, or the cluster could not be asked.
         case refused(Decision)
     }
 
     /// Charges a bucket for tokens that were used without asking.
     ///
     /// Use it when a cost is known only afterwards and nothing was reserved, or when more was used than reserved. The
-    /// bucket may go into debt: for an hour, or for as long as it takes to fill if that is longer. A quota may be
-    /// exceeded, and then refuses requests until its window ends. So at 1,000 a minute, one charge can have 61,000
-    /// tokens. A larger one is refused without a ``Decision/retryAfter``. A charge of 0 asks no node, and reports no
-    /// debt.
+    /// bucket may go into debt: for an hour, or for as long as it takes to fill if that is longer. So at 1,000 a
+    /// minute, one charge can have 61,000 tokens, and a larger one is refused without a ``Decision/retryAfter``.
+    ///
+    /// A rule with a quota counts every charge, and only caps the debt of its rate. The quota may be exceeded, and then
+    /// refuses requests until its window ends. A charge of 0 asks no node, and reports no debt.
     ///
     /// ```swift
     /// let answer = try await model.complete(prompt)
@@ -40,7 +41,7 @@ extension MillraceClient {
         let permit = try await permit(rule, key: key, plan: plan, cost: 0, priority: .critical, id: cost > 0 ? id : nil)
         if cost < 0 { throw MillraceClientError.invalidCost(Int64(cost)) }
         if cost == 0 { return .charged(debt: .zero) }
-        let makesID: Bool = repeatsCharges(to: permit.bucket)
+        let makesID: Bool = mayMakeID(for: permit.bucket)
         let call = Call(charging: Int64(cost), to: permit.bucket, key: permit.key)
         let decision: MillraceLimiterCore.Decision = try await submit(charge: call, id: id, makesID: makesID).decision
         try validate(repeat: decision, about: permit, of: rule, plan: plan)
@@ -48,7 +49,7 @@ extension MillraceClient {
         return .charged(debt: .nanoseconds(decision.debt))
     }
 
-    /// Charges the tokens of all permits, or of none if the debt of one would be too large.
+    /// Charges the tokens of all permits, or of none if no rule has a quota and a debt would be too large.
     ///
     /// ```swift
     /// _ = try await client.chargeAll([
@@ -73,19 +74,13 @@ extension MillraceClient {
         for i in wanted.indices { wanted[i].cost = Int64(permits[i].cost) }
         // Such a call needs the log anyway, so an id makes it no slower.
         let makesID: Bool =
-            wanted.count { !$0.bucket.isShadow } > 1 || wanted.allSatisfy { repeatsCharges(to: $0.bucket) }
+            wanted.count { !$0.bucket.isShadow } > 1 || wanted.allSatisfy { mayMakeID(for: $0.bucket) }
         let answer: Call.Answer = try await submit(charge: Call(charging: wanted), id: id, makesID: makesID)
         for (permit, found) in zip(permits, wanted) {
             try validate(repeat: answer.decision, about: found, of: permit.rule, plan: permit.plan)
         }
         guard answer.decision.isAllowed else { return .refused(Decision(answer, about: permits)) }
         return .charged(debt: .nanoseconds(answer.joint?.decisions.map(\.debt).max() ?? 0))
-    }
-
-    /// Whether the client gives a charge an id of its own. A call with an id waits for the cluster, which other rules
-    /// do not want.
-    private func repeatsCharges(to bucket: RequestedBucket) -> Bool {
-        bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
     }
 
     private func submit(charge call: Call, id: CallIdentity?, makesID: Bool) async throws -> Call.Answer {

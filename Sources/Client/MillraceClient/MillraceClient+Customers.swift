@@ -34,18 +34,20 @@ extension MillraceClient {
     ///   - plan: The plan; nil removes the stored one. It replaces any end that was planned before.
     ///   - until: When the plan ends by itself; nil if it lasts.
     ///   - then: The plan that is stored from then on; nil if none is.
+    ///   - thenNewWindow: Whether a new window begins at that end. With nil, one does, unless it is `windowEnd`.
     ///   - startDay: The day on which the key's months begin; nil keeps the one that it has.
     ///   - newWindow: Whether the key's open windows end now, and whole ones begin. The ended ones stay on the bill.
     ///   - idempotencyKey: A repeat with the same one changes nothing. Use one if you repeat a call with `newWindow`.
     @_disfavoredOverload
     public func setPlan(
         _ rule: String, key: String, to plan: String?, until: PlanEnd? = nil, then: String? = nil,
-        startDay: Int? = nil, newWindow: Bool = false, idempotencyKey: String? = nil
+        thenNewWindow: Bool? = nil, startDay: Int? = nil, newWindow: Bool = false, idempotencyKey: String? = nil
     ) async throws {
         var actions: [KeyRequest.Action] = [.plan(plan)]
         if let startDay { actions.append(.startDay(startDay)) }
         if newWindow { actions.append(.newWindow) }
         if until != nil || then != nil { actions.append(.until(until?.core, then: then)) }
+        if let thenNewWindow { actions.append(thenNewWindow ? .thenNewWindow : .thenSameWindow) }
         try await send(actions, rule, key: key, id: CallIdentity.given(idempotencyKey))
     }
 
@@ -57,18 +59,27 @@ extension MillraceClient {
     /// try await client.setPlanEnd("api", key: user, until: .windowEnd, then: "free")
     /// ```
     ///
-    /// `plan` is the plan that the key's requests name, if they name one.
+    /// `plan` is the plan that the key's requests name, if they name one. At any end but `windowEnd`, a new window
+    /// begins, unless `thenNewWindow` is false.
     public func setPlanEnd(
         _ rule: String, key: String, plan: String? = nil, until: PlanEnd?, then: String? = nil,
-        idempotencyKey: String? = nil
+        thenNewWindow: Bool? = nil, idempotencyKey: String? = nil
     ) async throws {
-        try await send(
-            [.until(until?.core, then: then)], rule, key: key, plan: plan, id: CallIdentity.given(idempotencyKey))
+        var actions: [KeyRequest.Action] = [.until(until?.core, then: then)]
+        if let thenNewWindow { actions.append(thenNewWindow ? .thenNewWindow : .thenSameWindow) }
+        try await send(actions, rule, key: key, plan: plan, id: CallIdentity.given(idempotencyKey))
+    }
+
+    /// Sets the most overage that a key may use in a window; nil removes its cap. See ``reset(_:key:)``.
+    ///
+    /// A cap only lowers the overage that the key's plan allows, and it stays when the plan changes.
+    public func setCap(_ rule: String, key: String, to cap: Int?, idempotencyKey: String? = nil) async throws {
+        try await send([.cap(cap.map { Int64($0) })], rule, key: key, id: CallIdentity.given(idempotencyKey))
     }
 
     /// Ends a key's open windows now, and begins whole ones. Its plan stays. See ``reset(_:key:)``.
     ///
-    /// Unlike after a reset, the usage of the ended windows stays on the bill. `startDay` is the day on which the key's
+    /// Unlike a reset, it leaves the key's rate and block as they are. `startDay` is the day on which the key's
     /// months begin from now on; nil keeps the one that it has.
     public func beginNewWindow(
         _ rule: String, key: String, plan: String? = nil, startDay: Int? = nil, idempotencyKey: String? = nil
@@ -85,8 +96,9 @@ extension MillraceClient {
     /// let returned = try await client.refund("api", key: user, cost: 5, idempotencyKey: "refund-7")
     /// ```
     ///
-    /// Credits come back first, and the rate gets nothing. Each call refunds once, although the client repeats it if no
-    /// answer comes. A repeat of your own with the same `idempotencyKey` refunds nothing, and returns the first number.
+    /// The overage falls first, and then credits come back. The rate gets nothing. Each call refunds once, although the
+    /// client repeats it if no answer comes. A repeat of your own with the same `idempotencyKey` refunds nothing, and
+    /// returns the first number.
     @discardableResult
     public func refund(_ rule: String, key: String, plan: String? = nil, cost: Int = 1, idempotencyKey: String? = nil)
         async throws -> Int

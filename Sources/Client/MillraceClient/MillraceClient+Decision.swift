@@ -94,8 +94,8 @@ extension MillraceClient {
 
         /// Whether the tokens were spent.
         public var isAllowed: Bool { core.isAllowed }
-        /// The number of tokens in a full bucket or in a whole window, with the key's credits. Like ``remaining``
-        /// and ``resetAfter``, it describes the limit that is nearest. It is 2^60 for an unlimited plan.
+        /// The number of tokens in a full bucket or in a whole window, with the key's credits and overage. Like
+        /// ``remaining`` and ``resetAfter``, it describes the limit that is nearest. It is 2^60 without a limit.
         public var limit: Int { Int(core.limit) }
         /// The number of whole tokens left, as far as this process knows.
         public var remaining: Int { Int(core.remaining) }

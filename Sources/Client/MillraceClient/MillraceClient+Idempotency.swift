@@ -43,8 +43,8 @@ extension MillraceClient {
     /// Does the same as ``reserve(_:key:cost:priority:for:)``, but a repeat gets the first call's reservation.
     ///
     /// That keeps its first time limit, and ends as soon as any of its handles is committed or cancelled.
-    /// After a cancel, a repeat reserves anew. After any other end, it holds no tokens:
-    /// ``Reservation/isOpen`` is false, and its commit throws. So give new work a new id.
+    /// After a cancel, a repeat reserves anew. After any other end, it throws `alreadySettled`, since further work
+    /// could not be billed. So give new work a new id.
     public func reserve(
         _ rule: String, key: String, plan: String? = nil, cost: Int, priority: Priority = .normal, for time: Duration,
         idempotencyKey: String
@@ -76,6 +76,22 @@ extension MillraceClient {
         }
     }
 
+    /// Whether the client may give a call an id of its own. A call with an id waits for the cluster, which other rules
+    /// do not want.
+    func mayMakeID(for bucket: RequestedBucket) -> Bool {
+        bucket.isAccount && bucket.onIsolation == .deny && lookup.directory?.staysWithOwners(bucket) == false
+    }
+
+    /// Whether a call that may be undone should have an id: a quota counts it, or it needs the log anyway.
+    package func isWorthUndoing(_ permits: [Permit]) async throws -> Bool {
+        if lookup.directory == nil { try await waitUntilReady() }
+        return permits.contains { permit in
+            guard let (bucket, _) = lookup.bucket(rule: permit.rule, key: permit.key) else { return false }
+            if permits.count > 1, bucket.onIsolation == .deny, !bucket.isShadow { return true }
+            return mayMakeID(for: bucket) && lookup.directory?.policy(of: bucket)?.periods.isEmpty == false
+        }
+    }
+
     /// Throws what is wrong with such a permit if its call was no repeat.
     func validate(
         repeat decision: MillraceLimiterCore.Decision, about permit: JointCall.Permit, of rule: String, plan: String?
@@ -102,7 +118,7 @@ extension MillraceClient {
             id: CallIdentity.given(idempotencyKey))
     }
 
-    /// Does the same as ``reset(_:key:)``, but a repeat does not forget what the key has used since.
+    /// Does the same as ``reset(_:key:)``, but a repeat does not give the key yet another new window.
     public func reset(_ rule: String, key: String, idempotencyKey: String) async throws {
         try await send([.reset], rule, key: key, id: CallIdentity(idempotencyKey))
     }

@@ -16,6 +16,10 @@ extension MillraceClient {
         public let limits: [LimitState]
         /// The credits that are left.
         public let credits: Int
+        /// The overage of the current window; nil unless the key's plan allows overage.
+        public var overage: Int? { limits.compactMap(\.overage).first }
+        /// The most overage that the key may use in a window, if it has a cap of its own.
+        public let cap: Int?
         /// How long until the key's plan ends by itself, by this machine's wall clock; nil if no end is planned.
         public let planEndsIn: Duration?
         /// The plan that is stored at that end; nil if none is, or if no end is planned.
@@ -26,6 +30,7 @@ extension MillraceClient {
             blockedFor = core.blockedUntil.map { .nanoseconds(max($0, wall) - wall) }
             remaining = core.remaining.map { Int($0) }
             credits = Int(core.terms.credits)
+            cap = core.terms.cap.map { Int($0) }
             planEndsIn = core.planEnd.map { .nanoseconds(max($0.until, wall) - wall) }
             nextPlan = core.planEnd?.then
             limits = core.limits.map(LimitState.init)
@@ -42,7 +47,10 @@ extension MillraceClient {
         return KeyState(state, wall: SystemClock.wall())
     }
 
-    /// Forgets a key's usage and what was granted to it, and ends its block. Its plan, terms and credits stay.
+    /// Lets a key start again: fills its rate, begins new windows, and ends its block.
+    ///
+    /// What the key has used stays on the bill; ``refund(_:key:plan:cost:idempotencyKey:)`` takes tokens off. Its plan,
+    /// terms and credits stay too.
     ///
     /// ```swift
     /// guard try await client.tryAcquire("login", key: name).isAllowed else { throw LockedOut() }
@@ -66,7 +74,9 @@ extension MillraceClient {
     /// Ends a key's block. Its usage stays. See ``reset(_:key:)``.
     public func unblock(_ rule: String, key: String) async throws { try await send([.block(nil)], rule, key: key) }
 
-    /// Stores a plan for a key; nil removes the stored one. The key's usage stays. See ``reset(_:key:)``.
+    /// Stores a plan for a key; nil removes the stored one. See ``reset(_:key:)``.
+    ///
+    /// The window's count goes on, and what the key has used so far is billed under the plan that has counted it.
     public func setPlan(_ rule: String, key: String, to plan: String?) async throws {
         try await send([.plan(plan)], rule, key: key)
     }

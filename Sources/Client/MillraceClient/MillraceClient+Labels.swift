@@ -1,6 +1,6 @@
 import MillraceLimiterCore
 
-// The calls with labels or progress. They are overloads, because the others must keep their signatures.
+// The calls with labels or `onExpiry`. They are overloads, because the others must keep their signatures.
 
 extension MillraceClient {
     /// Does the same as ``tryAcquire(_:key:plan:cost:priority:idempotencyKey:)``, with labels for the journal.
@@ -38,24 +38,23 @@ extension MillraceClient {
             permits, priority: priority, details: true, id: CallIdentity(idempotencyKey, labels: labels))
     }
 
-    /// Does the same as ``reserve(_:key:plan:cost:priority:for:idempotencyKey:)``, with labels or progress.
+    /// Does the same as ``reserve(_:key:plan:cost:priority:for:idempotencyKey:)``, with labels or ``OnExpiry``.
     ///
-    /// ``Reservation/progress(_:)-(Int)`` shows how to bill a stream. Without an `idempotencyKey`, the client makes
-    /// one. Until all nodes are upgraded, a reservation with ``OnExpiry/progress`` is refused as unavailable.
+    /// Without an `idempotencyKey`, the client makes one.
     @_disfavoredOverload
     public func reserve(
         _ rule: String, key: String, plan: String? = nil, cost: Int, priority: Priority = .normal, for time: Duration,
-        onExpiry: OnExpiry = .all, idempotencyKey: String? = nil, labels: [String: String] = [:]
+        onExpiry: OnExpiry = .progress, idempotencyKey: String? = nil, labels: [String: String] = [:]
     ) async throws -> ReserveResult {
         try await reserve(
             [Permit(rule, key: key, plan: plan, cost: cost)], isList: false, priority: priority, for: time,
             once: CallIdentity(idempotencyKey, labels: labels), onExpiry: onExpiry, labels: labels)
     }
 
-    /// Does the same as ``reserveAll(_:priority:for:idempotencyKey:)``, with labels or progress.
+    /// Does the same as ``reserveAll(_:priority:for:idempotencyKey:)``, with labels or ``OnExpiry``.
     @_disfavoredOverload
     public func reserveAll(
-        _ permits: [Permit], priority: Priority = .normal, for time: Duration, onExpiry: OnExpiry = .all,
+        _ permits: [Permit], priority: Priority = .normal, for time: Duration, onExpiry: OnExpiry = .progress,
         idempotencyKey: String? = nil, labels: [String: String] = [:]
     ) async throws -> ReserveResult {
         try await reserve(

@@ -25,16 +25,23 @@ extension MillraceClient {
         /// Whether it is the rate or a quota.
         public var kind: Kind { core.kind == .rate ? .rate : .quota }
         /// The burst of a rate, or the tokens of a quota's window with what was granted to it. It includes
-        /// ``credits`` and ``fromCredits``, so it is never below ``remaining``.
-        public var limit: Int { Int(core.limitWithCredits) }
-        /// The tokens that are used. Charges, and a limit that was lowered, can take this above the limit.
+        /// ``credits``, ``fromCredits`` and ``overageLimit``, so it is never below ``remaining``.
+        public var limit: Int { Int(hasUnlimitedOverage ? core.prepaid.limit : core.limitWithCredits) }
+        /// The tokens that are used. Charges, unlimited overage and a lowered limit can take this above the limit.
+        /// It omits what takes nothing of this quota: the overage of earlier plans, and the usage of unlimited ones.
         public var used: Int { Int(core.used) }
         /// The part of ``used`` that credits have paid for.
         public var fromCredits: Int { Int(core.fromCredits) }
         /// The part of ``remaining`` that is credits.
         public var credits: Int { Int(core.credits) }
-        /// The tokens that are left, with the key's credits if this quota spends them.
-        public var remaining: Int { Int(core.remaining) }
+        /// The overage of this window so far; nil unless the key's plan allows overage after this quota.
+        public var overage: Int? { core.overage.map { Int($0.used) } }
+        /// The most overage that the plan and the key's cap allow; nil if it is unlimited, or if there is none.
+        public var overageLimit: Int? { hasUnlimitedOverage ? nil : core.overage.map { Int($0.allowed) } }
+        /// Whether the quota refuses nothing, even if ``remaining`` is 0.
+        public var hasUnlimitedOverage: Bool { core.overage?.isUnlimited == true }
+        /// The tokens that are left, with the key's credits if this quota spends them, and with a limited overage.
+        public var remaining: Int { Int(hasUnlimitedOverage ? core.prepaid.remaining : core.remaining) }
         /// The tokens that were used in the window before; 0 for a rate.
         public var previousUsed: Int { Int(core.previousUsed) }
         /// How long until the bucket is full or the window ends; zero if no window is open.

@@ -6,15 +6,23 @@ extension MillraceClient {
     /// Tokens that are held for work whose cost is known only afterwards.
     ///
     /// End each reservation once: commit the tokens that were used, or call ``cancel()``. If neither happens in time,
-    /// all of its tokens count as used, or with ``OnExpiry/progress`` only its progress.
+    /// its progress is billed, which begins at 0. With ``OnExpiry/all``, all of its tokens are.
     ///
     /// A reservation that you drop, as when the work throws, commits its progress and gives all other tokens back. A
     /// client that shuts down commits the progress of the open ones.
     public final class Reservation: Sendable {
+        private enum Phase {
+            case open
+            /// It was committed or cancelled.
+            case ended
+            /// The client has ended it while shutting down.
+            case stopped
+        }
+
         private struct State {
-            var isOpen: Bool
-            /// What counts as used unless a commit says otherwise: all tokens, or the progress.
-            var used: [Int]
+            var phase: Phase
+            /// The last numbers that the application has noted; nil before the first.
+            var progress: [Int]?
             var isReportScheduled: Bool = false
         }
 
@@ -35,6 +43,8 @@ extension MillraceClient {
 
         /// The longest ``reportDelay``, in nanoseconds.
         private static let longestReportDelay: Int64 = 5_000_000_000
+        /// For how long after the deadline the cluster corrects the bill of an expiry, in nanoseconds.
+        private static let lateCommitTime: Int64 = 3_600_000_000_000
 
         init(
             _ id: UInt64, of permits: [Permit], until deadline: ClockTime, _ decision: Decision, isOpen: Bool,
@@ -43,19 +53,25 @@ extension MillraceClient {
             (self.id, self.deadline, self.decision, self.client) = (id, deadline, decision, client)
             (self.permits, costs, self.name, self.labels) = (permits, permits.map(\.cost), name, labels)
             reportDelay = onExpiry == .all ? nil : .nanoseconds(min(life / 3, Self.longestReportDelay))
-            state = Mutex(State(isOpen: isOpen, used: permits.map { onExpiry == .all ? $0.cost : 0 }))
-            if onExpiry == .progress { client.streams.add(self) }
+            state = Mutex(State(phase: isOpen ? .open : .ended))
+            if onExpiry == .progress, !client.streams.add(self) { stop() }
         }
 
         deinit {
             client.openReservations.subtract(1, ordering: .relaxed)
             if reportDelay != nil { client.streams.remove(ObjectIdentifier(self)) }
-            guard isOpen else { return }
-            if reportDelay != nil, state.withLock({ $0.used.contains { $0 > 0 } }) {
-                try? commit()
+            stop()
+        }
+
+        /// Ends it for an application that has dropped it, or whose client shuts down.
+        func stop() {
+            let before: State = close(as: .stopped)
+            guard before.phase == .open else { return }
+            if let progress = before.progress, progress.contains(where: { $0 > 0 }) {
+                try? sendEnd(using: zip(progress, costs).map(min))
             } else if client.path.clock() <= deadline {
                 // A cancel would also end it for the others who hold it under its idempotency key.
-                if let undo = decision.undoing { undo.start() } else { try? cancel() }
+                if let undo = decision.undoing { undo.start() } else { try? sendEnd(using: costs.map { _ in 0 }) }
             }
         }
 
@@ -64,12 +80,12 @@ extension MillraceClient {
 
         /// Whether it has yet to be committed or cancelled. It is false from the start if the call was a repeat of one
         /// whose reservation has ended.
-        public var isOpen: Bool { state.withLock { $0.isOpen } }
+        public var isOpen: Bool { state.withLock { $0.phase == .open } }
 
         /// Notes how many tokens were used so far. It does not wait, so call it as often as you like.
         ///
         /// ```swift
-        /// let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90), onExpiry: .progress)
+        /// let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90))
         /// guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
         /// defer { try? reservation.commit() }
         /// for try await chunk in stream {
@@ -81,8 +97,9 @@ extension MillraceClient {
         /// The last number is committed. If it has risen, the client reports it within five seconds, or a third of the
         /// reservation's time. If your process dies, the highest report is billed. Progress does not extend the time.
         ///
-        /// One number stands for several permits only if they have reserved the same cost. Throws `noProgress` unless
-        /// the reservation was made with ``OnExpiry/progress``. After the end, it does nothing.
+        /// One number stands for several permits only if they have reserved the same cost. Throws `noProgress` if
+        /// the reservation was made with ``OnExpiry/all``, and `stopped` once the client shuts down, since further work
+        /// would not be billed. After a commit or a cancel, it does nothing.
         public func progress(_ used: Int) throws(MillraceClientError) {
             try progress(forEachPermit(used))
         }
@@ -90,31 +107,42 @@ extension MillraceClient {
         /// Notes how many tokens each permit has used so far, in their order.
         public func progress(_ used: [Int]) throws(MillraceClientError) {
             guard let reportDelay else {
-                throw MillraceClientError(.noProgress, "this reservation takes no progress: add onExpiry: .progress")
+                throw MillraceClientError(.noProgress, "this reservation takes no progress: omit onExpiry: .all")
             }
             try validate(used)
-            let needsReport: Bool = state.withLock { state in
-                guard state.isOpen else { return false }
-                defer { state.used = used }
-                guard zip(used, state.used).contains(where: >) else { return false }
-                defer { state.isReportScheduled = true }
-                return !state.isReportScheduled
+            let (phase, needsReport): (Phase, Bool) = state.withLock { state in
+                guard state.phase == .open else { return (state.phase, false) }
+                let hasRisen: Bool = used.indices.contains { used[$0] > state.progress?[$0] ?? 0 }
+                let needsReport: Bool = hasRisen && !state.isReportScheduled
+                (state.progress, state.isReportScheduled) = (used, hasRisen || state.isReportScheduled)
+                return (.open, needsReport)
             }
+            if phase == .stopped { throw .stopped }
             if needsReport { client.driver.loop.scheduleTask(in: reportDelay) { [weak self] in self?.report() } }
         }
 
-        /// Commits the last progress, or all tokens if the reservation takes no progress.
-        public func commit() throws(MillraceClientError) { try commit(state.withLock { $0.used }) }
+        /// Commits the last progress, or all tokens of a reservation with ``OnExpiry/all``.
+        ///
+        /// Throws `noProgress` if none was noted, because that may mean all tokens or none. The reservation then stays
+        /// open, and gives its tokens back when you drop it.
+        public func commit() throws(MillraceClientError) {
+            let now: State = state.withLock { $0 }
+            if now.phase == .open, now.progress == nil, reportDelay != nil {
+                throw MillraceClientError(
+                    .noProgress, "this reservation has no progress to commit: give the number of tokens, or cancel it")
+            }
+            try commit(now.progress ?? costs)
+        }
 
         /// Reports how many tokens were used, without waiting. The others go back a moment later, except to a
         /// window whose bill is final: one that has ended half a period ago.
         ///
-        /// Throws `alreadySettled` if the reservation has ended before. Throws `reservationExpired` after the time
-        /// limit, and `actualAboveReserved` if more tokens were used than reserved; in both cases all of them count as
-        /// used. So they do after the client has shut down: then it throws `stopped`.
+        /// A commit after the time limit bills its number too: the difference to what the expiry has billed is charged
+        /// or returned. Tokens come back only for an hour, so with ``OnExpiry/all``, a later commit throws
+        /// `reservationExpired`.
         ///
-        /// With ``OnExpiry/progress``, a commit after the time limit does not throw. The expiry has billed the
-        /// progress, and the client charges the rest.
+        /// Throws `alreadySettled` if the reservation has ended before, and `stopped` after the client has shut down.
+        /// Throws `actualAboveReserved` if more tokens were used than reserved; all reserved ones then count as used.
         ///
         /// With several permits, each has used `actual` tokens. Throws `actualOfWrongLength` if their costs differ, as
         /// for 1 request and 400 words.
@@ -129,13 +157,20 @@ extension MillraceClient {
         /// rest back all the same. The other errors are those of the commit of one number.
         public func commit(_ actual: [Int]) throws(MillraceClientError) {
             try validate(actual)
-            let isLate: Bool = reportDelay == nil && client.path.clock() > deadline
-            try end(using: isLate ? costs : zip(actual, costs).map(min))
-            if isLate {
+            let isTooLate: Bool = reportDelay == nil && client.path.clock() - deadline > Self.lateCommitTime
+            switch close(as: .ended).phase {
+            case .open: try sendEnd(using: isTooLate ? costs : zip(actual, costs).map(min))
+            case .stopped: throw .stopped
+            case .ended:
+                throw MillraceClientError(
+                    .alreadySettled, "the reservation has already been committed or cancelled: do either, and only once"
+                )
+            }
+            if isTooLate {
                 throw MillraceClientError(
                     .reservationExpired,
-                    "the reservation of \(cost) tokens was committed after its time limit, so all of them count as used: "
-                        + "reserve for a longer time, or commit sooner")
+                    "the reservation of \(cost) tokens was committed over an hour after its time limit, so all of them "
+                        + "count as used: reserve for a longer time, or commit sooner")
             }
             if let (used, held) = zip(actual, costs).first(where: { $0 > $1 }) {
                 throw MillraceClientError(
@@ -172,22 +207,22 @@ extension MillraceClient {
             state.withLock { state in
                 state.isReportScheduled = false
                 // The lock keeps it ahead of the end.
-                guard state.isOpen else { return }
-                let used = ActualCosts(zip(state.used, costs).map(min))
+                guard state.phase == .open, let progress = state.progress else { return }
+                let used = ActualCosts(zip(progress, costs).map(min))
                 client.driver.submit(inBackground: Call(progressOf: id, used: used))
             }
         }
 
-        private func end(using used: [Int]) throws(MillraceClientError) {
-            let wasOpen: Bool = state.withLock { state in
-                defer { state.isOpen = false }
-                return state.isOpen
+        /// Gives an open reservation another phase. Returns the state before.
+        private func close(as phase: Phase) -> State {
+            state.withLock { state in
+                let before: State = state
+                if state.phase == .open { state.phase = phase }
+                return before
             }
-            guard wasOpen else {
-                throw MillraceClientError(
-                    .alreadySettled, "the reservation has already been committed or cancelled: do either, and only once"
-                )
-            }
+        }
+
+        private func sendEnd(using used: [Int]) throws(MillraceClientError) {
             let unspent: [Permit] = zip(permits, used).filter { $1 < $0.cost }.map(\.0)
             // The buckets are found anew, because the reservation may have moved its rules to the log.
             let refilled: [RequestedBucket] = unspent.compactMap { client.lookup.bucket(rule: $0.rule, key: $0.key)?.0 }
@@ -197,7 +232,7 @@ extension MillraceClient {
             guard isTaken || unspent.isEmpty && reportDelay == nil else { throw .stopped }
         }
 
-        /// The call that corrects the bill if the end reaches the cluster only after the expiry.
+        /// The call that corrects the bill if the cluster answers that the end has come too late to do that.
         private func remedy(for used: [Int]) throws(MillraceClientError) -> Call? {
             guard used.contains(where: { $0 > 0 }) else { return decision.undoing?.reversal }
             guard reportDelay != nil else { return nil }

@@ -14,7 +14,7 @@ extension MillraceClient {
     public enum OnExpiry: Sendable, Hashable {
         /// All of its tokens.
         case all
-        /// The last progress that the cluster has heard, beginning at 0.
+        /// The last progress that the cluster has heard, beginning at 0. This is the default.
         case progress
     }
 
@@ -31,8 +31,9 @@ extension MillraceClient {
     /// }
     /// ```
     ///
-    /// Tokens that are committed too late, or never, count as used. At most `maximumReservations` reservations may be
-    /// open. Without any `time` left, it takes nothing and throws `reservationExpired`.
+    /// After `time`, the tokens go back, except for the reservation's progress. A later commit still bills its number.
+    /// At most `maximumReservations` reservations may be open. Without any `time` left, it takes nothing and throws
+    /// `reservationExpired`.
     public func reserve(
         _ rule: String, key: String, cost: Int, priority: Priority = .normal, for time: Duration
     ) async throws -> ReserveResult {
@@ -68,9 +69,16 @@ extension MillraceClient {
             permits, isList: true, priority: priority, for: time, once: CallIdentity.given(idempotencyKey))
     }
 
+    /// The call that has asked for a reservation, with the text of its idempotency key.
+    private struct SentReservation {
+        var call: Call
+        var name: String?
+        var answer: Call.Answer
+    }
+
     func reserve(
         _ permits: [Permit], isList: Bool, priority: Priority, for time: Duration, once: CallIdentity?,
-        onExpiry: OnExpiry = .all, labels: [String: String] = [:]
+        onExpiry: OnExpiry = .progress, labels: [String: String] = [:]
     )
         async throws -> ReserveResult
     {
@@ -94,9 +102,17 @@ extension MillraceClient {
                 .reservationExpired, "nothing was reserved: the time must be above 0, not \(time)")
         }
         let (id, deadline) = (UInt64.random(in: 1 ... .max), path.clock() + life)
-        let call: Call = Call(reserving: wanted, id: id, life: life).billingProgress(onExpiry == .progress)
-            .invoked(under: once)
-        let answer: Call.Answer = try await submit(call)
+        let plain: Call = Call(reserving: wanted, id: id, life: life).billingProgress(onExpiry == .progress)
+        // With an id, only the log keeps the reservation, and one that gets no answer is undone.
+        let makesID: Bool = try await isWorthUndoing(permits)
+        let sent: SentReservation = try await self.once(by: once, makesID: makesID) {
+            (identity: CallIdentity?) async throws -> Attempt<SentReservation> in
+            let call: Call = plain.invoked(under: identity)
+            let made = SentReservation(call: call, name: identity?.text, answer: try await submit(call))
+            let cause: MillraceLimiterCore.Decision.Cause = made.answer.decision.cause
+            return cause == .notUpgraded || cause == .overloaded ? .notTaken(made) : .answered(made)
+        }
+        let (call, answer): (Call, Call.Answer) = (sent.call, sent.answer)
         try validate(answer, about: permits, foundAs: wanted)
         let undo = Undo(of: call.request, by: self)
         let decision: Decision =
@@ -108,13 +124,13 @@ extension MillraceClient {
         guard isOpen || onExpiry == .all else {
             throw MillraceClientError(
                 .alreadySettled,
-                "the reservation with this idempotency key has ended, so further progress cannot be billed: skip the "
+                "the reservation with this idempotency key has ended, so further work cannot be billed: skip the "
                     + "work, or reserve with another idempotency key to bill it again")
         }
         isMade = true
         return .reserved(
             Reservation(
                 answer.joint?.reservation ?? id, of: permits, until: deadline, decision,
-                isOpen: isOpen, onExpiry: onExpiry, life: life, name: once?.text, labels: labels, client: self))
+                isOpen: isOpen, onExpiry: onExpiry, life: life, name: sent.name, labels: labels, client: self))
     }
 }

@@ -76,7 +76,7 @@ public final class MillraceClient: Service {
     }
 
     private func shutDown() async {
-        streams.commitAll()
+        streams.stopAll()
         let driver = driver
         let left = driver.loop.flatSubmit { driver.leave() }
         let timeout = driver.loop.scheduleTask(in: .nanoseconds(configuration.shutdownTimeout.nanoseconds)) {

@@ -71,7 +71,7 @@ public struct MillraceClientError: Error, Equatable, Sendable, CustomStringConve
         public static let invalidLabels = Code(kind: .invalidLabels)
         /// The call had no idempotency key, or no cost.
         public static let cannotUndo = Code(kind: .cannotUndo)
-        /// The reservation was made without `onExpiry: .progress`.
+        /// The reservation was made with `onExpiry: .all`, or has no progress to commit.
         public static let noProgress = Code(kind: .noProgress)
 
         public var description: String { kind.rawValue }

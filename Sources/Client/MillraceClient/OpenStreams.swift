@@ -1,20 +1,25 @@
 import Synchronization
 
-/// The reservations that bill their progress, so that a client that shuts down can commit them.
+/// The reservations that bill their progress, so that a client that shuts down can end them.
 final class OpenStreams: Sendable {
     /// It is weak, since a reservation ends when the application drops it.
     private struct Entry: Sendable { weak var reservation: MillraceClient.Reservation? }
 
-    private let entries = Mutex<[ObjectIdentifier: Entry]>([:])
+    /// Nil once the client shuts down.
+    private let entries = Mutex<[ObjectIdentifier: Entry]?>([:])
 
-    func add(_ reservation: MillraceClient.Reservation) {
-        entries.withLock { $0[ObjectIdentifier(reservation)] = Entry(reservation: reservation) }
+    /// Returns false if it comes too late for ``stopAll()``.
+    func add(_ reservation: MillraceClient.Reservation) -> Bool {
+        entries.withLock { entries in
+            entries?[ObjectIdentifier(reservation)] = Entry(reservation: reservation)
+            return entries != nil
+        }
     }
 
-    func remove(_ id: ObjectIdentifier) { entries.withLock { $0[id] = nil } }
+    func remove(_ id: ObjectIdentifier) { entries.withLock { _ = $0?.removeValue(forKey: id) } }
 
-    func commitAll() {
-        // Those that have ended throw.
-        for entry in entries.withLock({ Array($0.values) }) { try? entry.reservation?.commit() }
+    func stopAll() {
+        let open: [ObjectIdentifier: Entry] = entries.withLock { $0.take() } ?? [:]
+        for entry in open.values { entry.reservation?.stop() }
     }
 }

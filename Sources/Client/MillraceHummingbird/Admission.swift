@@ -8,6 +8,8 @@ import Synchronization
 final class Admission: Sendable {
     /// Those of the middlewares that the task has passed so far, outermost first.
     @TaskLocal static var enclosing: [Admission] = []
+    /// How many middlewares the process has made. With several, one may stop a request that another has counted.
+    static let middlewareCount = Atomic<Int>(0)
 
     let permits: [MillraceClient.Permit]
     let decision: MillraceClient.Decision

@@ -23,7 +23,7 @@ enum LimitedResponse {
         // The other fields can describe only one limit: the one that has refused, or else the one with fewer tokens.
         let theirs: Int? = headers[singleRemaining].flatMap { Int($0) }
         if let theirs, status == .tooManyRequests || theirs <= decision.remaining { return }
-        guard decision.limits != [] else { return }
+        guard decision.limits?.allSatisfy(\.hasUnlimitedOverage) != true else { return }
         headers[singleLimit] = "\(decision.limit)"
         headers[singleRemaining] = "\(decision.remaining)"
         headers[singleReset] = "\(seconds(decision.resetAfter))"
@@ -40,7 +40,7 @@ enum LimitedResponse {
             return add(item(decision.rule, remaining: decision.remaining, seconds: seconds(wait)), to: limit)
         }
         let refusing: MillraceClient.LimitState? = refusingLimit(of: decision, among: limits)
-        for state in limits {
+        for state in limits where !state.hasUnlimitedOverage {
             let name: String = name(of: state, among: limits, rule: decision.rule)
             let remaining: Int = decision.isBlocked ? 0 : min(state.remaining, largestNumber)
             let retryAfter: Int64? = decision.isBlocked || state == refusing ? retryAfter(of: decision) : nil

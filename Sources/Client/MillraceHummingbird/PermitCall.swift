@@ -8,8 +8,10 @@ public struct PermitCall: Sendable {
     public let priority: MillraceClient.Priority
     /// How long a single permit may wait for its turn; nil if the rule decides that.
     public let maximumWait: Duration?
-    /// Nil if the call need not be undone.
+    /// Nil unless the response decides whether the call stays counted.
     public let idempotencyKey: String?
+    /// Whether a later middleware may stop the request. The limiter then makes the call undoable if it can be billed.
+    public let mayBeUndone: Bool
     /// The labels for the journal.
     public let labels: [String: String]
 

@@ -10,7 +10,8 @@ extension MillraceClient: PermitTaking {
     /// Makes the call that fits: `acquireAll`, `acquire` or `tryAcquire`.
     public func take(_ call: PermitCall) async throws -> Decision {
         let (id, labels): (String?, [String: String]) = (call.idempotencyKey, call.labels)
-        let needsID: Bool = id != nil || !labels.isEmpty
+        var needsID: Bool = id != nil || !labels.isEmpty
+        if !needsID, call.mayBeUndone { needsID = try await isWorthUndoing(call.permits) }
         guard call.permits.count == 1, let permit = call.permits.first else {
             guard needsID else { return try await acquireAll(call.permits, priority: call.priority) }
             return try await acquireAll(call.permits, priority: call.priority, idempotencyKey: id, labels: labels)

@@ -33,7 +33,7 @@ extension RateLimitMiddleware {
 
         /// Says where the address of a request without a key is, as ``address(proxies:)`` does.
         ///
-        /// Without this, it is the address of the connection, and such a request with `X-Forwarded-For` is an error.
+        /// Without this, such a request is an error.
         public func orAddress(proxies: Int) -> Key {
             var key: Key = self
             key.visitors = Visitors(proxies: proxies)

@@ -2,12 +2,14 @@ public import HTTPTypes
 public import Hummingbird
 import Logging
 public import MillraceClient
+import Synchronization
 
 /// A Hummingbird middleware that limits requests by a Millrace rule: per user, per tenant, or per anything else in the
 /// request.
 ///
 /// The response to a refused request is 429 with `Retry-After`, the `RateLimit` fields and a problem document. The
-/// response to an admitted one has the `RateLimit` fields, too. A request without a key counts by its address.
+/// response to an admitted one has the `RateLimit` fields, too. A request without a key counts by its address: see
+/// ``Key/orAddress(proxies:)``.
 ///
 /// ```swift
 /// let router = Router()
@@ -63,6 +65,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
             take = { try await limiter.take($0.permits[0], of: $0) }
         }
         self.whenUnavailable = whenUnavailable
+        Admission.middlewareCount.add(1, ordering: .relaxed)
     }
 
     /// Also limits how many requests are in progress, as the rule's `concurrency` says. A request waits for a free slot
@@ -97,6 +100,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         }
         take = { try await limiter.take($0) }
         self.whenUnavailable = whenUnavailable
+        Admission.middlewareCount.add(1, ordering: .relaxed)
     }
 
     /// Lets the requests for which `isExempt` is true pass without a limit.
@@ -175,6 +179,7 @@ public struct RateLimitMiddleware<Context: RequestContext>: RouterMiddleware {
         let call = PermitCall(
             permits: permits, priority: priority, maximumWait: maximumWait,
             idempotencyKey: counts == nil ? nil : String(UInt128.random(in: 0 ... .max), radix: 32),
+            mayBeUndone: Admission.middlewareCount.load(ordering: .relaxed) > 1,
             labels: PermitCall.fitted(labels(request, context)))
         let decision: MillraceClient.Decision
         do {

@@ -35,7 +35,8 @@ struct Visitors: Sendable {
     }
 
     private func connection(in context: some RequestContext, isForwarded: Bool) throws -> String {
-        if isForwarded, proxies == nil {
+        // A proxy need not send X-Forwarded-For, so its absence proves nothing.
+        if proxies == nil {
             throw Self.mistake("a request without a key counts by its address, but 'proxies' is not set")
         }
         if isForwarded, !Self.hasWarned.exchange(true, ordering: .relaxed) {

@@ -18,8 +18,8 @@ struct JournalCommand: AsyncParsableCommand {
             and the command begins with the oldest one that waits.
 
             The columns are \(JournalOutput.heading.replacing(",", with: ", ")). 'tokens' and 'credits' are \
-            changes, and 'labels' is a JSON object. A text that a spreadsheet would run as a formula gets an \
-            apostrophe before it; --json has none.
+            changes, 'plan' is that of the export's row that the line changes, and 'labels' is a JSON object. A text \
+            that a spreadsheet would run as a formula gets an apostrophe before it; --json has none.
 
             If the cluster has dropped lines before they were read, the command warns, and without --follow it ends \
             with the exit code 1. It needs a token with the scope journal.

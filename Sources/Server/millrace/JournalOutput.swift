@@ -21,7 +21,7 @@ struct JournalOutput {
     private var lines: [[Field]] = []
 
     static let heading: String =
-        "cursor,number,at,kind,rule,key,id,labels,by,window,tokens,usedAfter,credits,creditsAfter,reason,erased"
+        "cursor,number,at,kind,rule,key,id,labels,by,window,tokens,usedAfter,credits,creditsAfter,reason,erased,plan"
 
     /// Reads the answer to `GET /v1/journal`.
     init(_ answer: Data) throws {
@@ -53,6 +53,7 @@ struct JournalOutput {
         cells += texts.map { UsageRow.cell($0 ?? "", .csv) }
         cells += figures.map { $0?.description ?? "" }
         cells += [UsageRow.cell(line.reason ?? "", .csv), line.erased == true ? "true" : ""]
+        cells.append(UsageRow.cell(line.plan?.wrappedValue ?? "", .csv))
         return cells.joined(separator: ",") + "\n"
     }
 

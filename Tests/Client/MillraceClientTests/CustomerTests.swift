@@ -31,6 +31,48 @@ extension SystemTests {
         }
     }
 
+    @Test(arguments: [nil, true, false] as [Bool?])
+    func anEndBeginsANewWindowUnlessToldOtherwise(thenNewWindow: Bool?) async throws {
+        try await withCustomers { client in
+            _ = try await client.tryAcquire("api", key: "ann", cost: 7)
+            try await client.setPlan(
+                "api", key: "ann", to: "pro", until: .after(.milliseconds(100)), thenNewWindow: thenNewWindow)
+            try #require(await eventually { try await client.keyState("api", key: "ann").plan == nil })
+            #expect(try await client.keyState("api", key: "ann").remaining == (thenNewWindow == false ? 3 : 10))
+        }
+    }
+
+    @Test func aCapLowersTheOverage() async throws {
+        let plan = try Plan(name: "pro", quotas: [Quota(tokens: 100, per: longWindow)], overage: Overage.unlimited)
+        try await TestCluster.with(nodes: 1, [try rule("api", quota: 10, plans: [plan])]) { cluster in
+            try await withClient(of: cluster) { client in
+                try await client.setPlan("api", key: "ann", to: "pro")
+                let decision: MillraceClient.Decision = try await client.tryAcquire("api", key: "ann", cost: 150)
+                let quota: MillraceClient.LimitState = try #require(decision.limits?.last)
+                #expect(decision.isAllowed && quota.hasUnlimitedOverage && quota.overageLimit == nil)
+                #expect(quota.limit == 100 && quota.remaining == 0 && quota.overage == 50)
+
+                #expect(await code { try await client.setCap("api", key: "ann", to: -1) } == .refused)
+                try await client.setCap("api", key: "ann", to: 70)
+                #expect(try await client.tryAcquire("api", key: "ann", cost: 21).outcome == .limited)
+                let state: MillraceClient.KeyState = try await client.keyState("api", key: "ann")
+                #expect(state.cap == 70 && state.overage == 50 && state.remaining == 20)
+                #expect(state.limits.map(\.limit) == [170] && state.limits.map(\.overageLimit) == [70])
+            }
+        }
+    }
+
+    @Test func onlyCallsThatCanBeBilledAreWorthUndoing() async throws {
+        let rules: [Rule] = [try rule("sold", quota: 10), try rule("fast", 1, per: second, burst: 10)]
+        try await TestCluster.with(nodes: 1, rules) { cluster in
+            try await withClient(of: cluster) { client in
+                let isSold: Bool = try await client.isWorthUndoing([.init("sold", key: "k")])
+                let isFast: Bool = try await client.isWorthUndoing([.init("fast", key: "k")])
+                #expect(isSold && !isFast)
+            }
+        }
+    }
+
     @Test func aMistakeInAChangeChangesNothing() async throws {
         try await withCustomers { client in
             let ends: [MillraceClient.PlanEnd] = [

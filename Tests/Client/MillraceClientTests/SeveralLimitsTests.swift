@@ -88,16 +88,17 @@ extension SystemTests {
                 }
                 #expect(debt > .seconds(4 * 3_600))
             }
-            let result: MillraceClient.ChargeResult = try await client.chargeAll(permits(10, 70, 15))
-            #expect(result.refusal?.permit == 2 && result.refusal?.refusedBy == .rate)
-            let hopeless: MillraceClient.ChargeResult = try await client.chargeAll(permits(1, 1, 21))
+            // The quotas count it, although the rate cannot owe so much.
+            let result: MillraceClient.ChargeResult = try await client.chargeAll(permits(10, 20, 21))
+            #expect(result.refusal == nil)
+            let hopeless: MillraceClient.ChargeResult = try await client.charge("hourly", key: "k", cost: 21)
             #expect(hopeless.refusal?.outcome == .limited && hopeless.refusal?.retryAfter == nil)
             #expect(await code { _ = try await client.chargeAll(permits(1, .max, 0)) } == .invalidCost)
             #expect(await code { _ = try await client.chargeAll(permits(1, -1, 0)) } == .invalidCost)
             #expect(
                 await code { _ = try await client.chargeAll(permits(1, 1, 1), idempotencyKey: "a") }
                     == .idempotencyKeyReused)
-            #expect(try await remaining(at: client) == [90, 50, 0])
+            #expect(try await remaining(at: client) == [80, 30, 0])
         }
     }
 

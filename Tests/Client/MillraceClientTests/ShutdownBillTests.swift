@@ -54,12 +54,13 @@ import Testing
         try await TestCluster.with(rules()) { cluster in
             let open = try await withClient(of: cluster) { (client) async throws in
                 let result = try await client.reserve(
-                    "sold", key: "k", cost: 50, for: .seconds(600), onExpiry: .progress)
+                    "sold", key: "k", cost: 50, for: .seconds(600))
                 guard case .reserved(let reservation) = result else { throw CancellationError() }
                 try reservation.progress(12)
                 return reservation
             }
             #expect(!open.isOpen)
+            #expect(await code { try open.progress(13) } == .stopped)
             let billed: Int? = try await withClient(of: cluster) { try await used("sold", by: $0) }
             #expect(billed == 12)
         }

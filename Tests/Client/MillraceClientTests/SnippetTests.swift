@@ -213,6 +213,7 @@ private func customers(_ client: MillraceClient, user: String) async throws {
     let returned = try await client.refund("api", key: user, cost: 5, idempotencyKey: "refund-7")
     try await client.grant("api", key: user, tokens: -30, lasting: true, idempotencyKey: "chargeback-7")
     try await client.setPlanEnd("api", key: user, until: .windowEnd, then: "free")
+    try await client.setCap("api", key: user, to: 50_000)
     try await client.deleteKey("api", key: user)
     _ = returned
 }
@@ -233,7 +234,7 @@ private func streaming(
     _ client: MillraceClient, team: String, stream: AsyncThrowingStream<Chunk, any Error>,
     send: (Chunk) async throws -> Void
 ) async throws {
-    let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90), onExpiry: .progress)
+    let result = try await client.reserve("llm", key: team, cost: 8_000, for: .seconds(90))
     guard case .reserved(let reservation) = result else { throw TooManyRequests(retryAfter: nil) }
     defer { try? reservation.commit() }
     for try await chunk in stream {

@@ -490,9 +490,9 @@ struct SystemTests {
                 do {
                     let late = try #require(try await reserve(50, for: .milliseconds(1)))
                     try await Task.sleep(for: .milliseconds(20))
-                    #expect(code { try late.commit(0) } == .reservationExpired)
+                    try late.commit(50)
                 }
-                // All of them count as used.
+                // The late commit has counted.
                 #expect(try await client.tryAcquire("llm", key: "k").outcome == .limited)
                 await #expect(throws: MillraceClientError.self) { try await reserve(0) }
                 await #expect(throws: MillraceClientError.self) { try await reserve(101) }

@@ -72,7 +72,7 @@ import Testing
         try await withShop { client in
             func reserve(_ key: String, for seconds: Int = 600) async throws -> MillraceClient.Reservation {
                 try #require(
-                    await client.reserve("api", key: key, cost: 800, for: .seconds(seconds), onExpiry: .progress)
+                    await client.reserve("api", key: key, cost: 800, for: .seconds(seconds))
                         .reservation)
             }
             var dropped: MillraceClient.Reservation? = try await reserve("dropped")
@@ -89,8 +89,33 @@ import Testing
             let open: MillraceClient.Reservation = try await reserve("open")
             #expect(await code { try open.progress([1, 2]) } == .actualOfWrongLength)
             #expect(await code { try open.progress(-1) } == .invalidCost)
-            let plain = try await client.reserve("api", key: "plain", cost: 1, for: .seconds(9)).reservation
+            #expect(await code { try open.commit() } == .noProgress)
+            #expect(open.isOpen)
+            let plain = try await client.reserve("api", key: "plain", cost: 1, for: .seconds(9), onExpiry: .all)
+                .reservation
             #expect(await code { try plain?.progress(1) } == .noProgress)
+        }
+    }
+
+    @Test(arguments: [MillraceClient.OnExpiry.progress, .all])
+    func aLateCommitBillsItsNumberOnce(onExpiry: MillraceClient.OnExpiry) async throws {
+        try await withShop { client in
+            let result: MillraceClient.ReserveResult
+            if onExpiry == .all {
+                result = try await client.reserve("api", key: "k", cost: 800, for: .milliseconds(100), onExpiry: .all)
+            } else {
+                result = try await client.reserve("api", key: "k", cost: 800, for: .milliseconds(100))
+            }
+            let late: MillraceClient.Reservation = try #require(result.reservation)
+            // Reservations expire in the order of their deadlines.
+            let clock = try await client.reserve("api", key: "clock", cost: 1, for: .milliseconds(200)).reservation
+            try #require(await eventually { try await used("clock", by: client) == 0 })
+            #expect(try await used(by: client) == (onExpiry == .all ? 800 : 0))
+            try late.commit(95)
+            #expect(try await eventually { try await used(by: client) == 95 })
+            try clock?.commit(1)
+            #expect(try await eventually { try await used("clock", by: client) == 1 })
+            #expect(try await used(by: client) == 95)
         }
     }
 
@@ -126,7 +151,7 @@ import Testing
         try await withShop { client in
             func reserve() async throws -> MillraceClient.Reservation? {
                 try await client.reserve(
-                    "api", key: "k", cost: 80, for: .seconds(600), onExpiry: .progress, idempotencyKey: "job"
+                    "api", key: "k", cost: 80, for: .seconds(600), idempotencyKey: "job"
                 ).reservation
             }
             try await reserve()?.commit(5)
@@ -146,7 +171,7 @@ import Testing
             let retried: MillraceClient.Reservation = try await reserve()
             #expect(retried.isOpen && !retried.decision.isReplayed)
             try retried.commit(30)
-            #expect(try await reserve().isOpen == false)
+            #expect(await code { _ = try await reserve() } == .alreadySettled)
             #expect(try await retried.decision.undo() == .kept(.committed))
             #expect(try await used(by: client) == 30)
         }

@@ -20,7 +20,7 @@ final class Ledger: PermitTaking {
         if let refusal = decisions.first(where: { !$0.isAllowed }) { return refusal }
         for permit in call.permits { add(permit.cost, to: permit) }
         labels.withLock { $0 = call.labels }
-        guard call.idempotencyKey != nil else { return decisions[0] }
+        guard call.idempotencyKey != nil || call.mayBeUndone else { return decisions[0] }
         return decisions[0].with(undo: {
             for permit in call.permits where SharedCase.table.rules[permit.rule]?.quota != nil {
                 self.add(-permit.cost, to: permit)

@@ -110,6 +110,16 @@ struct RateLimitMiddlewareTests {
         #expect(headers[.init("RateLimit")!] == #""api";r=1;t=100;a=1;w=100"#)
     }
 
+    @Test func aQuotaWithUnlimitedOverageIsInNoField() {
+        var core = Decision(outcome: .allowed, limit: Quota.maximumTokens)
+        var quota = LimitStanding(kind: .quota, limit: 5, used: 9, resetAfter: 400, window: 500)
+        quota.overage = Overage(used: 4, allowed: Overage.unlimited)
+        core.account = AccountDetails(limits: [quota])
+        var headers = HTTPFields()
+        LimitedResponse.addFields(of: MillraceClient.Decision(rule: "api", core: core), to: &headers, status: .ok)
+        #expect(headers.isEmpty)
+    }
+
     private static let user = HTTPField.Name("x-user")!
 
     /// The middleware's response, and whether the request reached the route.

@@ -25,7 +25,6 @@ final class ClientInterface: ModelInterface {
         switch call {
         case .key(_, _, _, .startDay), .key(_, _, _, .timeZone), .key(_, _, _, .quota), .key(_, _, _, .used): false
         case .key(_, _, _, .setCredits), .key(_, _, _, .all), .key(_, _, _, .until(.longAgo, _, _)): false
-        case .key(_, _, _, .until(_, _, newWindow: true)), .reserve(_, _, _, billsProgress: true): false
         // Its other results do not say whether they are replays.
         case .once(_, .acquire(_, isCritical: false), attempt: nil), .key(_, _, _, .credit): true
         case .acquire, .reserve, .charge, .key(_, _, nil, _), .key(_, _, _, .look), .key(_, _, _, .grant): true
@@ -65,8 +64,12 @@ final class ClientInterface: ModelInterface {
                     ? client.acquireAll(all, idempotencyKey: id)
                     : client.tryAcquire(
                         all[0].rule, key: all[0].key, plan: all[0].plan, cost: all[0].cost, idempotencyKey: id))
-        case .reserve(let id, _, let life, _):
-            switch try await client.reserveAll(all, for: .seconds(life)) {
+        case .reserve(let id, _, let life, let billsProgress):
+            let result: MillraceClient.ReserveResult =
+                try await billsProgress
+                ? client.reserveAll(all, for: .seconds(life))
+                : client.reserveAll(all, for: .seconds(life), onExpiry: .all)
+            switch result {
             case .reserved(let reservation): reservations.withLock { $0[id] = reservation }
             case .refused(let decision): return Model.Answer(decision)
             }
@@ -86,11 +89,14 @@ final class ClientInterface: ModelInterface {
             case .block(nil): try await client.unblock(rule, key: key)
             case .grant(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens)
             case .credit(let tokens): try await client.grant(rule, key: key, plan: plan, tokens: tokens, lasting: true)
-            case .until(let end, let then, _):
+            case .cap(let tokens): try await client.setCap(rule, key: key, to: tokens)
+            case .until(let end, let then, let newWindow):
                 let until: MillraceClient.PlanEnd? = end.map {
                     if case .after(let time) = $0 { .after(.seconds(time)) } else { .windowEnd }
                 }
-                try await client.setPlanEnd(rule, key: key, plan: plan, until: until, then: end == nil ? nil : then)
+                try await client.setPlanEnd(
+                    rule, key: key, plan: plan, until: until, then: end == nil ? nil : then,
+                    thenNewWindow: end == nil ? nil : newWindow)
             case .newWindow: try await client.beginNewWindow(rule, key: key)
             case .refund(let cost):
                 var answer = Model.Answer(.ok)
@@ -136,9 +142,12 @@ extension Model.State {
     fileprivate init(_ state: MillraceClient.KeyState) {
         func time(_ wait: Duration) -> Double { Date().timeIntervalSince1970 + wait / .seconds(1) }
         let quotas: [Quota] = state.limits.filter { $0.kind == .quota }.map {
-            Quota(
-                limit: $0.limit - $0.credits - $0.fromCredits, used: $0.used, previousUsed: $0.previousUsed,
+            let extras: Int = $0.credits + $0.fromCredits + ($0.overageLimit ?? 0)
+            var quota = Quota(
+                limit: $0.limit - extras, used: $0.used, previousUsed: $0.previousUsed,
                 end: $0.resetAfter > .zero ? time($0.resetAfter) : nil)
+            (quota.overage, quota.omitsExempt) = ($0.overage, true)
+            return quota
         }
         self.init(
             plan: state.plan, blockedUntil: state.blockedFor.map(time),

@@ -21,7 +21,7 @@ final class GRPCInterface: ModelInterface {
     /// With no hits, it asks whether anything is left, which is not the model's look.
     func canMake(_ call: Model.Call) -> Bool {
         switch call {
-        case .acquire(_, isCritical: false), .reserve(_, _, _, billsProgress: false):
+        case .acquire(_, isCritical: false), .reserve(_, _, _, billsProgress: true):
             call.permits.count == 1 && call.permits[0].plan == nil && call.permits[0].cost > 0
         case .commit(let id, let actual): actual.count == 1 && reservations.withLock { $0[id] != nil }
         default: false

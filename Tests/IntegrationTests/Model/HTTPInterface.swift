@@ -60,7 +60,8 @@ final class HTTPInterface: ModelInterface {
         case (200, .usage):
             var answer = Model.Answer(.ok)
             let rows: [UsageRow] = try JSONDecoder().decode(KeyList.self, from: Data(reply.body.utf8)).usage ?? []
-            answer.lines = Set(rows.filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits)] })
+            answer.lines = Set(
+                rows.filter { $0.used > 0 }.map { [Int($0.used), Int($0.fromCredits), Int($0.overage)] })
             return answer
         case (422, _) where problem == "idempotency-key-reused": return Model.Answer(.neverPasses)
         // The script knows a replayed reservation by its first number.
@@ -96,10 +97,10 @@ final class HTTPInterface: ModelInterface {
         case .put(let rule):
             let files: Data = try JSONEncoder().encode(["files": [["name": "script.yaml", "text": rule.file]]])
             return ("PUT /v1/rules", String(decoding: files, as: UTF8.self))
-        case .usage(let rule, let key): return ("GET /v1/rules/\(rule)/usage?prefix=\(key)", nil)
+        case .usage(let rule, let key): return ("GET /v1/rules/\(rule)/usage?prefix=\(key)&per=all", nil)
         case .pastUsage(let rule, let key, let per, let seconds):
             let since: String = max(Date() - seconds, Date(timeIntervalSince1970: 0)).formatted(.iso8601)
-            return ("GET /v1/rules/\(rule)/keys/\(key)/usage?per=\(per.text)&since=\(since)", nil)
+            return ("GET /v1/rules/\(rule)/keys/\(key)/usage?per=\(per.text)&since=\(since)&partial=true", nil)
         // The notices of a deleted rule stay, but a request cannot name that rule.
         case .notices: return ("GET /v1/notices", nil)
         case .reserve: return ("POST /v1/reserve", String(call.description.drop { $0 != "{" }))
@@ -126,7 +127,9 @@ extension Model.Answer {
             [UsageRow].self, from: JSONSerialization.data(withJSONObject: json["usage"] ?? []))
         past = Model.PastUsage(
             rows: try rows.map {
-                .init(end: try time($0.end), used: Int($0.used), fromCredits: Int($0.fromCredits), plan: $0.plan)
+                .init(
+                    end: try time($0.end), used: Int($0.used), fromCredits: Int($0.fromCredits),
+                    overage: Int($0.overage), plan: $0.plan)
             },
             missingUntil: try (json["missingUntil"] as? String).map(time))
     }
@@ -145,10 +148,12 @@ extension Model.Answer {
 extension Model.State {
     fileprivate init(_ status: KeyStatus) throws {
         let quotas: [Quota] = try status.limits.filter { $0.kind == .quota }.map {
-            Quota(
-                limit: Int($0.limit - ($0.credits ?? 0) - ($0.fromCredits ?? 0)), used: Int($0.used),
-                previousUsed: Int($0.previousUsed ?? 0), end: try $0.resetsAt.map(time), reserved: Int($0.reserved ?? 0)
-            )
+            let extras: Int64 = [$0.credits, $0.fromCredits, $0.overageLimit].compactMap(\.self).reduce(0, +)
+            var quota = Quota(
+                limit: Int($0.limit - extras), used: Int($0.used), previousUsed: Int($0.previousUsed ?? 0),
+                end: try $0.resetsAt.map(time), reserved: Int($0.reserved ?? 0))
+            quota.overage = $0.overage.map { Int($0) }
+            return quota
         }
         self.init(
             plan: status.plan, blockedUntil: try status.blockedUntil.map(time),

@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// A small business that sells calls over HTTP. It keeps its own count, and expects each answer from that.
@@ -6,8 +7,10 @@ final class Shop {
     /// `calls` counts the calls of all customers together.
     static let rules: String = """
         {"rules":[
-          {"name":"api","rate":"100000/s","quota":"100/month","keepWindows":12,"usageBy":"day","journal":"month",
-           "notifyAt":["80%","100%"],"plans":{"free":{},"trial":{"quota":"300/month"},"pro":{"quota":"1000/month"}}},
+          {"name":"api","rate":"100000/s","quota":"100/month","usageBy":"day","journal":"month",
+           "notifyAt":["80%","100%","150%"],
+           "plans":{"free":{},"trial":{"quota":"300/month"},"pro":{"quota":"1000/month"},
+                    "metered":{"quota":"200/month","overage":300},"staff":{"unlimited":true}}},
           {"name":"calls","quota":"1000000/year","journal":"year"}]}
         """
 
@@ -21,6 +24,8 @@ final class Shop {
     private let ports: [Int]
     private var requests: Int = 0
     private var cursor: String?
+    /// The streams that are open, with what they will have used.
+    private var streams: [(name: String, id: String, held: Int, cost: Int)] = []
 
     var served: Int { calls.count }
 
@@ -38,7 +43,7 @@ final class Shop {
                 let cost: Int = customers[name]!.appetite + (served + number) % 3
                 let id: String = "request-\(requests + 1)"
                 guard try serve(name, cost: cost, reserving: number == 1) else {
-                    customers[name]!.refuse()
+                    customers[name]!.refuse(cost + (number == 1 ? 5 : 0), on: day)
                     refused += 1
                     continue
                 }
@@ -54,16 +59,57 @@ final class Shop {
         }
     }
 
+    /// Reserves tokens for work that goes on until ``closeStreams(on:)``.
+    func openStream(of name: String, holding held: Int, using cost: Int, on day: String) throws {
+        try #require(customers[name]!.mayUse(held))
+        streams.append((name, try reserve(held, for: name, using: cost, ttlMs: 3_600_000), held, cost))
+        customers[name]!.openStream(holding: held, on: day)
+    }
+
+    func closeStreams(on day: String) throws {
+        for stream in streams {
+            let commit: HTTPAnswer = try send(
+                "POST /v1/reserve/\(stream.id)/commit", #"{"actual":[\#(stream.cost),1]}"#)
+            #expect(commit.json["returned"] as? [Int] == [stream.held - stream.cost, 1], "\(stream.name): \(commit)")
+            customers[stream.name]!.closeStream(using: stream.cost, on: day)
+        }
+        streams = []
+    }
+
+    /// One worker dies with its reservation. Another commits only after its reservation has expired.
+    func outlastReservations(of name: String, using cost: Int, on day: String) throws {
+        try send("POST /v1/reserve", #"{"rule":"api","key":"\#(name)","cost":200,"ttlMs":1000}"#)
+        let id: String = try reserve(200, for: name, using: cost, ttlMs: 1_000)
+        try #require(
+            try eventually(within: 60, every: 0.2) {
+                try !send("GET /v1/rules/api/keys/\(name)").body.contains(#""reserved""#)
+            })
+        try send("POST /v1/reserve/\(id)/commit", #"{"actual":[\#(cost),1]}"#)
+        customers[name]!.use(cost, on: day)
+    }
+
+    private func reserve(_ held: Int, for name: String, using cost: Int, ttlMs: Int) throws -> String {
+        let fields: String = members(for: name, asking: held, calls: 2, using: cost)
+        let answer: HTTPAnswer = try send("POST /v1/reserve", #"{\#(fields),"ttlMs":\#(ttlMs)}"#)
+        calls.append(("request-\(requests)", name, cost))
+        return try #require(answer.json["id"] as? String)
+    }
+
+    private func members(for name: String, asking asked: Int, calls count: Int, using cost: Int) -> String {
+        let permits: String =
+            #"[{"rule":"api","key":"\#(name)","cost":\#(asked)},{"rule":"calls","key":"all","cost":\#(count)}]"#
+        return #""permits":\#(permits),"labels":{"cost":"\#(cost)"}"#
+    }
+
     /// Returns whether the call has passed. A reservation asks for 5 tokens and one call more than it uses.
     private func serve(_ name: String, cost: Int, reserving: Bool) throws -> Bool {
         let (asked, count): (Int, Int) = reserving ? (cost + 5, 2) : (cost, 1)
-        let permits: String =
-            #"[{"rule":"api","key":"\#(name)","cost":\#(asked)},{"rule":"calls","key":"all","cost":\#(count)}]"#
+        let fields: String = members(for: name, asking: asked, calls: count, using: cost)
         let (line, mayUse): (String, Bool) = (
             "POST /v1/" + (reserving ? "reserve" : "acquire"), customers[name]!.mayUse(asked)
         )
         let answer: HTTPAnswer = try send(
-            line, #"{"permits":\#(permits),"labels":{"cost":"\#(cost)"}}"#, expecting: mayUse ? 200 : 429)
+            line, "{\(fields)}", expecting: mayUse ? 200 : 429)
         if !mayUse {
             #expect(["refusedBy", "per", "rule"].map { answer.json[$0] as? String } == ["quota", "month", "api"])
         } else if reserving {

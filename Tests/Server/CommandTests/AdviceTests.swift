@@ -18,6 +18,15 @@ struct AdviceTests {
         #expect(text.contains(expected) && !text.contains("/v1/"), "\(text)")
     }
 
+    @Test func aRefusedExportNamesTheOptions() {
+        #expect(
+            Problem(remedy: "add 'per'", periods: ["day", "month"]).explanation
+                == ["add --per day, or --per month, or --per all"])
+        #expect(
+            Problem(remedy: "add 'partial'", missingUntil: "2027-01-01T00:00:00Z").explanation
+                == ["use --since 2027-01-01T00:00:00Z or later; --partial prints what is kept"])
+    }
+
     @Test func aDetailNamesAnOption() {
         #expect(Problem(detail: "the parameter 'top' is '0'").explanation == ["--top is '0'"])
         #expect(Problem(detail: "body, byte 10: too large").explanation == ["too large"])

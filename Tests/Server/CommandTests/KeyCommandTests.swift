@@ -81,6 +81,17 @@ import Testing
         #expect(lines[1].hasPrefix("  per month  299 of 300 left"), "\(lines)")
     }
 
+    @Test(arguments: [(500, "50 of 500 used"), (nil, "50 used, without a limit")] as [(Int64?, String)])
+    func overageIsShownBesideTheIncludedAmount(allowed: Int64?, text: String) {
+        var month: KeyStatus.Limit = .init(
+            kind: .quota, limit: 100 + (allowed ?? 0), used: 150, remaining: 0, resetAfterMs: 0)
+        (month.per, month.overage, month.overageLimit) = ("month", 50, allowed)
+        var status = KeyStatus(limits: [month])
+        status.overage = 50
+        #expect(KeyStatusText.lines(status, now: Date()).last == "  overage    " + text)
+        #expect(KeyStatusText.lines(listing: [status])[0].hasSuffix("150 of 100 used per month; 50 overage"))
+    }
+
     @Test func keysAndAuthorsStayText() {
         var change: KeyHistory.Change = .init(
             version: 1, atMs: 0, by: "\u{7}", rule: "api", key: "\u{1B}[2J", others: 1)
@@ -115,6 +126,7 @@ import Testing
 
     @Test(arguments: [
         ("key set a k --until soon", "a duration such as 14d"), ("key set a k --until none --then b", "add --until"),
+        ("key set a k --then-same-window", "add --until"), ("key set a k --quota 5/day --until 2s", "ends only a plan"),
         ("key grant a k 5 --take-back", "add --lasting"), ("key list a --top 5", "add --sort"),
         ("key list a --sort used --top 0", "from 1 to"), ("usage a --since 2027-01", "such as 2027-01-01"),
         ("usage a --since 2027-01-01 --previous", "either"), ("usage a --key k --prefix k", "cannot be combined"),

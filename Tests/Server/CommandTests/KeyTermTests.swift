@@ -28,7 +28,7 @@ struct KeyTermTests {
     }
 
     @Test func aDryRunSaysThatPastUsageIsLost() throws {
-        let rules: [[Rule]] = try ["keepWindows: 12, usageBy: day", "keepWindows: 3", "notifyAt: 80%"].map {
+        let rules: [[Rule]] = try ["keepWindows: 24, usageBy: day", "keepWindows: 3", "notifyAt: 80%"].map {
             try RuleFile.parse("rules: [{name: a, quota: 5/month, \($0)}]", file: "r")
         }
         let losses: [RuleLosses.Loss] = RuleLosses(current: rules[0], new: rules[2]).periods
@@ -38,6 +38,15 @@ struct KeyTermTests {
             ])
         #expect(losses.allSatisfy { $0.warningBefore.contains("a rollback may not bring it back") })
         #expect(rules.allSatisfy { RuleLosses(current: rules[1], new: $0).periods.isEmpty })
+        #expect(RuleLosses(current: rules[2], new: rules[1]).periods.map(\.kind) == [.deletedUsage])
+    }
+
+    @Test func anOwnQuotaCannotEnd() throws {
+        let plans: [PlanList.Entry] = [.init(name: "pro", periods: ["month"])]
+        for (text, isRefused): (String, Bool) in [
+            ("key,quota,until\na,5/month,2d", true), ("key,quota,until\na,,2d", false),
+            ("key,quota,until\na,5/month,", false), ("key,plan,quota,until\na,pro,5/month,2d", false),
+        ] { #expect(try (KeyTerm.fault(of: KeyTable(text).rows[0].actions, under: plans) != nil) == isRefused) }
     }
 
     @Test(arguments: [("5/day", "5/month", true), ("5/month", "5/day", false)])
@@ -75,12 +84,8 @@ struct KeyTermTests {
         #expect(fault?.line == 3)
     }
 
-    @Test func anExportOfSeveralPeriodsWarns() throws {
-        let (free, pro): (PlanList.Entry, PlanList.Entry) = (
-            .init(name: nil, periods: ["day"], slidingPeriods: ["1h"]), .init(name: "pro", periods: ["month"])
-        )
-        #expect(UsageCommand.warning(forAllPeriodsOf: [free, pro])?.hasSuffix("--per day or --per month") == true)
-        #expect(UsageCommand.warning(forAllPeriodsOf: [free, free]) == nil)
+    @Test func theOptionsOfAnExportAreChecked() throws {
+        #expect(try UsageCommand.parse(["api", "--per", "all"]).per == "all")
         #expect(throws: (any Error).self) { try UsageCommand.parse(["api", "--per", "mnth"]) }
         #expect(throws: (any Error).self) { try UsageCommand.parse(["api", "--bom", "--json"]) }
     }
@@ -116,7 +121,7 @@ struct KeyTermTests {
     @Test(arguments: [
         ("used", "-1"), ("used", "1.000"), ("used", "1,234"), ("used", "1.2E+11"), ("used", "9223372036854775807"),
         ("quota", "50,000/month"), ("quota", "1/day,2/day"), ("startDay", "32"), ("credits", "-5"),
-        ("credits", "5/month"), ("timeZone", "EST"),
+        ("credits", "5/month"), ("cap", "-1"), ("timeZone", "EST"),
     ])
     func aDoubtfulValueNamesItsPlace(column: String, value: String) throws {
         let fault: CSVReader.Fault = try #require(throws: CSVReader.Fault.self) {
@@ -149,7 +154,7 @@ struct KeyTermTests {
     ])
     func anExportedKeyIsTextAndComesBack(key: String, cell: String) throws {
         let line: String = UsageRow(key: key, per: "day", start: "", end: "", used: 3).line(.spreadsheet)
-        #expect(line == cell + ",,day,,,3,0,,false\n")
+        #expect(line == cell + ",,day,,,3,0,,false,0\n")
         #expect(try KeyTable(UsageRow.heading + "\n" + line).rows.map(\.key) == [Array(key.utf8)])
     }
 
@@ -160,7 +165,7 @@ struct KeyTermTests {
     ])
     func aDatabaseGetsApostrophesOnlyBeforeFormulas(key: String, cell: String) throws {
         let line: String = UsageRow(key: key, per: "day", start: "", end: "", used: 3).line(.csv)
-        #expect(line == cell + ",,day,,,3,0,,false\n")
+        #expect(line == cell + ",,day,,,3,0,,false,0\n")
         #expect(try KeyTable(UsageRow.heading + "\n" + line).rows.map(\.key) == [Array(key.utf8)])
     }
 }

@@ -46,8 +46,12 @@ struct PlanEndColumnTests {
     }
 
     @Test func aNewWindowFollowsItsEnd() throws {
-        let rows: [String] = try json("Key;then_new_window;Until\na;t;14d\nb;FALSE;14d\nc;f;")
-        #expect(rows == [#"{"until":"14d","thenNewWindow":true}"#, #"{"until":"14d"}"#, #"{"until":null}"#])
+        let rows: [String] = try json("Key;then_new_window;Until\na;t;14d\nb;FALSE;14d\nc;f;\nd;;14d")
+        #expect(
+            rows == [
+                #"{"until":"14d","thenNewWindow":true}"#, #"{"until":"14d","thenNewWindow":false}"#, #"{"until":null}"#,
+                #"{"until":"14d"}"#,
+            ])
     }
 
     @Test(arguments: [

@@ -38,13 +38,14 @@ struct LimitedService {
         let router = Router(context: Caller.self)
         // A flood from one address is stopped first, whichever user it names. No proxy is in front of us.
         router.add(middleware: RateLimitMiddleware(client, rule: "address", key: .address(proxies: 0)))
+        // Each user has a bucket under the rule "api". Behind a login, take the user from the context instead.
+        let byUser: RateLimitMiddleware<Caller>.Key = .header(.init("x-user")!).orAddress(proxies: 0)
         router.group("quotes")
-            // Each user has a bucket under the rule "api". Behind a login, take the user from the context instead.
-            .add(middleware: RateLimitMiddleware(client, rule: "api", key: .header(.init("x-user")!)))
+            .add(middleware: RateLimitMiddleware(client, rule: "api", key: byUser))
             .get { _, _ in "The limit is kept by all instances together.\n" }
 
         // A costly route needs tokens under two rules, all or none.
-        let report = RateLimitMiddleware<Caller>(client) { request, context in
+        let report = RateLimitMiddleware<Caller>(client, proxies: 0) { request, context in
             let (user, tenant) = (request.headers[.init("x-user")!], try context.parameters.require("tenant"))
             return [.init("api", key: user ?? "", cost: 5), .init("reports", key: tenant)]
         }

@@ -6,6 +6,8 @@ public struct StartFailure: Error, Equatable, Sendable, CustomStringConvertible 
 
         /// The command failed.
         public static let failed = Code(exitCode: 1)
+        /// The command's options do not fit.
+        public static let usage = Code(exitCode: 64)
         /// A bug in Millrace.
         public static let bug = Code(exitCode: 70)
         /// The disk failed.

@@ -36,7 +36,7 @@ struct EndColumns {
         }
         guard ["", "none", "infinity"].contains(text(until)) else {
             let end: KeyRequest.Action = .until(try end(text(until), line: line), then: next.isEmpty ? nil : next)
-            return isInNewWindow ? [end, .thenNewWindow] : [end]
+            return flag.isEmpty ? [end] : [end, isInNewWindow ? .thenNewWindow : .thenSameWindow]
         }
         guard next.isEmpty, !isInNewWindow else {
             throw CSVReader.Fault(

@@ -7,7 +7,12 @@ struct ExportColumns {
     /// The window of one row.
     struct Window: Equatable {
         var period: Period?
+        /// As the row has them. The rows of one window have the same start, and different ends.
+        var startText: String
+        var endText: String
         var end: SheetTime.Reading?
+        /// Why the row cannot be the last of an open window; nil if it can, as far as it tells.
+        var fault: CSVReader.Fault?
     }
 
     private let per: Int?
@@ -15,7 +20,8 @@ struct ExportColumns {
     private let end: Int?
     private let final: Int?
     private let fromCredits: Int?
-    private let limit: Int?
+    /// The columns that the cluster works out from the usage.
+    private let derived: [Int]
     /// Most rows have the same few windows.
     private var known: [[String]: Window] = [:]
 
@@ -31,10 +37,11 @@ struct ExportColumns {
         else { return nil }
         (per, start) = (names.firstIndex(of: "per"), names.firstIndex(of: "start"))
         (end, final) = (names.firstIndex(of: "end"), names.firstIndex(of: "final"))
-        (fromCredits, limit) = (names.firstIndex(of: "fromcredits"), names.firstIndex(of: "limit"))
+        fromCredits = names.firstIndex(of: "fromcredits")
+        derived = ["limit", "overage"].compactMap { names.firstIndex(of: $0) }
     }
 
-    var places: [Int] { [per, start, end, final, fromCredits, limit].compactMap(\.self) }
+    var places: [Int] { [per, start, end, final, fromCredits].compactMap(\.self) + derived }
 
     var hasEnds: Bool { end != nil }
 
@@ -43,23 +50,28 @@ struct ExportColumns {
         fromCredits.map { cells[$0].contains(where: (UInt8(ascii: "1")...UInt8(ascii: "9")).contains) } ?? false
     }
 
-    /// The window of a row. Throws unless it is still open, as far as the row tells.
+    /// The window of a row.
     mutating func window(of cells: [[UInt8]], line: Int, now: Date) throws(CSVReader.Fault) -> Window {
         let texts: [String] = [per, start, end, final].map { place in
             place.map { String(decoding: cells[$0].prefix(80), as: UTF8.self) } ?? ""
         }
-        if let window = known[texts] { return window }
-        var window = Window()
+        if var window = known[texts] {
+            window.fault?.line = line
+            return window
+        }
+        var window = Window(startText: texts[1], endText: texts[2])
         if !texts[0].isEmpty {
             do { window.period = try TermsText.period(texts[0]) } catch {
                 throw CSVReader.Fault(line: line, column: "per", error.message)
             }
         }
         if !texts[2].isEmpty {
-            window.end = try Self.end(texts[2], start: texts[1], of: window.period, line: line, now: now)
+            do { window.end = try Self.end(texts[2], start: texts[1], of: window.period, line: line, now: now) } catch {
+                window.fault = error
+            }
         }
-        if window.end.map({ $0.time <= now }) ?? (texts[3].lowercased() == "true") {
-            throw CSVReader.Fault(
+        if window.fault == nil, window.end.map({ $0.time <= now }) ?? (texts[3].lowercased() == "true") {
+            window.fault = CSVReader.Fault(
                 line: line,
                 message: "this window has ended, and its usage would count again in the current one: export the "
                     + "current windows, or remove the column 'used'")

@@ -31,10 +31,7 @@ extension HTTPClient {
         var (next, rows, gaps): (String?, Int, ListGaps) = ("", 0, ListGaps())
         defer { progress.end() }
         while let after = next {
-            let answer: Answer
-            do { answer = try await page(path + "&top=\(top ?? 5_000)&after=" + after) } catch  where !after.isEmpty {
-                throw StartFailure(.failed, "\(error)\n  the output is incomplete: run the command again")
-            }
+            let answer: Answer = try await page(path + "&top=\(top ?? 5_000)&after=" + after)
             if isatty(STDOUT_FILENO) == 1 { progress.end() }
             rows += try take(answer.body)
             next = answer.headers.first(name: KeyList.nextField)

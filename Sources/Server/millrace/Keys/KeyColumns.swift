@@ -69,7 +69,9 @@ struct KeyColumns {
         guard first.count == 2 || haveHeadings && keyAt != nil, keyAt == nil || keyAt != planAt else {
             throw fault(
                 "expected two columns, or the headings '\(keyName ?? "key")' and '\(planName ?? "plan")', 'startDay', "
-                    + "'timeZone', 'quota', 'used', 'credits' or 'until': --key-column and --plan-column name others")
+                    + "'timeZone', 'quota', 'cap', 'used', 'credits' or 'until': --key-column and "
+                    + "--plan-column name others"
+            )
         }
         guard haveHeadings else { return }
         (key, plan) = (keyAt ?? (planAt == 0 ? 1 : 0), planAt)
@@ -78,6 +80,8 @@ struct KeyColumns {
         let known: [Int] = [key, plan ?? key] + terms.map(\.place) + (ends?.places ?? []) + (export?.places ?? [])
         others = names.indices.filter { !known.contains($0) }.map { names[$0] }.filter { !$0.isEmpty }
     }
+
+    var isExport: Bool { export != nil }
 
     var hasOnlyPlans: Bool { terms.isEmpty && ends == nil }
 
@@ -102,12 +106,12 @@ struct KeyColumns {
                 let window = try export?.window(of: cells, line: line, now: now)
             {
                 if period == nil { actions = [.used(tokens, per: window.period)] }
-                if window.end != nil { row.windows = [window] }
+                row.windows = [window]
                 if export!.isPaidFromCredits(cells) {
                     paidRows.add(
                         line: line,
-                        "'fromCredits' cannot be loaded, so the bill will not show that credits have paid for some of "
-                            + "this usage: keep this file, and subtract them on the invoice")
+                        "'fromCredits' cannot be loaded, so the bill will show what credits have paid for as overage: "
+                            + "keep this file, and subtract them on the invoice")
                 }
             }
             row.actions += actions

@@ -23,12 +23,12 @@ extension KeyCommand {
 
                   key            the key; of two columns, the one that is not 'plan'
                   plan           'Pro' means 'pro'; empty removes the stored plan
-                  startDay, timeZone, quota
+                  startDay, timeZone, quota, cap
                                  as for 'millrace key set'; empty removes the term
                   used, credits  replace what the key has; empty changes nothing
                   until          when the plan ends; empty or 'infinity' for never
                   then           the plan that follows; empty for none
-                  thenNewWindow  true, t, yes or 1 begins a new window at that end
+                  thenNewWindow  false, f, no or 0 lets the window go on at that end
 
                 'until' takes what --until takes, and times as databases and spreadsheets write them. A date begins \
                 in the key's time zone, and a time of day without a zone counts as UTC. A date such as 2/1/2027 needs \
@@ -44,12 +44,13 @@ extension KeyCommand {
 
                 An export of 'millrace usage' can be loaded until its windows end, also after a spreadsheet has saved \
                 it. A file counts as an export if it has the column 'per' or 'fromCredits', or three of 'start', \
-                'end', 'limit' and 'final'. The apostrophe before a key such as 007 is removed. Before you bill from \
-                the loaded rule, check these:
+                'end', 'limit' and 'final'. The apostrophe before a key such as 007 is removed. If a window has rows \
+                of several plans, each is restored, and the key gets the plan of the row that ends last. The overage \
+                follows from the usage and the quotas. Before you bill from the loaded rule, check these:
 
-                - 'fromCredits' is not loaded: keep the file, and subtract it on this window's invoice.
-                - An export has no credits, start days or time zones: add those columns. Give grants again.
-                - Each row's plan is stored. If your requests name the plan, remove the column 'plan' first.
+                - 'fromCredits' is not loaded: keep the file, and subtract it from this window's overage.
+                - An export has no credits, caps, start days or time zones: add those columns. Give grants again.
+                - The plans are stored. If your requests name them, load the keys once more, with an empty 'plan'.
                 - A window may end at another time than in the export. --dry-run warns of that.
                 """)
 

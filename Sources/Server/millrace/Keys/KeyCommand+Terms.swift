@@ -9,7 +9,8 @@ extension KeyCommand {
     struct SetTerms: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "set",
-            abstract: "Set a key's own billing day, time zone or quota, the end of its plan, its usage or its credits.",
+            abstract:
+                "Set a key's own billing day, time zone, quota or cap, the end of its plan, its usage or credits.",
             discussion:
                 """
                 A key's own terms hold under any plan, and --until does not end them. The value 'none' removes a term, \
@@ -25,6 +26,9 @@ extension KeyCommand {
 
         @Option(help: "In place of all quotas of its plan, such as 50000/month or 50000/month,5000/day.")
         var quota: String?
+
+        @Option(help: ArgumentHelp("The most overage in a window. It only lowers the plan's.", valueName: "tokens"))
+        var cap: String?
 
         @Option(help: ArgumentHelp("The usage of the current window, such as 1234 or 1234/month.", valueName: "tokens"))
         var used: String?
@@ -50,7 +54,7 @@ extension KeyCommand {
         private func actions() throws -> [KeyRequest.Action] {
             var actions: [KeyRequest.Action] = try change.actions()
             let terms: [(KeyTerm, String?)] = [
-                (.timeZone, timeZone), (.quota, quota), (.used, used), (.credits, credits),
+                (.timeZone, timeZone), (.quota, quota), (.cap, cap), (.used, used), (.credits, credits),
             ]
             for case (let term, let text?) in terms {
                 do { actions += try term.actions(text) } catch { throw ValidationError(error.message.visible) }
@@ -58,7 +62,12 @@ extension KeyCommand {
             guard !actions.isEmpty else {
                 let hint: String = subject.requestedPlan == nil ? "" : "; " + SetTerms.planHint
                 throw ValidationError(
-                    "write --start-day, --time-zone, --quota, --used, --credits, --until or --new-window" + hint)
+                    "write --start-day, --time-zone, --quota, --cap, --used, --credits, --until or --new-window" + hint)
+            }
+            guard !KeyTerm.endAQuota(actions) else {
+                throw ValidationError(
+                    "--until ends only a plan, and a key's own quota would stay: give the rule a plan with this quota, "
+                        + "and store it with 'millrace key plan RULE KEY PLAN --until END'")
             }
             return actions
         }

@@ -48,7 +48,10 @@ extension KeyCommand {
         static let configuration = CommandConfiguration(
             abstract: "Take tokens off a key's current windows, as for a call that your service has failed.",
             discussion:
-                "Credits that have paid come back first. The usage never falls below 0, and a rate gets nothing.")
+                """
+                The tokens come off the latest plan first. They lower the overage, and then credits come back. The \
+                usage never falls below 0, and a rate gets nothing.
+                """)
 
         @OptionGroup var subject: Subject
 

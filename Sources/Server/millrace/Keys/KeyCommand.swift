@@ -154,7 +154,11 @@ struct KeyCommand: AsyncParsableCommand {
 
     struct Reset: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Forget a key's usage and grants, and end its block. Its plan, terms and credits stay.")
+            abstract: "Let a key start again: fill its rate, begin new windows, and end its block.",
+            discussion: """
+                What the key has used stays on the bill; 'millrace key refund' takes tokens off. Its grants end with \
+                their windows. Its plan, terms and credits stay.
+                """)
 
         @OptionGroup var subject: Subject
         @OptionGroup var id: ChangeID
@@ -186,7 +190,7 @@ struct KeyCommand: AsyncParsableCommand {
     struct Unblock: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' forgets both.",
+                "End a key's block. Its usage stays, so its next refusal may block it again: 'reset' prevents that.",
             discussion: KeyCommand.aboutAddresses)
 
         @OptionGroup var subject: Subject
@@ -198,12 +202,13 @@ struct KeyCommand: AsyncParsableCommand {
     struct StorePlan: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "plan",
-            abstract: "Store a key's plan, or remove it. Its usage stays, and a planned end is cancelled.",
+            abstract: "Store a key's plan, or remove it. A planned end is cancelled.",
             discussion: """
-                  millrace key plan api ann trial --until 14d --then pro --then-new-window
+                  millrace key plan api ann trial --until 14d --then pro
                   millrace key plan api ann pro --start-day 20 --new-window
 
-                --until ends only the plan: a key's own quota, time zone and credits stay.
+                The count of the key's window goes on, and what it has used so far is billed under the plan that has \
+                counted it. A key's own quota, cap, time zone and credits stay under any plan.
                 """)
 
         @OptionGroup var subject: Subject

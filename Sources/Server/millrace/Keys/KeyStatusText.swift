@@ -35,6 +35,10 @@ enum KeyStatusText {
                 "",
                 "\(number(limit.used)) used\(parts(of: limit)), \(number(limit.previousUsed ?? 0)) in the window before",
             ])
+            if let overage = limit.overage {
+                let allowed: String = limit.overageLimit.map { " of \(number($0)) used" } ?? " used, without a limit"
+                rows.append(["overage", number(overage) + allowed])
+            }
         }
         return TextTable(rows: rows).lines
     }
@@ -61,9 +65,10 @@ enum KeyStatusText {
         }
         return keys.map { status in
             var notes: [String] = status.limits.map {
-                let quota: Int64 = $0.limit &- ($0.credits ?? 0) &- ($0.fromCredits ?? 0)
+                let quota: Int64 = $0.limit &- ($0.credits ?? 0) &- ($0.fromCredits ?? 0) &- ($0.overageLimit ?? 0)
                 return "\(number($0.used)) of \(number(quota)) used per \($0.per ?? "window")"
             }
+            if let overage = status.overage, overage > 0 { notes.append("\(number(overage)) overage") }
             if let credits = status.credits, credits > 0 { notes.append(count(credits, "credit")) }
             if let until = status.until {
                 notes.append("plan until \(time(until)), \(then(status.then, status.thenNewWindow))")
@@ -85,12 +90,13 @@ enum KeyStatusText {
     }
 
     private static func then(_ plan: String?, _ isInNewWindow: Bool?) -> String {
-        "then " + (plan ?? "no plan") + (isInNewWindow == true ? " in a new window" : "")
+        "then " + (plan ?? "no plan") + (isInNewWindow.map { $0 ? " in a new window" : " in the same window" } ?? "")
     }
 
     private static func terms(of status: KeyStatus) -> [String] {
         (status.quota ?? []).map { "quota \($0)" }
-            + [status.startDay.map { "from day \($0)" }, status.timeZone].compactMap(\.self)
+            + [status.cap.map { "cap \(number($0))" }, status.startDay.map { "from day \($0)" }, status.timeZone]
+            .compactMap(\.self)
     }
 
     static func lines(_ history: KeyHistory, top: Int) -> [String] {
@@ -98,7 +104,7 @@ enum KeyStatusText {
         let rows: [[String]] = history.changes.map { change in
             let at: String = time(Date(timeIntervalSince1970: Double(change.atMs) / 1000).ISO8601Format())
             let forgotten: String = (change.forgotten ?? [:]).sorted { $0.key < $1.key }
-                .map { ", forgot \(number($1)) per \($0)" }.joined()
+                .map { ", had used \(number($1)) per \($0)" }.joined()
             let others: String = change.others > 0 ? ", and \(count(change.others, "more change"))" : ""
             return [
                 at, change.by.isEmpty ? "unknown" : change.by,
@@ -127,6 +133,7 @@ enum KeyStatusText {
         case "startDay": change.startDay.map { "start day \($0) set" } ?? "start day removed"
         case "timeZone": change.timeZone.map { "time zone \($0) set" } ?? "time zone removed"
         case "quota": change.quota.map { "quota \($0.joined(separator: " and ")) set" } ?? "own quota removed"
+        case "cap": change.cap.map { "cap \(number($0)) set" } ?? "cap removed"
         case "used": "usage set to \(number(change.tokens ?? 0))" + (change.per.map { " per \($0)" } ?? "")
         default: change.action
         }

@@ -12,6 +12,21 @@ struct KeyTable {
         var line: Int
         /// The windows from which an export has its usage.
         var windows: [ExportColumns.Window] = []
+        /// The changes that restore the usage of earlier plans, before ``actions``.
+        var earlierSteps: [[KeyRequest.Action]] = []
+
+        /// All its changes. Those that choose the key's windows come before any usage.
+        var steps: [[KeyRequest.Action]] {
+            guard let first = earlierSteps.first else { return [actions] }
+            func choosesWindows(_ action: KeyRequest.Action) -> Bool {
+                switch action {
+                case .startDay, .timeZone, .quotas, .newWindow: true
+                default: false
+                }
+            }
+            let opening: [KeyRequest.Action] = actions.filter(choosesWindows) + first
+            return [opening] + Array(earlierSteps.dropFirst()) + [actions.filter { !choosesWindows($0) }]
+        }
 
         /// Nil unless it stores one.
         var plan: String? { if case .plan(let name) = actions.first { name } else { nil } }
@@ -39,17 +54,19 @@ struct KeyTable {
             for action in actions {
                 switch action {
                 case .until(_, let then): next = then
-                case .plan, .thenNewWindow: continue
+                case .plan, .thenNewWindow, .thenSameWindow: continue
                 default: others.append(action)
                 }
             }
-            return Row(key: key, actions: [.plan(next)] + others, line: line, windows: windows)
+            return Row(
+                key: key, actions: [.plan(next)] + others, line: line, windows: windows, earlierSteps: earlierSteps)
         }
 
         /// Takes the usage of further periods, and credits, from another row of its key, as an export has one row for
         /// each period. Returns false if the rows disagree.
-        fileprivate mutating func join(_ other: Row) -> Bool {
-            guard actions.contains(.thenNewWindow) == other.actions.contains(.thenNewWindow) else { return false }
+        mutating func join(_ other: Row) -> Bool {
+            let choices: [KeyRequest.Action] = [.thenNewWindow, .thenSameWindow]
+            guard choices.allSatisfy({ actions.contains($0) == other.actions.contains($0) }) else { return false }
             let further: [KeyRequest.Action] = other.actions.filter { !actions.contains($0) }
             let periods: [Period?] = actions.compactMap { if case .used(_, let per) = $0 { .some(per) } else { nil } }
             let hasCredits: Bool = actions.contains { if case .setCredits = $0 { true } else { false } }
@@ -101,6 +118,8 @@ struct KeyTable {
         columns = try KeyColumns(
             first, line: reader.line, key: keyColumn, plan: planColumn, until: untilColumn, dates: dates)
         var places: [[UInt8]: Int] = [:]
+        // The rows of an export, by key.
+        var (exported, groups): ([[Row]], [[UInt8]: Int]) = ([], [:])
         var next: [[UInt8]]? = columns.haveHeadings ? try reader.next() : first
         while let cells = next {
             guard cells.count == first.count else {
@@ -109,9 +128,35 @@ struct KeyTable {
                     message: "expected \(first.count) cells as in the first row, not \(cells.count): put a cell in "
                         + "quotes if it contains the separator")
             }
-            try add(columns.row(cells, line: reader.line, now: now), places: &places)
+            let row: Row = try columns.row(cells, line: reader.line, now: now)
+            if !columns.isExport {
+                try add(row, places: &places)
+            } else if let group = groups[row.key] {
+                exported[group].append(row)
+            } else {
+                groups[row.key] = exported.count
+                exported.append([row])
+            }
             next = try reader.next()
         }
+        for group in exported { try add(ExportedKey(group, hasPlans: columns.plan != nil), places: &places) }
+    }
+
+    private mutating func add(_ key: ExportedKey, places: inout [[UInt8]: Int]) throws(CSVReader.Fault) {
+        for row in key.present { try add(row, places: &places) }
+        guard let first = key.earlier.first, let place = places[first.key] else { return }
+        for row in key.earlier {
+            try notePlan(of: row)
+            // Its other columns are about the whole key.
+            let terms: [KeyRequest.Action] = row.actions.filter { !$0.setsUsage && $0 != .plan(row.plan) }
+            guard rows[place].join(Row(key: row.key, actions: terms, line: row.line)) else {
+                let other: Int = rows[place].line
+                throw CSVReader.Fault(
+                    line: row.line, message: "the same key has other terms in line \(other): keep one")
+            }
+        }
+        let hasPlans: Bool = columns.plan != nil
+        try key.addEarlierUsage(to: &rows[place], hasPlans: hasPlans)
     }
 
     private mutating func add(_ row: Row, places: inout [[UInt8]: Int]) throws(CSVReader.Fault) {
@@ -131,17 +176,21 @@ struct KeyTable {
             let what: String = rows[place].plan == row.plan ? "other terms" : "another plan"
             throw fault("the same key has \(what) in line \(rows[place].line): keep one")
         }
-        if let plan = row.plan, !firstOfPlans.contains(where: { $0.plan == plan }) {
-            guard Rule.isName(plan), firstOfPlans.count < Plan.maximumCount else {
-                let hint: String = row.line == 1 ? ". " + KeyTable.headingHint : ""
-                throw fault(
-                    "'\(plan.visible)' cannot be a plan: a rule has at most \(Plan.maximumCount), with names of a-z, "
-                        + "0-9, '.', '_' and '-'" + hint)
-            }
-            firstOfPlans.append(row)
-        }
+        try notePlan(of: row)
         places[row.key] = rows.count
         rows.append(row)
+    }
+
+    private mutating func notePlan(of row: Row) throws(CSVReader.Fault) {
+        guard let plan = row.plan, !firstOfPlans.contains(where: { $0.plan == plan }) else { return }
+        guard Rule.isName(plan), firstOfPlans.count < Plan.maximumCount else {
+            let hint: String = row.line == 1 ? ". " + KeyTable.headingHint : ""
+            throw CSVReader.Fault(
+                line: row.line,
+                message: "'\(plan.visible)' cannot be a plan: a rule has at most \(Plan.maximumCount), with names of "
+                    + "a-z, 0-9, '.', '_' and '-'" + hint)
+        }
+        firstOfPlans.append(row)
     }
 
     /// Lets each key begin new windows.
@@ -194,9 +243,8 @@ struct KeyTable {
         var (batches, rest): ([ArraySlice<Row>], ArraySlice<Row>) = ([], rows[...])
         while !rest.isEmpty {
             var (changes, bytes, zones): (Int, Int, Set<String>) = (0, 0, [])
-            // Any one row fits.
             let batch: ArraySlice<Row> = rest.prefix { row in
-                let items: [KeyRequest.Item] = row.actions.map { action in
+                let items: [KeyRequest.Item] = row.steps.joined().map { action in
                     // A request has each zone once.
                     if case .timeZone(let zone?) = action, !zones.insert(zone.name).inserted {
                         return KeyRequest.Item(key: row.key, action: .timeZone(nil))
@@ -205,7 +253,8 @@ struct KeyTable {
                 }
                 changes += items.count
                 bytes += KeyRequest(rule: "", items: items).textBytes
-                return changes <= KeyTable.batchSize && bytes <= KeyRequest.maximumKeyBytes
+                // A row that is too large by itself gets the node's refusal.
+                return changes == items.count || changes <= KeyTable.batchSize && bytes <= KeyRequest.maximumKeyBytes
             }
             batches.append(batch)
             rest = rest.dropFirst(batch.count)
@@ -217,7 +266,8 @@ struct KeyTable {
     static func json(_ batch: ArraySlice<Row>) -> String {
         let members: [String] = batch.map { row in
             let key: String = RuleFile.quoted(String(decoding: row.key, as: UTF8.self))
-            return key + ":" + KeyTerm.json(row.actions)
+            let steps: String = row.steps.map(KeyTerm.json).joined(separator: ",")
+            return key + ":" + (row.earlierSteps.isEmpty ? steps : "[\(steps)]")
         }
         return #"{"keys":{\#(members.joined(separator: ","))}}"#
     }

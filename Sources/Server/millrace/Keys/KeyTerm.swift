@@ -5,7 +5,7 @@ import MillraceTerminalOutput
 
 /// What a key can have beside its plan: a column of `millrace key load`, and an option of `millrace key set`.
 enum KeyTerm: String, CaseIterable {
-    case startDay, timeZone, quota, used, credits
+    case startDay, timeZone, quota, cap, used, credits
 
     /// A heading without what separates its words, so that `start_day` and `start day` are `startday`.
     static func word(_ heading: String) -> String { heading.filter { !" _-".contains($0) } }
@@ -17,6 +17,7 @@ enum KeyTerm: String, CaseIterable {
         case .startDay: [.startDay(isRemoved ? nil : try TermsText.startDay(text))]
         case .timeZone: [.timeZone(isRemoved ? nil : try TermsText.timeZone(text))]
         case .quota: [.quotas(isRemoved ? [] : try TermsText.quotas(text))]
+        case .cap: [.cap(isRemoved ? nil : try TermsText.cap(text))]
         case .used: text.isEmpty ? [] : try TermsText.usage(text)
         case .credits: text.isEmpty ? [] : [.setCredits(isRemoved ? 0 : try TermsText.credits(text))]
         }
@@ -40,12 +41,28 @@ enum KeyTerm: String, CaseIterable {
                 fields.append(#""until":\#(end.map { RuleFile.quoted(TermsText.render($0)) } ?? "null")"#)
                 if let next { fields.append(#""then":\#(RuleFile.quoted(next))"#) }
             case .thenNewWindow: fields.append(#""thenNewWindow":true"#)
+            case .thenSameWindow: fields.append(#""thenNewWindow":false"#)
+            case .cap(let tokens): fields.append(#""cap":\#(tokens?.description ?? "null")"#)
             case .newWindow: fields.append(#""newWindow":true"#)
             case .show, .reset, .block, .grant, .credit, .refund, .erase: break
             }
         }
         if !usage.isEmpty { fields.append(#""used":{\#(usage.joined(separator: ","))}"#) }
         return "{\(fields.joined(separator: ","))}"
+    }
+
+    /// Whether these actions seem to give a key a quota that ends, although an end is only that of a plan.
+    static func endAQuota(_ actions: [KeyRequest.Action]) -> Bool {
+        var (hasQuota, hasEnd): (Bool, Bool) = (false, false)
+        for action in actions {
+            switch action {
+            case .plan: return false
+            case .quotas(let quotas): hasQuota = !quotas.isEmpty
+            case .until(let end, _): hasEnd = end != nil
+            default: continue
+            }
+        }
+        return hasQuota && hasEnd
     }
 
     /// Whether these actions give credits to a key, and a plan under which it cannot spend them.
@@ -73,6 +90,7 @@ enum KeyTerm: String, CaseIterable {
             }
             return "the rule has no \(maySlide ? "quota" : "fixed window") per \(name): correct this row, or the rule"
         }
+        if endAQuota(actions) { return "'until' ends only a plan, and not the key's own quota: add the column 'plan'" }
         // The periods under each plan that the key may have.
         var possible: [[String]] = plans.map(\.periods).filter { !$0.isEmpty }
         for action in actions {

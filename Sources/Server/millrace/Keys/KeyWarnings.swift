@@ -14,7 +14,7 @@ struct KeyWarnings {
 
     var lines: [String] {
         var lines: [String] = []
-        let hasWindows: Bool = after.limits.contains { $0.kind == .quota && $0.sliding != true }
+        let hasWindows: Bool = Self.hasWindows(after)
         for action in actions {
             switch action {
             case .grant: lines += ofAnyGrant
@@ -26,6 +26,7 @@ struct KeyWarnings {
             default: continue
             }
         }
+        lines += ofKeptTerms
         if let kept = WindowCheck.keptEnd(despite: actions, of: after) { lines.append(kept) }
         if before?.blockedUntil != nil, after.blockedUntil == nil, after.remaining == 0 {
             lines.append(
@@ -37,8 +38,29 @@ struct KeyWarnings {
 
     /// The options that give a key the planned end that it has; nil if it has none.
     static func plannedEnd(of status: KeyStatus) -> String? {
-        let window: String = status.thenNewWindow == true ? " --then-new-window" : ""
+        let window: String = status.thenNewWindow != true && hasWindows(status) ? " --then-same-window" : ""
         return status.until.map { "--until \($0)\(status.then.map { " --then " + $0 } ?? "")\(window)".visible }
+    }
+
+    private static func hasWindows(_ status: KeyStatus) -> Bool {
+        status.limits.contains { $0.kind == .quota && $0.sliding != true }
+    }
+
+    /// The key's own terms that a change of its plan leaves in force.
+    private var ofKeptTerms: [String] {
+        let kept: [String] = after.keptTerms ?? []
+        var lines: [String] = []
+        if kept.contains("quota"), let quota = after.quota {
+            lines.append(
+                "the key keeps its own quota of \(quota.joined(separator: " and ").visible) in place of any plan's: "
+                    + "'millrace key set' with --quota none removes it")
+        }
+        if kept.contains("cap"), let cap = after.cap, !actions.contains(.cap(cap)) {
+            lines.append(
+                "the key keeps its cap of \(KeyStatusText.count(cap, "token")) of overage under any plan: "
+                    + "'millrace key set' with --cap none removes it")
+        }
+        return lines
     }
 
     private var ofCancelledEnd: [String] {
@@ -49,20 +71,15 @@ struct KeyWarnings {
 
     /// `--until` looks as if it ended all that the command sets.
     private var ofLastingTerms: [String] {
-        var lines: [String] = []
-        if after.quota != nil {
-            lines.append(
-                "--until ends only the plan, and the key's own quota stays under any plan: remove it with --quota none. "
-                    + "For a quota that ends, store a plan that has it")
-        }
         let others: [String] = actions.compactMap {
             switch $0 {
             case .setCredits(1...): "credits"
+            case .cap(.some): "cap"
             case .timeZone(.some): "time zone"
             default: nil
             }
         }
-        return lines + others.map { "--until ends only the plan: the key keeps its \($0)" }
+        return others.map { "--until ends only the plan: the key keeps its \($0)" }
     }
 
     /// A billing day that was taken from another time zone makes a month of a few hours.

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceRuleFiles
+import MillraceServer
 import MillraceTerminalOutput
 
 /// What `millrace key list` and `millrace usage` share: which keys they print, and how.
@@ -32,15 +33,34 @@ struct ListOptions: ParsableArguments {
         return path
     }
 
-    /// Reads the list `keys` or `usage`. Without `--json`, `text` renders each page.
-    func print(_ list: String, query: String = "", text: (Data) throws -> Data) async throws {
+    /// Reads the list `keys` or `usage`. Without `--json`, `text` renders each page. With `isAllOrNothing`, nothing is
+    /// printed before the last page has come.
+    func print(_ list: String, query: String = "", isAllOrNothing: Bool = false, text: (Data) throws -> Data)
+        async throws
+    {
+        var (held, hasPrinted): ([Data], Bool) = ([], false)
+        do {
+            try await read(list, query: query, text: text) { part in
+                guard !isAllOrNothing else { return held.append(part) }
+                try writeOutput(part)
+                hasPrinted = true
+            }
+        } catch let failure as StartFailure where hasPrinted {
+            throw StartFailure(failure.code, "\(failure)\n  the output is incomplete: run the command again")
+        }
+        for part in held { try writeOutput(part) }
+    }
+
+    private func read(_ list: String, query: String, text: (Data) throws -> Data, write: (Data) throws -> Void)
+        async throws
+    {
         var opening: String? = #"{"\#(list)":["#
         let gaps: KeyList = try await HTTPClient(target.http).readPages(
             path(of: list) + query, progress: CommandProgress(list)
         ) { page in
             guard json else {
                 let lines: Data = try text(page)
-                try writeOutput(lines)
+                try write(lines)
                 return lines.withUnsafeBytes { $0.count { $0 == 0x0A } }
             }
             let decoded: KeyList = try JSONDecoder().decode(KeyList.self, from: page)
@@ -49,7 +69,7 @@ struct ListOptions: ParsableArguments {
             if rows > 0, let first = page.firstIndex(of: UInt8(ascii: "[")),
                 let last = page.lastIndex(of: UInt8(ascii: "]"))
             {
-                try writeOutput(Data((opening.take() ?? ",").utf8) + page[first..<last].dropFirst() + [0x0A])
+                try write(Data((opening.take() ?? ",").utf8) + page[first..<last].dropFirst() + [0x0A])
             }
             return rows
         }
@@ -58,6 +78,6 @@ struct ListOptions: ParsableArguments {
         let missing: String = gaps.missingUntil.map { #","missingUntil":\#(RuleFile.quoted($0))"# } ?? ""
         let restored: String =
             gaps.restored.map { #","restored":"# + String(decoding: PrintableJSON.data(of: $0), as: UTF8.self) } ?? ""
-        try writeOutput(Data("\(opening ?? "")]\(incomplete)\(missing)\(restored)}\n".utf8))
+        try write(Data("\(opening ?? "")]\(incomplete)\(missing)\(restored)}\n".utf8))
     }
 }

@@ -5,6 +5,18 @@ import MillraceTerminalOutput
 
 /// What `millrace key plan` and `millrace key set` share: when a plan ends, and when the key's windows begin.
 struct PlanChange: ParsableArguments {
+    /// What happens to the key's windows when its plan ends.
+    enum WindowAtEnd: EnumerableFlag {
+        case thenNewWindow, thenSameWindow
+
+        static func help(for value: WindowAtEnd) -> ArgumentHelp? {
+            switch value {
+            case .thenNewWindow: "Begin new windows at --until. That is the default, except at windowEnd."
+            case .thenSameWindow: "Let the windows go on at --until: their usage takes from the next quota."
+            }
+        }
+    }
+
     @Option(
         help: ArgumentHelp(
             "When the key's plan ends: after a duration such as 14d, at a date or time, or at windowEnd.",
@@ -18,8 +30,7 @@ struct PlanChange: ParsableArguments {
     @Option(help: ArgumentHelp("The plan that follows at --until. By default, none is stored.", valueName: "plan"))
     var then: String?
 
-    @Flag(help: "Begin new windows at --until, so that a trial's usage stays apart from the next plan's.")
-    var thenNewWindow: Bool = false
+    @Flag var windowAtEnd: WindowAtEnd?
 
     @Option(help: ArgumentHelp("The day on which its months begin: 1 to 31.", valueName: "day"))
     var startDay: String?
@@ -33,8 +44,9 @@ struct PlanChange: ParsableArguments {
     var needsID: Bool { newWindow || until != nil }
 
     func actions() throws -> [KeyRequest.Action] {
-        if then != nil || thenNewWindow, until == nil || until == "none" {
-            let option: String = then == nil ? "--then-new-window" : "--then"
+        if then != nil || windowAtEnd != nil, until == nil || until == "none" {
+            let option: String =
+                then != nil ? "--then" : windowAtEnd == .thenNewWindow ? "--then-new-window" : "--then-same-window"
             throw ValidationError("\(option) needs the time of the change: add --until 14d, or --until windowEnd")
         }
         var actions: [KeyRequest.Action] = newWindow ? [.newWindow] : []
@@ -43,8 +55,9 @@ struct PlanChange: ParsableArguments {
         }
         guard let until else { return actions }
         do {
-            return actions + [.until(until == "none" ? nil : try TermsText.planEnd(until), then: then?.lowercased())]
-                + (thenNewWindow ? [.thenNewWindow] : [])
+            actions.append(.until(until == "none" ? nil : try TermsText.planEnd(until), then: then?.lowercased()))
         } catch { throw ValidationError("--until: " + error.message.visible) }
+        if let windowAtEnd { actions.append(windowAtEnd == .thenNewWindow ? .thenNewWindow : .thenSameWindow) }
+        return actions
     }
 }

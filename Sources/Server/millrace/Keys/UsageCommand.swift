@@ -14,9 +14,13 @@ struct UsageCommand: AsyncParsableCommand {
               millrace usage api --per month --previous > usage.csv
               millrace usage api --per month --since 2027-01-01
 
-            The columns are \(UsageRow.heading). 'used' includes 'fromCredits', and 'final' is true once no call can \
-            change the row. A key that a spreadsheet would run as a formula gets an apostrophe before it; --json \
-            has none. It needs a token with the scope read or keys:RULE.
+            A window has one row for each plan that has counted in it. The columns are \
+            \(UsageRow.heading.replacing(",", with: ", ")). 'used' includes 'fromCredits' and 'overage', and 'final' \
+            is true once no call can change the row. A key that a spreadsheet would run as a formula gets an \
+            apostrophe before it; --json has none.
+
+            A call counts in a row of each period, so a rule with several periods needs --per. If the export cannot be \
+            complete, the command fails and prints no rows. It needs a token with the scope read or keys:RULE.
             """)
 
     @OptionGroup var list: ListOptions
@@ -32,8 +36,11 @@ struct UsageCommand: AsyncParsableCommand {
     @Option(help: "Only this key. Without --since, export all its windows that are kept.")
     var key: String?
 
-    @Option(help: ArgumentHelp("Only the rows of this period, such as month or 15m.", valueName: "period"))
+    @Option(help: ArgumentHelp("Only the rows of this period, such as month or 15m, or of all.", valueName: "period"))
     var per: String?
+
+    @Flag(help: "Print what is there, with a warning, even if windows or keys are missing.")
+    var partial: Bool = false
 
     @Flag(help: "For Excel: begin with a byte order mark, and put an apostrophe before keys such as 007.")
     var bom: Bool = false
@@ -44,7 +51,7 @@ struct UsageCommand: AsyncParsableCommand {
         if key != nil, previous || list.blocked || list.plan != nil || list.prefix != nil {
             throw ValidationError("--key cannot be combined with --previous, --plan, --blocked or --prefix")
         }
-        do { if let per { _ = try TermsText.period(per) } } catch {
+        do { if let per, per != "all" { _ = try TermsText.period(per) } } catch {
             throw ValidationError("--per: " + error.message.visible)
         }
         do { if let since { _ = try TermsText.time(since) } } catch {
@@ -57,18 +64,19 @@ struct UsageCommand: AsyncParsableCommand {
             "&format=\(list.json ? "json" : bom ? "spreadsheet" : "csv")" + (previous ? "&window=previous" : "")
         if let per { query += "&per=" + KeyCommand.encoded(per.utf8) }
         if let since { query += "&since=" + KeyCommand.encoded(since.utf8) }
+        if partial { query += "&partial=true" }
         try await withExitCodes {
             var mark: Data? = bom ? Data([0xEF, 0xBB, 0xBF]) : nil
             func marked(_ page: Data) -> Data { (mark.take() ?? Data()) + page }
             if let key {
                 try await printUsage(of: key, query: String(query.dropFirst()), text: marked)
             } else {
-                try await list.print("usage", query: query, text: marked)
+                try await list.print("usage", query: query, isAllOrNothing: !partial, text: marked)
             }
             guard per == nil, let plans = try? await HTTPClient(list.target.http).planList(ofRule: list.rule),
-                let warning = UsageCommand.warning(forAllPeriodsOf: plans.plans, usageBy: plans.usageBy)
+                plans.usageBy == nil, plans.plans.allSatisfy(\.periods.isEmpty)
             else { return }
-            warn(warning)
+            warn("rates and sliding quotas have no windows to export: give the rule a quota such as 1000/month")
         }
     }
 
@@ -81,17 +89,5 @@ struct UsageCommand: AsyncParsableCommand {
         var gaps = ListGaps()
         gaps.add(answer.headers)
         (since != nil ? gaps.warnings : [gaps.restoreWarning].compactMap(\.self)).forEach(warn)
-    }
-
-    /// Why an export without `--per` is not fit for a bill; nil if the rule has just one period.
-    static func warning(forAllPeriodsOf plans: [PlanList.Entry], usageBy: String? = nil) -> String? {
-        let periods: [String] = Set(plans.flatMap(\.periods) + [usageBy].compactMap(\.self)).sorted()
-        switch periods.count {
-        case 0: return "rates and sliding quotas have no windows to export: give the rule a quota such as 1000/month"
-        case 1: return nil
-        default:
-            return "a call counts in a row of each period, so a bill must use only one: add "
-                + periods.map { "--per " + $0.visible }.joined(separator: " or ")
-        }
     }
 }

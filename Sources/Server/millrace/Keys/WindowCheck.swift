@@ -17,7 +17,9 @@ struct WindowCheck {
 
     /// Asks the cluster about the rows that have a calendar, or the end of a window.
     mutating func run(on table: KeyTable, of rule: String, with client: HTTPClient) async throws {
-        let rows: [KeyTable.Row] = table.rows.filter { !$0.windows.isEmpty || Self.hasCalendar($0.actions) }
+        let rows: [KeyTable.Row] = table.rows.filter { row in
+            row.windows.contains { $0.end != nil } || Self.hasCalendar(row.actions)
+        }
         try await client.look(at: rows, of: rule) { judge($0, $1) }
     }
 
@@ -35,7 +37,7 @@ struct WindowCheck {
                 window.period?.unit == nil
                 ? "a window of this period begins with the key's first usage"
                 : "add the columns startDay and timeZone if the key has its own"
-                    + (isStored ? ", reset the key, and load it again" : "")
+                    + (isStored ? ", set its usage to 0, and load it again with --new-window" : "")
             let verb: String = isStored ? "ends" : "would end"
             return otherEnds.add(
                 line: row.line,

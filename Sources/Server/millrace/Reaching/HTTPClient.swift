@@ -80,7 +80,9 @@ struct HTTPClient {
         let problem: Problem? = try? JSONDecoder().decode(Problem.self, from: answer.body)
         let title: String =
             (problem?.title ?? "HTTP status \(answer.status)") + (nodes.count > 1 ? " (at \(answer.node))" : "")
-        return StartFailure(.failed, ([title] + (problem?.explanation ?? [])).joined(separator: "\n  "))
+        return StartFailure(
+            problem?.periods == nil ? .failed : .usage,
+            ([title] + (problem?.explanation ?? [])).joined(separator: "\n  "))
     }
 
     /// Returns any answer. `id` is an idempotency key.

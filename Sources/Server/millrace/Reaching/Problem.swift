@@ -5,6 +5,11 @@ struct Problem: Decodable {
     var title: String?
     var detail: String?
     var remedy: String?
+    /// Set if an export must name one of these periods.
+    var periods: [String]?
+    /// Either is set if an export cannot be complete.
+    var missingUntil: String?
+    var incomplete: Bool?
 
     /// What a node advises, and the same for the user of a command.
     private static let remedies: [(call: String, command: String)] = [
@@ -24,6 +29,11 @@ struct Problem: Decodable {
             .replacing(#/^the parameter '(top|part|prefix|since|above)' is/#) { "--\($0.1) is" }
             .replacing("this 'Idempotency-Key'", with: "this --id").replacing(#"{"month":1234} or "#, with: "")
         let remedy: String? = self.remedy.map { remedy in
+            if let periods { return "add " + (periods + ["all"]).map { "--per " + $0 }.joined(separator: ", or ") }
+            if incomplete == true {
+                return "load the missing keys with 'millrace key load'; --partial prints the others"
+            }
+            if let missingUntil { return "use --since \(missingUntil) or later; --partial prints what is kept" }
             // The command has written the JSON, from its user's values.
             if remedy.hasPrefix("send JSON such as") { return "correct the value; nothing was changed" }
             return Self.remedies.reduce(remedy) { $0.replacing($1.call, with: $1.command) }

@@ -22,7 +22,7 @@ struct RuleLosses {
 
         /// The warning of a dry run.
         var warningBefore: String {
-            let export: String = "export it first, with 'millrace usage \(rule) --since DATE'"
+            let export: String = "export it first, with 'millrace usage \(rule) --per all --since DATE'"
             return switch kind {
             case .count: "\(rule): \(text)"
             case .hiddenUsage: "\(rule): \(text): \(export)"
@@ -57,12 +57,9 @@ struct RuleLosses {
     }
 
     private static func periods(from old: AccountPolicy, to next: AccountPolicy) -> [Loss] {
-        var (losses, keepsFewer): ([Loss], Bool) = ([], false)
+        var losses: [Loss] = []
         for (period, span) in zip(old.periods, old.spans) {
-            if let at = next.counters.firstIndex(of: period.counter) {
-                keepsFewer = keepsFewer || !period.isSliding && next.spans[at] < span
-                continue
-            }
+            guard !next.counters.contains(period.counter) else { continue }
             let usage: String = "the usage per \(QuotaText.render(period))"
             let isReplaced: Bool = next.periods.contains { $0.length == period.length }
             if !period.isSliding {
@@ -74,8 +71,22 @@ struct RuleLosses {
                 losses.append(Loss(rule: old.name, text: "\(usage) starts from zero", kind: .count))
             }
         }
-        let fewer: String = "fewer windows are kept, so older usage leaves the export"
-        return (keepsFewer ? [Loss(rule: old.name, text: fewer, kind: .deletedUsage)] : []) + losses
+        let whose: String
+        if keepsFewer(next, than: old) {
+            whose = ""
+        } else if keepsFewer(next.ofVisitors ?? next, than: old.ofVisitors ?? old) {
+            whose = " for keys that are addresses"
+        } else {
+            return losses
+        }
+        let fewer: String = "fewer windows are kept\(whose), so older usage leaves the export"
+        return [Loss(rule: old.name, text: fewer, kind: .deletedUsage)] + losses
+    }
+
+    private static func keepsFewer(_ next: AccountPolicy, than old: AccountPolicy) -> Bool {
+        zip(old.periods, old.spans).contains { period, span in
+            !period.isSliding && next.counters.firstIndex(of: period.counter).map { next.spans[$0] < span } == true
+        }
     }
 
     /// A loss for each removed plan that keys have stored, or get at a planned end. The cluster counts them only before

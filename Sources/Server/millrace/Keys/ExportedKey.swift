@@ -1,0 +1,85 @@
+import Foundation
+import MillraceLimiterCore
+
+/// The rows that an export has for one key: for each period, one for each plan that has counted in the window.
+struct ExportedKey {
+    /// What the rows of one window share.
+    private struct WindowName: Hashable {
+        var period: Period?
+        var start: String
+
+        init(_ window: ExportColumns.Window) { (period, start) = (window.period, window.startText) }
+    }
+
+    /// The rows of the key's present plan, and those without usage.
+    private(set) var present: [KeyTable.Row] = []
+    /// The rows of the plans that the key has left, in the order in which it has left them.
+    private(set) var earlier: [KeyTable.Row] = []
+
+    /// Throws unless each window is still open. The rows may have been sorted in any way.
+    init(_ rows: [KeyTable.Row], hasPlans: Bool) throws(CSVReader.Fault) {
+        let byEnd: [KeyTable.Row] = rows.sorted { (Self.end(of: $0), $0.line) < (Self.end(of: $1), $1.line) }
+        var lasts: [WindowName: KeyTable.Row] = [:]
+        for row in byEnd { if let window = row.windows.first { lasts[WindowName(window)] = row } }
+        func isEarlier(_ row: KeyTable.Row) -> Bool {
+            guard let window = row.windows.first, let last = lasts[WindowName(window)] else { return false }
+            // Without its start, a row that has ended may be of any window.
+            guard window.fault == nil || !window.startText.isEmpty else { return false }
+            return hasPlans ? row.plan != last.plan : window.endText != last.windows[0].endText
+        }
+        (present, earlier) = (rows.filter { !isEarlier($0) }, byEnd.filter(isEarlier))
+        for row in present { if let fault = row.windows.first?.fault { throw fault } }
+    }
+
+    private static func end(of row: KeyTable.Row) -> Double {
+        row.windows.first?.end?.time.timeIntervalSince1970 ?? 0
+    }
+
+    /// Adds the usage of the earlier plans to the row that stands for the whole key.
+    ///
+    /// A node sets a window's total, and bills what that adds under the key's plan. So the key goes through its plans
+    /// again. It begins at 0, so that a second load has the same result.
+    func addEarlierUsage(to row: inout KeyTable.Row, hasPlans: Bool) throws(CSVReader.Fault) {
+        var plans: [KeyTable.Row] = []
+        for past in earlier {
+            let plan: [KeyRequest.Action] = hasPlans ? [.plan(past.plan)] : []
+            let usage = KeyTable.Row(
+                key: past.key, actions: plan + past.actions.filter(\.setsUsage), line: past.line, windows: past.windows)
+            let place: Int? = plans.firstIndex {
+                hasPlans ? $0.plan == past.plan : $0.windows[0].endText == past.windows[0].endText
+            }
+            guard let place else {
+                plans.append(usage)
+                guard plans.count > Plan.maximumCount else { continue }
+                throw CSVReader.Fault(line: past.line, message: "the key has more rows than a rule can have plans")
+            }
+            guard plans[place].join(usage) else {
+                let other: Int = plans[place].line
+                throw CSVReader.Fault(
+                    line: past.line, message: "the same key has another usage in line \(other): keep one")
+            }
+        }
+        var totals: [Period?: Int64] = [:]
+        var steps: [[KeyRequest.Action]] = [[]]
+        func summed(_ actions: [KeyRequest.Action]) -> [KeyRequest.Action] {
+            actions.map { action in
+                guard case .used(let tokens, let period) = action else { return action }
+                let total: Int64 = (Amount(totals[period] ?? 0) + tokens).value
+                totals[period] = total
+                return .used(total, per: period)
+            }
+        }
+        for plan in plans {
+            for case .used(_, let period) in plan.actions where totals[period] == nil {
+                steps[0].append(.used(0, per: period))
+            }
+            steps.append(summed(plan.actions))
+        }
+        row.actions = summed(row.actions)
+        if hasPlans, !plans.isEmpty { row.earlierSteps = steps }
+    }
+}
+
+extension KeyRequest.Action {
+    var setsUsage: Bool { if case .used = self { true } else { false } }
+}
