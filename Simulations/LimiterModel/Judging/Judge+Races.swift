@@ -74,9 +74,8 @@ extension Judge {
         var returned: Judge = kept
         for late in lateReturns {
             let holds: [Model.Bill.Hold] = model.holds(of: late.name, in: late.counter, opened: late.opened)
-            let hasCredits: Bool = returned.model[late.name].credits > 0
             let credits: Int? = returned.model[late.name].windows[late.counter]?.giveBack(
-                late.tokens, of: .some(late.plan), paid: late.credits, hasCredits: hasCredits, holds: holds,
+                late.tokens, of: .some(late.plan), paid: late.credits, earlier: .max, holds: holds,
                 toWindowOpened: late.opened)
             returned.model[late.name].regain(credits: credits ?? late.credits)
         }

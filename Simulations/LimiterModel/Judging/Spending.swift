@@ -17,7 +17,9 @@ struct Spending {
         /// Until then, its tokens may come back by themselves.
         var spentAt: Double
         var tokens: Int
-        /// The same, but 0 for a charge, which no quota can refuse.
+        /// The same before any refund.
+        var unrefunded: Int
+        /// As `tokens`, but 0 for a charge, which no quota can refuse.
         var admitted: Int
         /// The quotas that have admitted it.
         var limits: [Model.Period.Counter: Int]
@@ -58,17 +60,24 @@ struct Spending {
             Entry(
                 ticket: taken.ticket, id: taken.id, time: taken.time,
                 spentAt: taken.time + (taken.isCharge ? 0 : taken.dueIn + taken.life), tokens: taken.tokens,
+                unrefunded: taken.tokens,
                 admitted: taken.isCharge ? 0 : taken.tokens,
                 limits: quotas.filter { $1.count == limits.count }.mapValues { $0.max()! },
                 least: quotas.mapValues { $0.min()! }, overage: limits.compactMap(\.overage).max() ?? 0))
     }
 
-    /// Ends a reservation or a turn, which has used so many tokens. A commit that has failed may have left it open.
+    /// Ends a reservation or a turn, which has used so many tokens. After an expiry or a failed commit, another
+    /// commit may follow.
     mutating func settle(_ ticket: Witness.Ticket, at used: Int, mayStayOpen: Bool = false) {
         guard let at = entries.lastIndex(where: { $0.ticket == ticket }) else { return }
         let entry: Entry = entries[at]
         (entries[at].tokens, entries[at].admitted) = (min(entry.tokens, used), min(entry.admitted, used))
         (entries[at].ticket, entries[at].spentAt) = (mayStayOpen ? ticket : nil, entry.time)
+        entries[at].unrefunded = min(entry.unrefunded, used)
+        // If a refund has taken the tokens of a late commit first, other spent ones go.
+        refund(
+            entry.unrefunded - entries[at].unrefunded - (entry.tokens - entries[at].tokens),
+            by: entry.spentAt + Model.undoTime)
     }
 
     /// Takes tokens off those that are spent by `time`. The latest go first, since all open windows have them.
@@ -93,6 +102,15 @@ struct Spending {
         let own: Int = entries.filter { $0.id == id && $0.time == last }.total(\.admitted)
         entries.removeAll { $0.id == id && $0.time == last }
         refund(max(0, cost - own), by: time)
+    }
+
+    /// A quota that has grown pays for what credits have, once tokens come back.
+    mutating func mayGrow(to quotas: [Model.Quota]) {
+        for i in entries.indices {
+            for quota in quotas where entries[i].limits[quota.period.counter] ?? .max < quota.tokens {
+                entries[i].limits[quota.period.counter] = quota.tokens
+            }
+        }
     }
 
     mutating func forgetUsage() { (entries, windows) = ([], [:]) }

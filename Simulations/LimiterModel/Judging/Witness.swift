@@ -34,7 +34,7 @@ struct Witness {
         }
         for call in calls { noteLateCommit(call.call, at: moment) }
         for (id, stream) in streams where stream.deadline <= moment.upperBound {
-            noteReturns(of: .commit(id: id, actual: stream.used), at: moment)
+            noteReturns(of: .commit(id: id, actual: stream.used), at: moment, mayStayOpen: true)
             streams[id] = nil
         }
         for call in calls { note(call.call, call.answer, at: time, within: moment) }
@@ -162,6 +162,7 @@ struct Witness {
             let plans: [String?] = [nil] + rule.plans.keys.map(Optional.some)
             keys[name]!.passes.mayDrain(underOneOf: plans.map { rule.limits(of: name.key, plan: $0) })
             keys[name]!.spending.interrupt()
+            keys[name]!.spending.mayGrow(to: rule.allQuotas)
             if !keepsPeriods { keys[name]!.spending.forgetUsage() }
         }
     }
@@ -177,7 +178,9 @@ struct Witness {
         case .until(_, let then, let newWindow):
             key.plans.append(then)
             if newWindow != false { key.spending.forgetUsage() }
-        case .quota(let quota): key.terms.quota = quota
+        case .quota(let quota):
+            key.terms.quota = quota
+            key.spending.mayGrow(to: quota.map { [$0] } ?? rules[name.rule]?.allQuotas ?? [])
         case .cap(let tokens): key.terms.cap = tokens
         case .grant(let tokens): key.spending.granted += tokens
         case .credit(let tokens): key.spending.addCredits(tokens)

@@ -6,6 +6,8 @@ extension Model {
             /// The plan's quota when the key last had the plan; nil if it had none with this period.
             var limit: Int?
             var leftAt: Double?
+            /// What the quota had paid by then under plans that the key has since gone back to.
+            var preceding: Int = 0
             /// By what has paid for them: the quota, credits or nothing. A plan without any quota has only free ones.
             var included: Int = 0
             var fromCredits: Int = 0
@@ -30,7 +32,8 @@ extension Model {
         mutating func follow(_ plan: String?, limit: Int?, at now: Double) {
             rows[rows.count - 1].leftAt = now
             var row: Row = rows.first { $0.plan == plan } ?? Row(plan: plan)
-            (row.limit, row.leftAt) = (limit, nil)
+            (row.limit, row.leftAt, row.preceding) = (limit, nil, 0)
+            for i in rows.indices.drop(while: { rows[$0].plan != plan }) { rows[i].preceding += row.included }
             rows = rows.filter { $0.plan != plan && $0.used > 0 } + [row]
             pay(\.overage, ofRow: rows.count - 1)
         }
@@ -49,9 +52,9 @@ extension Model {
 
         /// Takes tokens off their plan's row, or with nil, off the latest plans. Returns the credits among them.
         ///
-        /// The last tokens go first, which are the overage. But if the key still `hasCredits`, its overage is older
-        /// than the credits that these tokens have `paid`.
-        mutating func takeOff(_ tokens: Int, of plan: String??, paid: Int, hasCredits: Bool = false, holds: [Hold])
+        /// The last tokens go first: the overage, then the credits that these tokens have `paid`, and then the overage
+        /// that was there `earlier`.
+        mutating func takeOff(_ tokens: Int, of plan: String??, paid: Int, earlier: Int = 0, holds: [Hold])
             -> Int
         {
             let before: Int = total(\.fromCredits)
@@ -62,9 +65,10 @@ extension Model {
                 left -= part
                 let own: Int = max(0, min(paid - (before - total(\.fromCredits)), rows[i].fromCredits - held.credits))
                 let order: [(WritableKeyPath<Row, Int>, Int)] =
-                    (hasCredits
-                        ? [(\.fromCredits, own), (\.overage, .max)] : [(\.overage, .max), (\.fromCredits, own)])
-                    + [(\.included, .max), (\.free, .max), (\.fromCredits, .max)]
+                    [
+                        (\.overage, max(0, rows[i].overage - earlier)), (\.fromCredits, own), (\.overage, .max),
+                        (\.included, .max), (\.free, .max), (\.fromCredits, .max),
+                    ]
                 for (kind, most) in order {
                     let taken: Int = min(part, most, rows[i][keyPath: kind])
                     rows[i][keyPath: kind] -= taken
@@ -108,7 +112,8 @@ extension Model {
         private func room(ofRow i: Int) -> Int {
             guard rows[i].limit != nil else { return 0 }
             let rooms: [Int] = rows.indices[i...].filter { $0 == i || rows[$0].included > 0 }.compactMap { k in
-                rows[k].limit.map { $0 - rows[...k].reduce(0) { $0 + $1.included } }
+                let before: Int = rows[...k].reduce(rows[k].preceding) { $0 + $1.included }
+                return rows[k].limit.map { $0 - min(before, total(\.included)) }
             }
             return max(0, rooms.min()!)
         }

@@ -54,9 +54,10 @@ extension Model {
     mutating func giveBack(
         _ tokens: Int, paid: Int, of part: Reservation?, to name: Name, _ counter: Period.Counter, opened: Double
     ) -> Int? {
-        let (holds, hasCredits) = (holds(of: name, in: counter, opened: opened), part != nil && self[name].credits > 0)
+        let holds: [Bill.Hold] = holds(of: name, in: counter, opened: opened)
         return self[name].windows[counter]?.giveBack(
-            tokens, of: part.map(\.plan), paid: paid, hasCredits: hasCredits, holds: holds, toWindowOpened: opened)
+            tokens, of: part.map(\.plan), paid: paid, earlier: part?.earlierOverage ?? 0, holds: holds,
+            toWindowOpened: opened)
     }
 
     /// Whether a rule exists, or was deleted.

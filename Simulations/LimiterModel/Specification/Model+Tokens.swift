@@ -141,6 +141,9 @@ extension Model {
     ) -> Reservation {
         let (name, cost, credits) = (waits.name, waits.permit.cost, self[waits.name].credits)
         var windows: [Period.Counter: Window] = drained
+        let overage: Int? = waits.limits.periods.first { $0.period == waits.limits.longest }.map {
+            window(of: name, $0.period, tokens: $0.tokens, under: waits.limits).bill.rows.last!.overage
+        }
         if waits.longest == 0 {
             if let dead = waits.deadTurn {
                 self[name].bucket.revive(dead, as: kept?.id)
@@ -159,7 +162,8 @@ extension Model {
             windows: windows.mapValues(\.opened),
             credits: credits - self[name].credits, paidIn: waits.limits.longest?.counter,
             plan: windows.isEmpty ? waits.limits.askedPlan : waits.limits.plan, dueAt: now + waits.turn,
-            isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty)
+            isSpent: id < 0 && waits.turn == 0, finalAt: finalAt, isBilled: !windows.isEmpty,
+            earlierOverage: id > 0 ? overage ?? 0 : .max)
         if kept != nil { reservations[id] = counted }
         return counted
     }

@@ -94,7 +94,7 @@ extension Model {
         /// Takes tokens off the window that was opened at `time`, and settles its bill. Returns the credits that go
         /// back, or nil if the window is gone.
         mutating func giveBack(
-            _ tokens: Int, of plan: String??, paid: Int, hasCredits: Bool, holds: [Bill.Hold],
+            _ tokens: Int, of plan: String??, paid: Int, earlier: Int, holds: [Bill.Hold],
             toWindowOpened time: Double
         ) -> Int? {
             if taken != nil {
@@ -102,7 +102,7 @@ extension Model {
                 return nil
             }
             func change(_ bill: inout Bill) -> Int {
-                bill.takeOff(tokens, of: plan, paid: paid, hasCredits: hasCredits, holds: holds)
+                bill.takeOff(tokens, of: plan, paid: paid, earlier: earlier, holds: holds)
                     + bill.settle(holds: holds)
             }
             return time == opened ? change(&bill) : ended[time] == nil ? nil : change(&ended[time]!.bill)

@@ -109,7 +109,7 @@ struct KeyListing {
     /// The windows of one period that an export has, oldest first.
     private func windows(before window: Window, in account: Account, _ which: KeyQuery.Window) -> [KeptWindow] {
         let (counter, tally): (UInt64, Tally) = (window.terms.period!.counter, account[counter: window.terms.id])
-        let bill: Bill = tally.bill(of: window, at: now.time)
+        let bill: Bill = tally.bill(of: window, at: now)
         var current = KeptWindow(counter: counter, used: window.counter.used, billed: bill.current)
         if window.isOpen, !now.semantics.billsWholeWindows {
             current.billed = tally.recorded(window).billed

@@ -178,8 +178,6 @@ struct ExportTests {
 
     @Test(arguments: [(earlier: 0, later: 0), (7, 0), (0, 2), (7, 2), (0, 9)] as [(Int64, Int64)])
     func returnedTokensLeaveTheBillOfACallThatNeverHappened(earlier: Int64, later: Int64) {
-        // With an earlier overdraft, the key keeps a credit. Without any, the tokens would come off the overdraft.
-        let bought: Int64 = earlier > 0 ? 20 : 5
         func bill(withCall: Bool) -> [Int64] {
             var ledger = Ledger(api)
             func charge(_ cost: Int64) {
@@ -188,7 +186,7 @@ struct ExportTests {
                 _ = ledger.apply(.request(request))
             }
             charge(100 + earlier)
-            ledger.change(.credit(bought))
+            ledger.change(.credit(5))
             let answer = ledger.take(withCall ? 5 : 0)
             charge(later)
             let returned = AccountReturn(answer.counted, of: ledger.account("k"), ledger.limits(), countedBy: answer)
@@ -196,7 +194,7 @@ struct ExportTests {
             let credits = ledger.take(0).particulars?[0].credits ?? 0
             return ledger.usage(.current).flatMap { [$0.used, $0.fromCredits, credits] }
         }
-        let expected = [100 + earlier + later, min(bought, later), bought - min(bought, later)]
+        let expected = [100 + earlier + later, min(5, later), 5 - min(5, later)]
         #expect(bill(withCall: true) == expected)
         #expect(bill(withCall: false) == expected)
     }

@@ -77,6 +77,49 @@ struct RowTests {
         #expect(log.bill == ["staff 5000 0 0", "- 100 0 0"])
     }
 
+    @Test func creditsThatAreBoughtLaterPayNoEarlierOverage() {
+        log.edit(.plan("pro"))
+        log.take(1_200)
+        log.edit(.credit(50))
+        log.stream(50, as: 1)
+        log.end(1, actual: 10)
+        #expect(log.bill == ["pro 1210 10 200"] && log.credits == 40)
+    }
+
+    @Test func aPurchaseDuringAStreamChangesNothingOfItsBill() {
+        log.edit(.plan("pro"), .credit(300))
+        log.take(1_000)
+        log.stream(500, as: 1)
+        log.edit(.credit(50))
+        log.end(1, actual: 100)
+        #expect(log.bill == ["pro 1100 100 0"] && log.credits == 250)
+    }
+
+    @Test func overageStaysWhenTheKeyGoesBackToThePlanThatHasUsedTheQuota() {
+        log.edit(.plan("max"))
+        log.take(1_000)
+        log.edit(.plan("pro"))
+        log.take(400)
+        log.edit(.plan("max"))
+        log.stream(500, as: 1)
+        log.end(1, actual: 10)
+        #expect(log.bill == ["pro 400 0 400", "max 1010 0 0"])
+    }
+
+    @Test(arguments: [1, 2]) func aWindowThatBecomesEmptyAfterItsResetRevivesNoEarlierOne(resets: Int) {
+        log.take(60)
+        log.wait(hour + 1)
+        log.edit(.plan("pro"))
+        log.edit(.reset)
+        log.wait(day)
+        log.stream(500, as: 1)
+        log.edit(.reset)
+        log.end(1, actual: 0)
+        for _ in 1..<resets { log.edit(.reset) }
+        log.take(1_300)
+        #expect(log.bill == ["- 60 0 0", "pro 1300 0 300"])
+    }
+
     @Test func aResetLeavesTheBillAlone() {
         log.take(90)
         log.wait(hour)

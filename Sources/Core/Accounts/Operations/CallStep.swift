@@ -154,7 +154,7 @@ extension Books {
             }
             let loaded: Int? = accounts.indices.first { accounts[$0].id == part.account }
             let account: Account = loaded.map { accounts[$0] } ?? load(part.account, rule: part.limits?.rule)
-            Returns(at: now).hold(&reserved.parts[i], in: account)
+            Returns(at: now).hold(&reserved.parts[i], in: account) { load(part.account, rule: part.limits?.rule) }
         }
         return holds.add(reserved, until: min(now.clock.steady + reserved.life, Period.latestTime))
     }

@@ -11,7 +11,9 @@ extension ByteWriter {
             writer.write(part.account)
             writer.write(part.rule)
             writer.write(varying: part.cost)
-            writer.write(UInt8((part.limits == nil ? 0 : 1) | (part.isErased ? 2 : 0)))
+            let flags: UInt8 = (part.limits == nil ? 0 : 1) | (part.isErased ? 2 : 0)
+            writer.write(flags | (part.earlierOverage > 0 ? 4 : 0))
+            if part.earlierOverage > 0 { writer.write(varying: part.earlierOverage) }
             if let limits = part.limits { writer.write(limits) }
             writer.write(part.time)
             writer.write(each: part.counters) { writer, id in
@@ -41,7 +43,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// Only a reservation that `isStored` in a snapshot can have erased keys.
+    /// Only a reservation that `isStored` in a snapshot can have erased keys, or earlier overage.
     mutating func readReserved(isStored: Bool = false) throws(DecodingFailure) -> Reserved {
         Reserved(
             id: try read(), life: try readVarying(upTo: JointCall.maximumClientLife), caller: try read(),
@@ -59,8 +61,9 @@ extension ByteReader {
 
     private mutating func readPart(_ isStored: Bool) throws(DecodingFailure) -> Reserved.Part {
         var part = Reserved.Part(account: try readBucketID(), rule: try read(), cost: try readVarying())
-        let flags: Int64 = try readVarying(upTo: isStored ? 3 : 1)
+        let flags: Int64 = try readVarying(upTo: isStored ? 7 : 1)
         part.isErased = flags & 2 != 0
+        if flags & 4 != 0 { part.earlierOverage = try readVarying() }
         if flags & 1 != 0 { part.limits = try readAccountLimits() }
         part.time = try readTime()
         part.counters = try readEach(limit: Quota.maximumPeriods, bytesEach: 1) {

@@ -232,7 +232,9 @@ package struct Judge {
             (all[i].request.terms, all[i].request.want) = (nil, 0)
             if i < earlier.count { all[i].request.purpose = .charge }
         }
-        return pass(all, afterBlockOf: account)
+        var known: Account = account
+        known.setting.outlivesErasure = false
+        return pass(all, afterBlockOf: known)
     }
 
     /// What ``Semantics/sumsAfterRefusal`` adds up: all or nothing.

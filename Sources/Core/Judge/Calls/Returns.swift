@@ -32,6 +32,8 @@ package struct Returns {
         /// When they were counted, and the ``PlanID/number`` of the plan that has counted them.
         let time: Int64
         let plan: UInt32
+        /// See ``Reserved/Part/earlierOverage``. Other calls come back whole, with all their credits.
+        var earlierOverage: Int64 = .max
     }
 
     private let now: Moment
@@ -65,7 +67,8 @@ package struct Returns {
             limits = .rule(rule, plan: plan)
         }
         let present: ShortList<CounterTerms> = account.counters(under: limits, at: now.clock)
-        let tokens = Tokens(count: returned.tokens, time: returned.time, plan: limits.plan.number)
+        var tokens = Tokens(count: returned.tokens, time: returned.time, plan: limits.plan.number)
+        if !returnsWhatItPaid { tokens.earlierOverage = returned.earlier.overdraft }
         var (keeping, returned): ([BucketID], AccountReturn) = ([], returned)
         for id in returned.counters.isEmpty ? present.map(\.id) : returned.counterIDs {
             defer { returned.paid = 0 }
@@ -153,8 +156,8 @@ package struct Returns {
 
     // MARK: Reservations
 
-    /// Notes where the tokens of a reservation's part were counted.
-    package func hold(_ part: inout Reserved.Part, in account: Account) {
+    /// Notes where the tokens of a reservation's part were counted. `before` loads its key as it was until then.
+    package func hold(_ part: inout Reserved.Part, in account: Account, before: () -> Account) {
         if part.time == 0 { part.time = now.time }
         guard var limits = part.limits else { return }
         if case .rule(let rule, let plan) = limits, let policy = account.policy {
@@ -165,6 +168,9 @@ package struct Returns {
         guard !all.isEmpty else { return }
         all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
         (part.limits, part.counters) = (limits, all.map(\.id))
+        guard part.credits > 0, all[0].takesCredits, !now.semantics.billsWholeWindows else { return }
+        let old: Account = before()
+        part.earlierOverage = Splitter(at: now).rows(of: old.window(all[0], at: now), in: old).all.last!.overage
     }
 
     /// Puts the rest of each part back into the rate and the windows that have counted it. `keys` has the place of
@@ -200,7 +206,7 @@ package struct Returns {
     ) {
         var (credits, offBill, isLate, isBack): (Int64, Int64, Bool, Bool) = (min(rest, part.credits), 0, false, false)
         let present: ShortList<CounterTerms> = part.limits.map { account.counters(under: $0, at: now.clock) } ?? []
-        let tokens = Tokens(count: rest, time: part.time, plan: part.plan.number)
+        let tokens = Tokens(count: rest, time: part.time, plan: part.plan.number, earlierOverage: part.earlierOverage)
         for case (let i, let id?) in part.counters.enumerated() {
             let terms: CounterTerms? = present.first { $0.id == id }
             var isKept: Bool = terms?.period?.isSliding == false
@@ -293,7 +299,8 @@ package struct Returns {
     {
         let holds: [PlanHold] = account.holds(in: window, from: start, leaving: tokens.time)
         return Splitter(at: now).takeOff(
-            tokens.count, of: tokens.plan, paid: paid, from: window, holds: holds, in: &account)
+            tokens.count, of: tokens.plan, paid: paid, earlierOverage: tokens.earlierOverage, from: window,
+            holds: holds, in: &account)
     }
 
     /// The same for a window that has left its counter. Only a very short window lets that still be open.

@@ -199,10 +199,11 @@ package struct Account: Sendable {
     }
 
     /// Notes that a window's usage is forgotten. The last reset of the window before it stays known.
-    mutating func noteReset(of window: Window, at time: Int64) {
+    mutating func noteReset(of window: Window, at now: Moment) {
+        let time: Int64 = now.time
         let id: BucketID = window.terms.id
         let ended: Int64 =
-            window.counter.previousUsed > 0 ? self[counter: id].bill(of: window, at: time).previous.end : 0
+            window.counter.previousUsed > 0 ? self[counter: id].bill(of: window, at: now).previous.end : 0
         let earlier: Reset? = resets?.last { $0.counter == id && $0.time <= ended }
         let others: [Reset] = (resets ?? []).filter { $0.counter != id || $0 == earlier }
         resets = (others + [Reset(of: id, at: time)]).suffix(Reset.maximumCount)

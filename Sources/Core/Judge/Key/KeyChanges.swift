@@ -161,7 +161,7 @@ package struct KeyChanges {
     /// again.
     private func forget(_ window: Window, leaving used: Int64, in account: inout Account) {
         account.effects.append(.changeHolds(.forgetCounter(window.terms.id, since: window.counter.start)))
-        if window.isOpen, !now.semantics.forgetsResets { account.noteReset(of: window, at: now.time) }
+        if window.isOpen, !now.semantics.forgetsResets { account.noteReset(of: window, at: now) }
         Notifier.arm(window, above: used, in: &account, at: now)
     }
 
@@ -177,9 +177,10 @@ package struct KeyChanges {
         } else if window.isOpen {
             let before: KeptWindow = record(&window, as: customer, in: &account)
             let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
-            window.fromCredits =
-                Splitter(at: now).replace(usageOf: before, by: used, holds: holds, in: &account).billed.fromCredits
-            window.exempt = min(window.exempt, used)
+            let after: KeptWindow = Splitter(at: now).replace(usageOf: before, by: used, holds: holds, in: &account)
+            (window.fromCredits, window.exempt) = (
+                after.billed.fromCredits, Splitter.rows(of: after, in: account).exempt
+            )
         }
         forget(window, leaving: used - window.exempt, in: &account)
         (window.counter.used, window.counter.start) = (used, now.time)
@@ -227,7 +228,8 @@ package struct KeyChanges {
                 let before: KeptWindow = record(&window, as: customer, in: &account)
                 let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
                 let after: KeptWindow = Splitter(at: now).takeOff(
-                    taken, of: nil, paid: max(0, tokens - credits), from: before, holds: holds, in: &account)
+                    taken, of: nil, paid: max(0, tokens - credits), earlierOverage: 0, from: before, holds: holds,
+                    in: &account)
                 freed = before.billed.fromCredits - after.billed.fromCredits
             }
             window.counter.used -= taken
@@ -270,8 +272,11 @@ package struct KeyChanges {
             )
             window.counter.isReset = !isInPlace
             if !isInPlace { window.counter.lentUntil = 0 }
-            // The window before stays, for its bill.
-            if window.counter.previousUsed > 0, terms.isFixed || !isInPlace {
+            // The window before stays, for its bill. So does a start that a request has set: others lie before it.
+            let keepsStart: Bool =
+                terms.isFixed && !now.semantics.resetsDropUsage
+                && !account[counter: terms.id].bill(of: window, at: now).current.hasRoundDates
+            if keepsStart || window.counter.previousUsed > 0 && (terms.isFixed || !isInPlace) {
                 bookkeeper.store(window, of: customer, in: &account)
             } else {
                 bookkeeper.remove(window, of: customer, in: &account)
@@ -285,6 +290,11 @@ package struct KeyChanges {
         var counter: Counter? = now.semantics.resetsEndedWindows ? nil : account[counter: id].counter
         guard now.time < counter?.end ?? .max else { return }
         account.effects.append(.changeHolds(.forgetCounter(id, since: counter?.start ?? 0)))
+        if let all = account.splits?.all {
+            let key: BucketID = account.id
+            account.splits = SplitWindows(
+                all.filter { $0.end <= now.time || CounterTerms.id(ofCounter: $0.counter, in: key) != id })
+        }
         if counter?.previousUsed ?? 0 > 0 {
             (counter!.used, counter!.granted, counter!.start, counter!.isReset) = (0, 0, now.time, true)
         } else {

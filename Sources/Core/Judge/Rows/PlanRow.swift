@@ -7,6 +7,8 @@ package struct PlanRow: Equatable, Sendable {
     package var limit: Int64?
     /// When the key has last left the plan. It means nothing in a window's last row.
     package var leftAt: Int64 = 0
+    /// What the window's quota had paid by then under plans that the key has since gone back to. Their rows come later.
+    package var preceding: Int64 = 0
     /// The tokens that count against the window's quota, whichever plan the key has.
     package var included: Int64 = 0
     package var fromCredits: Int64 = 0
@@ -20,19 +22,18 @@ package struct PlanRow: Equatable, Sendable {
 
     /// Takes tokens off, and returns how many of them credits had paid for.
     ///
-    /// Overage goes first, then up to `paid` credits, and then what the quota has paid. A key that `hasCredits` has
-    /// run up no overage since it has paid, so those credits go before the overage. `held` credits stay.
-    mutating func takeOff(_ tokens: Int64, paid: Int64, hasCredits: Bool, held: Int64) -> Int64 {
+    /// They go in the reverse order of their payment: overage, then up to `paid` credits, and then what the quota has
+    /// paid. The `earlierOverage` was there before those credits were, so it goes after them. `held` credits stay.
+    mutating func takeOff(_ tokens: Int64, paid: Int64, earlierOverage: Int64, held: Int64) -> Int64 {
         var rest: Int64 = tokens
         func take(upTo most: Int64) -> Int64 {
             let part: Int64 = max(0, min(rest, most))
             rest -= part
             return part
         }
-        let own: Int64 = min(paid, fromCredits - held)
-        var credits: Int64 = hasCredits ? take(upTo: own) : 0
+        overage -= take(upTo: overage - earlierOverage)
+        var credits: Int64 = take(upTo: min(paid, fromCredits - held))
         overage -= take(upTo: overage)
-        credits += take(upTo: own - credits)
         included -= take(upTo: included)
         free -= take(upTo: free)
         credits += take(upTo: fromCredits - credits)

@@ -58,7 +58,9 @@ package struct SplitWindows: Sendable {
             writer.write(each: window.rows) { writer, row in
                 writer.write(row.plan.rawValue)
                 writer.write(row.leftAt)
-                for tokens in [(row.limit ?? -1) + 1, row.included, row.fromCredits, row.overage, row.free] {
+                for tokens in [
+                    (row.limit ?? -1) + 1, row.included, row.fromCredits, row.overage, row.free, row.preceding,
+                ] {
                     writer.write(varying: tokens)
                 }
             }
@@ -71,12 +73,13 @@ package struct SplitWindows: Sendable {
             var window = try SplitWindow(
                 counter: reader.read(), start: reader.readTime(), end: reader.readTime(), keptUntil: reader.read(),
                 rows: [])
-            for _ in 0..<(try reader.readCount(bytesEach: 21)) {
+            for _ in 0..<(try reader.readCount(bytesEach: 22)) {
                 var row = PlanRow(plan: PlanID(rawValue: try reader.read()), limit: nil)
                 row.leftAt = try reader.readTime()
                 if case let limit = try reader.readVarying(), limit > 0 { row.limit = limit - 1 }
                 (row.included, row.fromCredits) = try (reader.readVarying(), reader.readVarying())
                 (row.overage, row.free) = try (reader.readVarying(), reader.readVarying())
+                row.preceding = try reader.readVarying(upTo: Quota.maximumTokens)
                 window.rows.append(row)
             }
             windows.append(window)

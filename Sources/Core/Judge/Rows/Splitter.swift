@@ -64,16 +64,16 @@ package struct Splitter {
 
     // MARK: Tokens that come back
 
-    /// Takes tokens off a window, as ``WindowRows/takeOff(_:of:paid:hasCredits:holds:)`` does, and settles its rows.
+    /// Takes tokens off a window's ``WindowRows``, and settles those.
     /// Returns the window afterwards. The key must get the credits by which that differs.
     func takeOff(
-        _ tokens: Int64, of plan: UInt32?, paid: Int64, from window: KeptWindow, holds: [PlanHold],
+        _ tokens: Int64, of plan: UInt32?, paid: Int64, earlierOverage: Int64, from window: KeptWindow,
+        holds: [PlanHold],
         in account: inout Account
     ) -> KeptWindow {
         var (rows, after): (WindowRows, KeptWindow) = (Splitter.rows(of: window, in: account), window)
-        // A refund names no call, so its credits may be older than the overage.
-        let hasCredits: Bool = plan != nil && account.credits > 0
-        after.billed.fromCredits -= rows.takeOff(tokens, of: plan, paid: paid, hasCredits: hasCredits, holds: holds)
+        after.billed.fromCredits -= rows.takeOff(
+            tokens, of: plan, paid: paid, earlierOverage: earlierOverage, holds: holds)
         after.billed.fromCredits -= rows.settle(holds: holds)
         after.used = rows.used
         store(rows, of: after, in: &account)
@@ -86,7 +86,7 @@ package struct Splitter {
         var (rows, after): (WindowRows, KeptWindow) = (Splitter.rows(of: window, in: account), window)
         after.billed.fromCredits -= rows.release(holds)
         after.billed.fromCredits -= rows.takeOff(
-            max(0, window.used - used), of: nil, paid: .max, hasCredits: false, holds: [])
+            max(0, window.used - used), of: nil, paid: .max, earlierOverage: 0, holds: [])
         after.used = rows.used
         store(rows, of: after, in: &account)
         return after

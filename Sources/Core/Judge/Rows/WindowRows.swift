@@ -19,7 +19,7 @@ package struct WindowRows: Equatable, Sendable {
         }
         for old in stored {
             var row: PlanRow = removeRow(of: old.plan)
-            (row.limit, row.leftAt) = (old.limit, old.leftAt)
+            (row.limit, row.leftAt, row.preceding) = (old.limit, old.leftAt, old.preceding)
             row.fromCredits += take(old.fromCredits, of: &credits)
             row.included += take(old.included, of: &others)
             row.overage += take(old.overage, of: &others)
@@ -40,13 +40,17 @@ package struct WindowRows: Equatable, Sendable {
 
     /// Takes a plan's row out of the list, or else makes an empty one.
     private mutating func removeRow(of plan: PlanID) -> PlanRow {
-        all.firstIndex { $0.plan == plan }.map { all.remove(at: $0) } ?? PlanRow(plan: plan, limit: nil)
+        guard let at = all.firstIndex(where: { $0.plan == plan }) else { return PlanRow(plan: plan, limit: nil) }
+        for later in all.indices.dropFirst(at + 1) {
+            all[later].preceding = min(Quota.maximumTokens, all[later].preceding + all[at].included)
+        }
+        return all.remove(at: at)
     }
 
     /// Makes a row the last one. Its quota pays for as much of its overage as it has room for.
     private mutating func append(_ row: PlanRow, limit: Int64?) {
         all.append(row)
-        (all[all.count - 1].limit, all[all.count - 1].leftAt) = (limit, 0)
+        (all[all.count - 1].limit, all[all.count - 1].leftAt, all[all.count - 1].preceding) = (limit, 0, 0)
         _ = settle(row: all.count - 1, credits: 0)
     }
 
@@ -69,15 +73,16 @@ package struct WindowRows: Equatable, Sendable {
     }
 
     /// Takes tokens off the row of the plan with this ``PlanID/number``, and the rest off the latest plans. Returns the
-    /// credits that had paid for them. See ``PlanRow/takeOff(_:paid:hasCredits:held:)``.
-    mutating func takeOff(_ tokens: Int64, of plan: UInt32?, paid: Int64, hasCredits: Bool, holds: [PlanHold]) -> Int64
+    /// credits that had paid for them. See ``PlanRow/takeOff(_:paid:earlierOverage:held:)``.
+    mutating func takeOff(_ tokens: Int64, of plan: UInt32?, paid: Int64, earlierOverage: Int64, holds: [PlanHold])
+        -> Int64
     {
         let own: Int? = all.firstIndex { $0.plan.number == plan }
         var (rest, credits): (Int64, Int64) = (tokens, 0)
         for i in (own.map { [$0] } ?? []) + all.indices.reversed().filter({ $0 != own }) {
             let held: Held = held(inRow: i, by: holds)
             let part: Int64 = min(rest, max(0, all[i].used - held.tokens))
-            credits += all[i].takeOff(part, paid: paid - credits, hasCredits: hasCredits, held: held.credits)
+            credits += all[i].takeOff(part, paid: paid - credits, earlierOverage: earlierOverage, held: held.credits)
             rest -= part
         }
         return credits
@@ -120,10 +125,12 @@ package struct WindowRows: Equatable, Sendable {
     /// What a row's quota has left after the rows before it, unless later plans have used that.
     private func room(ofRow i: Int) -> Int64 {
         guard var room = all[i].limit else { return 0 }
+        let total: Int64 = all.reduce(0) { $0 + $1.included }
         var included: Int64 = 0
         for k in all.indices {
             included += all[k].included
-            if k == i || k > i && all[k].included > 0, let limit = all[k].limit { room = min(room, limit - included) }
+            guard k == i || k > i && all[k].included > 0, let limit = all[k].limit else { continue }
+            room = min(room, limit - included - min(all[k].preceding, total - included))
         }
         return max(0, room)
     }

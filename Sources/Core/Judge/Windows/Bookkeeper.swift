@@ -58,7 +58,7 @@ package struct Bookkeeper {
 
     private func writeBill(of window: Window, as counter: Counter, in account: inout Account) {
         let terms: CounterTerms = window.terms
-        let bill: Bill = account[counter: terms.id].bill(of: window, keptUntil: counter.keptUntil, at: now.time)
+        let bill: Bill = account[counter: terms.id].bill(of: window, keptUntil: counter.keptUntil, at: now)
         if account[counter: terms.id].told?.limit == 0, !now.semantics.notifiesOnlyOnce,
             case let limit = account[counter: terms.id].toldLimit, limit != bill.current.limit
         {
@@ -155,7 +155,7 @@ package struct Bookkeeper {
     func beginWindow(_ terms: CounterTerms, of customer: Customer, mayJoin: Bool = false, in account: inout Account) {
         let (tally, old): (Tally, Window) = (account[counter: terms.id], account.window(terms, at: now))
         guard old.isOpen || terms.hasWindows else { return }
-        var bill: Bill = tally.bill(of: old, at: now.time)
+        var bill: Bill = tally.bill(of: old, at: now)
         var leaving: [KeptWindow] = tally.windows(displacedBy: old, at: now)
         var counter = Counter(start: now.time, end: terms.end(ofWindowAt: now.time), limit: terms.limit)
         (counter.previousUsed, counter.era, counter.stamp) = (old.counter.previousUsed, now.steps.era, 1)
@@ -217,7 +217,7 @@ package struct Bookkeeper {
             let window: Window = account.window(terms, at: now)
             guard window.isOpen, window.counter.previousUsed == 0 else { continue }
             var counter: Counter = window.counter
-            var bill: Bill = account[counter: terms.id].bill(of: window, keptUntil: counter.keptUntil, at: now.time)
+            var bill: Bill = account[counter: terms.id].bill(of: window, keptUntil: counter.keptUntil, at: now)
             let current: KeptWindow? = take(ending: counter.end)
             let previous: KeptWindow? = take(ending: current?.billed.start ?? bill.current.start)
             guard current != nil || previous != nil else { continue }

@@ -47,7 +47,10 @@ extension Account {
             all.last { $0.billed.start == movement.start }
         }
         for i in moved.indices {
-            moved[i].plan = (window(of: moved[i], among: after) ?? window(of: moved[i], among: before))?.billed.plan
+            let (old, new): (KeptWindow?, KeptWindow?) = (
+                window(of: moved[i], among: before), window(of: moved[i], among: after)
+            )
+            moved[i].plan = (moved[i].tokens < 0 ? old ?? new : new ?? old)?.billed.plan
         }
         guard splits != nil || old.splits != nil else { return moved }
         return moved.flatMap { movement in
@@ -91,7 +94,7 @@ extension Account {
             $0.period!.counter == period
         }!
         let (tally, window): (Tally, Window) = (self[counter: terms.id], window(terms, at: now))
-        var bill: Bill = tally.bill(of: window, at: now.time)
+        var bill: Bill = tally.bill(of: window, at: now)
         // The tokens belong to the plan on the stored bill.
         if window.isOpen, !tally.hasPlanAndLimit(of: window) { bill.current.plan = tally.recorded(window).billed.plan }
         var rows: [KeptWindow] = tally.windows(displacedBy: window, at: now)

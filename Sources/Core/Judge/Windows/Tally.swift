@@ -128,8 +128,8 @@ package struct Tally: Sendable {
     }
 
     /// A window's bill under the key's present limits.
-    package func bill(of window: Window, keptUntil: UInt32 = 0, at time: Int64) -> Bill {
-        let terms: CounterTerms = window.terms
+    package func bill(of window: Window, keptUntil: UInt32 = 0, at now: Moment) -> Bill {
+        let (terms, time): (CounterTerms, Int64) = (window.terms, now.time)
         var current: Bill.Window = terms.billed(window.counter, end: window.counter.end)
         current.fromCredits = window.fromCredits
         var new = Bill(current: current, previous: current, keptUntil: keptUntil, isFixed: terms.isFixed)
@@ -140,6 +140,10 @@ package struct Tally: Sendable {
             new.previous = known?.previous ?? terms.billed(unusedUntil: current.start)
             // A reset may have brought another calendar, but no two bills overlap.
             if stored.isReset, stored.previousUsed > 0 { new.current.start = max(current.start, new.previous.end) }
+            // The window that a reset has ended may have become empty since.
+            if stored.isReset, !now.semantics.resetsDropUsage, let known {
+                new.current.start = max(new.current.start, min(known.current.start, time))
+            }
         } else {
             new.previous = known?.current ?? terms.billed(stored, end: stored.end)
             if terms.isFixed, time < terms.end(ofWindowAfter: stored.end) { new.current.start = stored.end }

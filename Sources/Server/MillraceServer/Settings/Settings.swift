@@ -62,7 +62,7 @@ public struct Settings: Sendable {
     }
 
     /// The variables with which the other commands reach a node. Operators export them in the shell that starts one.
-    private static let ofCommands = ["MILLRACE_TOKEN", "MILLRACE_TLS_CA", "MILLRACE_URL"]
+    private static let ofCommands = ["MILLRACE_TOKEN", "MILLRACE_TLS_CA", "MILLRACE_URL", "MILLRACE_BINARY"]
 
     /// Throws if one of those variables may be meant for this node. Ignoring it could leave the node open.
     private func refuseVariablesOfCommands(_ environment: [String: String]) throws(StartFailure) {

@@ -110,7 +110,7 @@ struct KeyColumns {
                 if export!.isPaidFromCredits(cells) {
                     paidRows.add(
                         line: line,
-                        "'fromCredits' cannot be loaded, so the bill will show what credits have paid for as overage: "
+                        "'fromCredits' cannot be loaded, so the bill may show what credits have paid for as overage: "
                             + "keep this file, and subtract them on the invoice")
                 }
             }

@@ -48,7 +48,7 @@ extension KeyCommand {
                 of several plans, each is restored, and the key gets the plan of the row that ends last. The overage \
                 follows from the usage and the quotas. Before you bill from the loaded rule, check these:
 
-                - 'fromCredits' is not loaded: keep the file, and subtract it from this window's overage.
+                - 'fromCredits' is not loaded: keep the file, and subtract it from this window's overage, down to 0.
                 - An export has no credits, caps, start days or time zones: add those columns. Give grants again.
                 - The plans are stored. If your requests name them, load the keys once more, with an empty 'plan'.
                 - A window may end at another time than in the export. --dry-run warns of that.

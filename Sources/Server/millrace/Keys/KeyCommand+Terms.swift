@@ -27,7 +27,9 @@ extension KeyCommand {
         @Option(help: "In place of all quotas of its plan, such as 50000/month or 50000/month,5000/day.")
         var quota: String?
 
-        @Option(help: ArgumentHelp("The most overage in a window. It only lowers the plan's.", valueName: "tokens"))
+        @Option(
+            parsing: .unconditional,
+            help: ArgumentHelp("The most overage in a window. It only lowers the plan's.", valueName: "tokens"))
         var cap: String?
 
         @Option(help: ArgumentHelp("The usage of the current window, such as 1234 or 1234/month.", valueName: "tokens"))
