@@ -32,15 +32,17 @@ extension SystemTests {
             }
         }
 
-        /// Changes each copy of a text in a process's memory.
+        /// Changes each copy of a text in a process's memory. It pauses the process, which may reuse a copy's place.
         private func flipLastBit(of text: String, in pid: pid_t) throws {
+            kill(pid, SIGSTOP)
+            defer { kill(pid, SIGCONT) }
             let memory = try FileHandle(forUpdating: URL(filePath: "/proc/\(pid)/mem"))
             let maps = try FileHandle(forReadingFrom: URL(filePath: "/proc/\(pid)/maps")).readToEnd() ?? Data()
             var copies: Int = 0
             for line in String(decoding: maps, as: UTF8.self).split(separator: "\n") where line.contains(" rw-p ") {
                 let ends: [UInt64] = line.prefix { $0 != " " }.split(separator: "-").map { UInt64($0, radix: 16)! }
                 try memory.seek(toOffset: ends[0])
-                // The process may have freed it meanwhile.
+                // The process may have freed it before it has paused.
                 guard let bytes = try? memory.read(upToCount: Int(ends[1] - ends[0])) else { continue }
                 for offset in offsets(of: text, in: bytes) {
                     try memory.seek(toOffset: ends[0] + UInt64(offset + text.utf8.count - 1))

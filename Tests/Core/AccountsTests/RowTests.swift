@@ -120,6 +120,21 @@ struct RowTests {
         #expect(log.bill == ["- 60 0 0", "pro 1300 0 300"])
     }
 
+    @Test func aResetWhileTheRuleLacksItsPeriodKeepsTheRowsOfEndedWindows() {
+        log.take(8)
+        log.edit(.plan("pro"))
+        log.take(3)
+        log.wait(hour + 1)
+        log.edit(.reset)
+        log.take(2)
+        log.edit(.plan("max"))
+        log.follow([rule(quota(100, .duration(400 * day)))])
+        log.edit(.reset)
+        log.follow([shop()])
+        log.take(5)
+        #expect(log.bill == ["- 8 0 0", "pro 3 0 0", "max 5 0 0"])
+    }
+
     @Test func aResetLeavesTheBillAlone() {
         log.take(90)
         log.wait(hour)

@@ -290,10 +290,10 @@ package struct KeyChanges {
         var counter: Counter? = now.semantics.resetsEndedWindows ? nil : account[counter: id].counter
         guard now.time < counter?.end ?? .max else { return }
         account.effects.append(.changeHolds(.forgetCounter(id, since: counter?.start ?? 0)))
-        if let all = account.splits?.all {
+        if let all = account.splits?.all, let open = counter.flatMap(account[counter: id].bill)?.current {
             let key: BucketID = account.id
             account.splits = SplitWindows(
-                all.filter { $0.end <= now.time || CounterTerms.id(ofCounter: $0.counter, in: key) != id })
+                all.filter { $0.start < open.start || CounterTerms.id(ofCounter: $0.counter, in: key) != id })
         }
         if counter?.previousUsed ?? 0 > 0 {
             (counter!.used, counter!.granted, counter!.start, counter!.isReset) = (0, 0, now.time, true)
