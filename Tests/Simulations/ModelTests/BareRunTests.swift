@@ -3,10 +3,10 @@ import TestSupport
 import Testing
 
 struct BareRunTests {
-    /// Seed 1,497 resets a key under a rule without a month, and 1,589 charges an erased key just after its block.
+    /// The last seeds reset a key with rows of several plans, after its rule has lost or moved their period.
     @Test(
         arguments: Tier.sample(1...1_000 as ClosedRange<UInt64>, first: Tier.current == .quick ? 30 : 200) + [
-            1_497, 1_589,
+            8_925, 10_845, 15_576,
         ])
     func theLogAloneAnswersAsTheModelDoes(seed: UInt64) {
         let report = ModelRun.report(seed: seed, steps: 50, isBare: true)

@@ -272,10 +272,11 @@ package struct KeyChanges {
             )
             window.counter.isReset = !isInPlace
             if !isInPlace { window.counter.lentUntil = 0 }
-            // The window before stays, for its bill. So does a start that a request has set: others lie before it.
+            // The window before stays, for its bill. So does a start after the calendar's: others lie before it.
             let keepsStart: Bool =
                 terms.isFixed && !now.semantics.resetsDropUsage
-                && !account[counter: terms.id].bill(of: window, at: now).current.hasRoundDates
+                && account[counter: terms.id].bill(of: window, at: now).current.start
+                    > terms.start(ofWindowEnding: window.counter.end)
             if keepsStart || window.counter.previousUsed > 0 && (terms.isFixed || !isInPlace) {
                 bookkeeper.store(window, of: customer, in: &account)
             } else {
