@@ -83,8 +83,11 @@ export class Client {
   notices(options?: NoticeOptions): AsyncGenerator<Notice, void>;
   /** Reads one page of the journal. The access token needs the scope `journal`. */
   journal(options?: JournalOptions): Promise<JournalPage>;
-  /** Frees the journal's lines up to this cursor, so store them first. Returns the number of lines that still wait. */
-  acknowledgeJournal(cursor: string, options?: CallOptions): Promise<number>;
+  /**
+   * Says that the reader has stored the journal's lines up to this cursor. Returns the number of lines that still wait.
+   * From its first acknowledgement on, the nodes keep each line for this reader, until an operator removes it.
+   */
+  acknowledgeJournal(cursor: string, options?: ReaderOptions): Promise<number>;
 
   /**
    * Commits the progress of open streams, and waits for all undos, commits and cancels that are under way, for up to
@@ -257,10 +260,15 @@ export interface NoticeOptions extends CallOptions {
   follow?: boolean | undefined;
 }
 
-export interface JournalOptions extends CallOptions {
+export interface ReaderOptions extends CallOptions {
+  /** The name of the journal's reader. Each reader gets all lines. The default is "default". */
+  reader?: string | undefined;
+}
+
+export interface JournalOptions extends ReaderOptions {
   /**
-   * The `next` of the last page, a line's `cursor`, or "now". By default the page begins with the oldest line that is
-   * not acknowledged.
+   * The `next` of the last page, a line's `cursor`, or "now". By default the page begins with the oldest line that
+   * the reader has not acknowledged.
    */
   after?: string | undefined;
   /** How long the call may wait if there is no line yet. The default is 0. */
@@ -590,6 +598,8 @@ export interface JournalLine {
   /** The change of the balance. */
   credits?: number;
   creditsAfter?: number;
+  /** What a line of the kind "terms" has changed, with the names that HTTP uses. */
+  terms?: Record<string, unknown>;
   /** What has caused a break. */
   reason?: string;
   /** The key was erased, so the line has lost its key, id and labels. */
@@ -608,6 +618,13 @@ export class Unavailable extends MillraceError {
 
 /** The nodes answer, but this client has more calls than it can send in time. The call was not sent. */
 export class Overloaded extends Unavailable {}
+
+/** The cluster has no room to record the call, and so has not counted it. An operator must make room. */
+export class ClusterFull extends Unavailable {
+  constructor(message: string, code: "journal-full" | "ids-full", idempotencyKey?: string);
+  /** What is full: the journal's outbox, or the table of idempotency keys. */
+  readonly code: "journal-full" | "ids-full";
+}
 
 /** The call is wrong, and a repeat would not help. The message says what to do. */
 export class InvalidCall extends MillraceError {
@@ -679,7 +696,10 @@ export interface RateLimitOptions<Request> extends Pick<AcquireOptions, "priorit
    * the status 500.
    */
   countIf?: ((status: number) => boolean | Promise<boolean>) | undefined;
-  /** Lets requests pass uncounted while the cluster is unavailable. By default, and if `Overloaded`, they get 503. */
+  /**
+   * Lets requests pass uncounted while the cluster is unavailable. By default they get 503, and so they always do after
+   * `Overloaded` or `ClusterFull`.
+   */
   failOpen?: boolean | undefined;
   /** Is told of each request that got no verdict, for example to log it. */
   onUnavailable?: ((error: Unavailable, request: Request) => unknown) | undefined;

@@ -68,14 +68,16 @@ test("a page of the journal has the texts that the caller sent, and tells of a g
     { body: { lines, next: "2", missed: true } },
     { body: { waiting: 3 } },
   );
-  assert.deepEqual(await client.journal({ after: "1", pageSize: 2, waitMs: 500 }), {
+  assert.deepEqual(await client.journal({ reader: "ours", after: "1", pageSize: 2, waitMs: 500 }), {
     lines: [{ key: "a\0", id: "b\\x41", labels: { "c\0": "\\xff", empty: "" } }, { kind: "break" }],
     next: "2",
     missed: true,
   });
-  assert.deepEqual(queries(), [{ after: "1", top: "2", waitMs: "500" }]);
+  assert.deepEqual(queries(), [{ reader: "ours", after: "1", top: "2", waitMs: "500" }]);
   await assert.rejects(client.acknowledgeJournal(undefined), /'cursor' must be a string/);
   assert.deepEqual([await client.acknowledgeJournal("2"), node.calls[1].body], [3, { through: "2" }]);
+  await client.acknowledgeJournal("2", { reader: "ours" });
+  assert.deepEqual(node.calls[2].body, { through: "2", reader: "ours" });
 });
 
 test("missed notices are reported before any later one", async (t) => {

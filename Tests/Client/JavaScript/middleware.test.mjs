@@ -117,6 +117,15 @@ test("a flood does not open the limit", async (t) => {
   assert.ok(errors[0] instanceof Overloaded);
 });
 
+test("a full cluster does not open the limit", async (t) => {
+  for (const code of ["journal-full", "ids-full"]) {
+    const errors = [];
+    const onUnavailable = (error) => errors.push(error.code);
+    const { served, visit } = await setUp(t, problem(503, code), { failOpen: true, onUnavailable });
+    assert.deepEqual([(await visit()).status, served, errors], [503, [], [code]]);
+  }
+});
+
 test("once an outage is known, requests get their answer without a call", async (t) => {
   for (const [failOpen, status] of [
     [true, 200],

@@ -3,7 +3,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { eventually, run } from "./support/helpers.mjs";
 import { allowed, busy, hangUp, inTurn, mockNode, patient, problem, refused, silence } from "./support/mock.mjs";
-import { Client, entry, InvalidCall, MillraceError, Unavailable } from "./support/package.mjs";
+import { Client, ClusterFull, entry, InvalidCall, MillraceError, Unavailable } from "./support/package.mjs";
 
 const addressesOf = (...nodes) => nodes.map((node) => node.address);
 
@@ -37,6 +37,18 @@ test("what is no verdict is repeated, with the same id and body", async (t) => {
     assert.deepEqual([id, body], [node.calls[0].id, { rule: "api", key: "ann", cost: 2 }]);
   }
   assert.equal(elsewhere.calls.length, 0);
+});
+
+test("a full cluster is named at once, and is no outage", async (t) => {
+  for (const code of ["journal-full", "ids-full"]) {
+    const node = await mockNode(t, inTurn(problem(503, code), allowed()));
+    const client = new Client([node.address, node.address], patient);
+    const error = await client.acquire("api", "ann", { idempotencyKey: "job", failFast: true }).catch((error) => error);
+    assert.ok(error instanceof ClusterFull && error instanceof Unavailable);
+    assert.deepEqual([error.code, error.idempotencyKey, error.message], [code, "job", `detail of ${code}; the remedy`]);
+    assert.equal((await client.acquire("other", "ann", { failFast: true })).allowed, true);
+    assert.deepEqual([await client.close(), node.calls.length, node.checks], [0, 2, 0]);
+  }
 });
 
 test("an acquire has an id only on request, and is repeated without one too", async (t) => {

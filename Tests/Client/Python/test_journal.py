@@ -28,6 +28,16 @@ def test_a_page_has_its_lines_and_says_what_it_has_missed(connect, mock):
     assert (mock.paths[-1], mock.requests[-1].body) == ("/v1/journal/acknowledge", {"through": "c2"})
 
 
+def test_a_reader_names_itself(connect, mock):
+    line = {"cursor": "c1", "number": 1, "at": "2027-01-14T09:30:00Z", "kind": "terms", "terms": {"plan": "pro"}}
+    mock.answers = [(200, {"lines": [line], "next": "c1"}), (200, {"waiting": 0})]
+    client = connect(mock.addresses)
+    assert client.journal(reader="ours").lines[0].terms == {"plan": "pro"}
+    client.acknowledge_journal("c1", reader="ours")
+    assert mock.paths[0] == "/v1/journal?reader=ours&waitMs=0"
+    assert mock.requests[1].body == {"through": "c1", "reader": "ours"}
+
+
 def test_labels_travel_with_an_id_and_reach_the_tokens_above_a_reservation(connect, mock):
     mock.answers = [ALLOWED, ALLOWED, CHARGED, CHARGED, RESERVED, RESERVED, CHARGED, SETTLED]
     client, permits = connect(mock.addresses), [Permit("api", "ann")]

@@ -157,6 +157,11 @@ class TestWithMocks:
             assert get(port, "ann")[:2] == (200, "unchecked")
         assert "passes without a verdict" in caplog.text
 
+    def test_a_full_cluster_does_not_open_the_limit(self, serve, mock):
+        mock.answers = [problem(503, "journal-full"), problem(503, "ids-full"), ALLOWED]
+        with serve(mock.addresses, rule="api", fail_open=True, timeout=90) as port:
+            assert [get(port, "ann")[0] for _ in range(3)] == [503, 503, 200]
+
     def test_neither_a_bad_key_nor_a_wrong_rule_opens_the_limit(self, serve, mock):
         mock.answers = [problem(404, "unknown-rule")]
         with serve(mock.addresses, rule="apo", fail_open=True, timeout=90) as port:

@@ -9,8 +9,8 @@ from decimal import Decimal
 
 import pytest
 
-from millrace_client import Client, Decision, InvalidCall, Permit, Refused, Unavailable
-from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, UNDECIDED, eventually, problem
+from millrace_client import Client, ClusterFull, Decision, InvalidCall, Permit, Refused, Unavailable
+from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, RESERVED, SETTLED, UNDECIDED, eventually, problem
 
 
 def test_a_refusal_is_a_false_decision_and_is_not_repeated(connect, mock):
@@ -25,6 +25,33 @@ def test_a_key_that_needs_credits_has_no_time_to_try_again(connect, mock):
     mock.answers = [(429, {**REFUSED[1], "needsCredits": True, "retryAfterMs": 0, "refusedBy": "quota"})]
     decision = connect(mock.addresses).acquire("api", "ann")
     assert (decision.needs_credits, decision.retry_after, decision.detail) == (True, None, "the key needs credits")
+
+
+@pytest.mark.parametrize("code", ["journal-full", "ids-full"])
+def test_a_full_cluster_is_named_at_once_and_is_no_outage(connect, mock, code):
+    mock.answers = [*6 * [problem(503, code)], ALLOWED]
+    limiter = connect(mock.addresses)
+    for _ in range(6):
+        with pytest.raises(ClusterFull, match=r"^what is wrong; what to do$") as caught:
+            limiter.acquire("api", "ann", idempotency_key="job", fail_fast=True)
+    assert (caught.value.code, caught.value.idempotency_key) == (code, "job")
+    assert limiter.acquire("other", "ann", fail_fast=True)
+    limiter.close()
+    assert (len(mock.requests), mock.probes, mock.undos) == (7, [], [])
+
+
+def test_an_unanswered_attempt_is_undone_if_its_repeat_finds_the_cluster_full(connect, mock):
+    mock.answers = [DROP, problem(503, "journal-full")]
+    with pytest.raises(ClusterFull):
+        connect(mock.addresses).acquire("api", "ann", idempotency_key="job")
+    eventually(lambda: [undo.id for undo in mock.undos] == ["job"])
+
+
+def test_a_commit_that_finds_the_cluster_full_goes_on_in_the_background(connect, mock):
+    mock.answers = [RESERVED, *2 * [problem(503, "ids-full")], SETTLED]
+    with pytest.raises(ClusterFull):
+        connect(mock.addresses).reserve("api", "ann", 3).commit(1)
+    eventually(lambda: [request.body for request in mock.requests[1:]] == 3 * [{"actual": 1}])
 
 
 def test_a_wrong_call_is_not_repeated(connect, mock):
@@ -253,7 +280,13 @@ def test_a_change_whose_state_could_not_be_read_is_a_success(connect, mock):
 
 
 @pytest.mark.parametrize(
-    "error", [Unavailable("text", "id"), InvalidCall("text", "code", 400), Refused("text", Decision(allowed=False))]
+    "error",
+    [
+        Unavailable("text", "id"),
+        ClusterFull("text", "ids-full", "id"),
+        InvalidCall("text", "code", 400),
+        Refused("text", Decision(allowed=False)),
+    ],
 )
 def test_errors_survive_pickling(error):
     copy = pickle.loads(pickle.dumps(error))

@@ -4,7 +4,7 @@
 /** @import { Request } from "./transport.js" */
 import { Backlog } from "./backlog.js";
 import { checkCount, checkNoOthers, checkTimeout, idempotencyField, json, utf8 } from "./encoding.js";
-import { InvalidCall, Overloaded, Unavailable } from "./errors.js";
+import { ClusterFull, InvalidCall, Overloaded, Unavailable } from "./errors.js";
 import { Health, Nodes } from "./nodes.js";
 import { Outage } from "./outage.js";
 import { Places } from "./places.js";
@@ -108,7 +108,7 @@ export class Cluster {
     const node = call.node ?? this.#nodes.chooseWithoutChecks(this.#turn++);
     const outcome = await this.#attempt(call, node, 0, Math.min(this.#attemptTimeoutMs, TIMEOUT_MS / 3));
     if (typeof outcome === "string") throw new Unavailable(outcome);
-    return outcome;
+    return unlessFull(outcome, call);
   }
 
   /** @type {(call: Invocation, timeoutMs: number) => Promise<void>} */
@@ -147,7 +147,7 @@ export class Cluster {
       const node = call.node ?? this.#nodes.choose(turn + attempt);
       const waitMs = Math.max(0, Math.round(waitEnd - now));
       const outcome = await this.#attempt(call, node, waitMs, Math.min(attemptTimeoutMs, deadline - now));
-      if (typeof outcome !== "string") return outcome;
+      if (typeof outcome !== "string") return unlessFull(outcome, call);
       failures.set(node.url.host, outcome);
       // Each node gets one attempt at once. After that, the pauses grow.
       const repeats = attempt + 1 - (call.node ? 1 : this.#nodes.count);
@@ -179,7 +179,7 @@ export class Cluster {
       }
       receipt.unanswered--;
       // Even a node that is cut off can tell that a call is wrong.
-      if (problemIn(body) === undefined) this.#outage.noteVerdict();
+      if (problemIn(body) === undefined || isFull(problemIn(body))) this.#outage.noteVerdict();
       this.#nodes.note(node, Health.ready);
       return { ...response, body, problem: problemIn(body), node, sentAt };
     } catch (error) {
@@ -279,11 +279,24 @@ function parseObject(text) {
 const problemIn = (body) => /^urn:millrace:problem:(.+)/.exec(body.type)?.[1];
 
 /**
+ * These problems have the status 503, but are the whole cluster's verdict. Another node would say the same.
+ * @param {string | undefined} problem
+ */
+const isFull = (problem) => problem === "journal-full" || problem === "ids-full";
+
+/** @type {(answer: Answer, call: Call) => Answer} */
+function unlessFull(answer, { idempotencyKey }) {
+  const { problem, body } = answer;
+  if (isFull(problem)) throw new ClusterFull(`${body.detail}; ${body.remedy}`, problem, idempotencyKey);
+  return answer;
+}
+
+/**
  * Whether a node has decided. A proxy's own page is no verdict, unless `bodyIn` has made a problem of it.
  * @type {(call: Call, status: number, body: any) => boolean}
  */
 function hasVerdict(call, status, body) {
-  if (problemIn(body) !== undefined) return status < 500;
+  if (problemIn(body) !== undefined) return status < 500 || isFull(problemIn(body));
   return status === 200 ? call.expects.some((name) => name in body) : status === 429 && body.allowed === false;
 }
 

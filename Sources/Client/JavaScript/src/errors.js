@@ -21,6 +21,20 @@ export class Overloaded extends Unavailable {
   name = "Overloaded";
 }
 
+export class ClusterFull extends Unavailable {
+  name = "ClusterFull";
+
+  /**
+   * @param {string} message
+   * @param {"journal-full" | "ids-full"} code
+   * @param {string} [idempotencyKey]
+   */
+  constructor(message, code, idempotencyKey) {
+    super(message, idempotencyKey);
+    this.code = code;
+  }
+}
+
 /** It has no `status`: Express would send a node's 401 or 404 on to the visitor. */
 export class InvalidCall extends MillraceError {
   name = "InvalidCall";

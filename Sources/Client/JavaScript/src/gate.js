@@ -2,7 +2,7 @@
 /** @import * as API from "millrace-client" */
 import { Admission, admissionsOf } from "./admission.js";
 import { checkNoOthers, checkOptions } from "./encoding.js";
-import { InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
+import { ClusterFull, InvalidCall, Overloaded, Unavailable, warnOnce } from "./errors.js";
 import { fitted } from "./labels.js";
 import { permitFinder, resolve } from "./permits.js";
 import { problem, refusal } from "./responses.js";
@@ -110,8 +110,8 @@ export function gate(client, options) {
     if (onUnavailable) await onUnavailable(error, request);
     else
       warnOfOutage(`'${rule}' could not be asked: ${error.message}. To hear of each such call, pass 'onUnavailable'`);
-    // Nor must a flood.
-    if (failOpen && !(error instanceof Overloaded)) return { fields: {} };
+    // Nor must a flood, which can also fill the cluster.
+    if (failOpen && !(error instanceof Overloaded || error instanceof ClusterFull)) return { fields: {} };
     return { fields: { "Retry-After": "1" }, rejection: problem(503) };
   }
 

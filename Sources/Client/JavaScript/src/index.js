@@ -1,6 +1,7 @@
 export { addressKey } from "./address.js";
 export { Client } from "./client.js";
 export {
+  ClusterFull,
   InvalidCall,
   MillraceError,
   NoticesMissed,

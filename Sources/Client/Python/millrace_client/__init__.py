@@ -6,7 +6,16 @@ from ._asyncio import AsyncClient, AsyncReservation, AsyncSlot
 from ._blocking import Client, Reservation, Slot
 from ._calls import Permit
 from ._changes import KeyChange
-from ._errors import InvalidCall, MillraceError, NoticesMissed, Overloaded, SlotLost, Unavailable, UsageMissing
+from ._errors import (
+    ClusterFull,
+    InvalidCall,
+    MillraceError,
+    NoticesMissed,
+    Overloaded,
+    SlotLost,
+    Unavailable,
+    UsageMissing,
+)
 from ._gate import EXEMPT, Exempt
 from ._journal import JournalLine, JournalPage
 from ._undo import Undo
@@ -20,6 +29,7 @@ __all__ = [
     "AsyncReservation",
     "AsyncSlot",
     "Client",
+    "ClusterFull",
     "Decision",
     "Exempt",
     "InvalidCall",

@@ -17,12 +17,13 @@ from dataclasses import dataclass
 from typing import Any, Protocol, TypeAlias
 
 from ._blocking_driver import Driver
-from ._errors import Overloaded, Unavailable, log
+from ._errors import ClusterFull, Overloaded, Unavailable, log
 from ._steps import Sleep, Steps, T, now
 
 MAXIMUM_ENTRIES = 10_000
 MAXIMUM_THREADS = 8
 IDLE_SECONDS = 5
+FULL_PAUSE_SECONDS = 1
 TURN_SECONDS = 10
 """An entry is repeated for this long before the next one has its turn. The client's own timeout may be too short."""
 KEPT_SECONDS = 3600
@@ -117,6 +118,8 @@ class Crew:
             raise
         except Exception as error:
             if isinstance(error, Unavailable) and now() < entry.ends_at:
+                if isinstance(error, ClusterFull):  # Unlike an outage, this comes at once.
+                    self.closed.wait(min(timeout, FULL_PAUSE_SECONDS))
                 return self._queue.put(entry)
             self._fail(entry, error)
         return self.entries.discard(entry)

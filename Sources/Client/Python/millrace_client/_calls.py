@@ -368,19 +368,32 @@ class Calls:
         return notice_pages(self._cluster, rule, after, checked_flag("follow", follow), timeout)
 
     def journal(
-        self, *, after: str | None = None, wait: float = 0, page_size: int | None = None, timeout: float | None = None
+        self,
+        *,
+        reader: str | None = None,
+        after: str | None = None,
+        wait: float = 0,
+        page_size: int | None = None,
+        timeout: float | None = None,
     ) -> Steps[JournalPage]:
         """Reads one page of the journal. If there is no line yet, it may `wait` that many seconds for one.
 
         `after` is the `next` of the last page, or a line's `cursor`. By default the page begins with the oldest line
-        that is not acknowledged. The access token needs the scope `journal`.
+        that the `reader` has not acknowledged. Without a name, that is the reader "default". The access token needs the
+        scope `journal`.
         """
-        call = Call("GET", target("journal", after=after, top=page_size), ("lines",), wait=wait, is_large=True)
+        path = target("journal", reader=reader, after=after, top=page_size)
+        call = Call("GET", path, ("lines",), wait=wait, is_large=True)
         return journal_page_of((yield from self._cluster.ask(call, timeout)).checked())
 
-    def acknowledge_journal(self, cursor: str, *, timeout: float | None = None) -> Steps[int]:
-        """Frees the lines up to this cursor, so store them first. Returns the number of lines that still wait."""
-        call = Call("POST", target("journal", "acknowledge"), ("waiting",), {"through": cursor})
+    def acknowledge_journal(
+        self, cursor: str, *, reader: str | None = None, timeout: float | None = None
+    ) -> Steps[int]:
+        """Says that the `reader` has stored the lines up to this cursor. Returns the number of lines that still wait.
+
+        From its first acknowledgement on, the nodes keep each line for this reader, until an operator removes it.
+        """
+        call = Call("POST", target("journal", "acknowledge"), ("waiting",), present(through=cursor, reader=reader))
         return int((yield from self._cluster.ask(call, timeout)).checked()["waiting"])
 
     def _id(self, exactly_once: bool | None, given: str | None, body: dict[str, Any]) -> str | None:

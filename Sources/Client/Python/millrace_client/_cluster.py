@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from ._encoding import checked_seconds
-from ._errors import Overloaded, Unavailable
-from ._exchange import Answer, Call, Health, Lane, Node, json_object
+from ._errors import ClusterFull, Overloaded, Unavailable
+from ._exchange import FULL, Answer, Call, Health, Lane, Node, json_object
 from ._http import reason_of
 from ._steps import GiveBack, Send, Sleep, Spawn, Steps, TakePlace, now
 
@@ -118,8 +118,10 @@ class Cluster:
                 wait_left = max(0, wait_ends - started)
                 outcome = yield from self._attempt(call, node, wait_left, min(wait_left + patience, deadline - started))
                 if isinstance(outcome, Answer):
-                    if outcome.problem is None:  # Even a node that is cut off can tell that a call is wrong.
+                    if outcome.problem in (None, *FULL):  # Even a node that is cut off can tell that a call is wrong.
                         self._decided_at, self._outage = now(), None
+                    if outcome.problem in FULL:
+                        raise ClusterFull(outcome.complaint, outcome.problem, call.idempotency_key)
                     return outcome
                 failures[node.endpoint.name] = outcome
             yield Sleep(max(0, min(_random.uniform(pause / 2, pause), deadline - now())))
@@ -196,7 +198,7 @@ class Cluster:
         answer = Answer(response.status, response.headers, json_object(response.content), node, sent_at)
         if answer.is_verdict_on(call):
             # A node that finds fault with a call has not shown that it can decide.
-            node.health = Health.GOOD if answer.problem is None else min(node.health, Health.UNDECIDED)
+            node.health = Health.GOOD if answer.problem in (None, *FULL) else min(node.health, Health.UNDECIDED)
             call.is_in_doubt = was_in_doubt
             return answer
         node.health = Health.UNDECIDED

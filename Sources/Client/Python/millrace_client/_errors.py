@@ -37,6 +37,18 @@ class Overloaded(Unavailable):
     """This process makes more calls than the cluster answers. The call got no place in time, and was not sent."""
 
 
+class ClusterFull(Unavailable):
+    """The cluster has no room to record the call, and so has not counted it. An operator must make room.
+
+    `code` is "journal-full" for the journal's outbox, or "ids-full" for the table of idempotency keys.
+    """
+
+    def __init__(self, message: str, code: str, idempotency_key: str | None = None) -> None:
+        super().__init__(message, idempotency_key)
+        self.args = (message, code)
+        self.code = code
+
+
 class InvalidCall(MillraceError):
     """The call is wrong, and a repeat would not help.
 

@@ -12,6 +12,8 @@ from ._http import Endpoint
 PROBLEM_PREFIX = "urn:millrace:problem:"
 TOO_LARGE = (413, 414, 431)
 """With these statuses, a proxy says that the body, the URL or the head is too large. A repeat would be too."""
+FULL = ("journal-full", "ids-full")
+"""These problems have the status 503, but are the whole cluster's verdict. Another node would say the same."""
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
 
@@ -118,12 +120,16 @@ class Answer:
     def checked(self) -> dict[str, Any]:
         """The body, unless it describes a problem."""
         if self.problem is not None:
-            message = f"{self.body.get('detail')}; {self.body.get('remedy')}"
-            raise InvalidCall(message, self.problem, self.status, self.body.get("reason"))
+            raise InvalidCall(self.complaint, self.problem, self.status, self.body.get("reason"))
         return self.body
 
+    @property
+    def complaint(self) -> str:
+        """What its problem is, and what to do."""
+        return f"{self.body.get('detail')}; {self.body.get('remedy')}"
+
     def is_verdict_on(self, call: Call) -> bool:
-        if self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects):
+        if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):
             return True
         return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
 

@@ -12,7 +12,7 @@ from ._admission import Admission, Request, admissions_of, counts, resolve
 from ._answers import Decision
 from ._calls import Permit, Priority
 from ._encoding import checked_count, checked_flag
-from ._errors import InvalidCall, Overloaded, Unavailable, log
+from ._errors import ClusterFull, InvalidCall, Overloaded, Unavailable, log
 from ._labels import fitted
 from ._responses import Rejection, problem, refusal
 from ._stacking import Stacking
@@ -141,7 +141,8 @@ class Gate:
         return decision
 
     def _without_verdict(self, error: Unavailable) -> Rejection | None:
-        passes = self.fail_open and not isinstance(error, Overloaded)  # A flood must not open the limit.
+        # A flood must not open the limit, and can also fill the cluster.
+        passes = self.fail_open and not isinstance(error, Overloaded | ClusterFull)
         if now() >= self._warned_at + WARNING_INTERVAL:
             self._warned_at = now()
             log.warning("a request %s: %s", "passes without a verdict" if passes else "gets 503", error)

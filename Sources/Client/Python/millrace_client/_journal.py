@@ -40,6 +40,8 @@ class JournalLine:
     r"""The line as the node has sent it. There, texts have escapes such as `\x00`, so any database can store them."""
     plan: str | None = None
     """The plan of the row that the line changes. None for the rule's own limits, and in lines of earlier releases."""
+    terms: dict[str, Any] | None = field(default=None, hash=False)
+    """What a line of the kind "terms" has changed, with the names that HTTP uses."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,6 +73,7 @@ def _line_of(line: dict[str, Any]) -> JournalLine:
         by=line.get("by"),
         window=time_from(line.get("window")),
         plan=line.get("plan"),
+        terms=line.get("terms"),
         tokens=line.get("tokens"),
         used_after=line.get("usedAfter"),
         credits=line.get("credits"),
