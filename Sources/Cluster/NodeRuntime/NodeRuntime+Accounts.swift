@@ -80,7 +80,7 @@ extension NodeRuntime {
             counters: counters, blocks: blocks, plans: plans, names: state.accounts.nameCount,
             ids: budget.used.ids, budget: budget.room.places, places: budget.used.places,
             idsKeptFor: state.accounts.shortenedLifeOfIDs,
-            areIdsNearlyFull: budget.isShortOfIDs,
+            areIdsNearlyFull: state.accounts.areIDsNearlyFull(in: budget),
             notices: state.accounts.noticeCount,
             expiredReservations: state.accounts.holds.expiredCount, refusedIds: accountBatcher.refusedIDs,
             refusedKeys: accountBatcher.refusedKeys,

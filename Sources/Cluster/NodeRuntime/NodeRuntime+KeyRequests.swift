@@ -97,13 +97,11 @@ extension NodeRuntime {
             return .unavailable("too many requests about keys are waiting: try again")
         }
         let budget: AccountBudget = state.accounts.budget(of: accountRoom)
-        if budget.hasPlaces(state.accounts.places(forNewKeysOf: request), forOneKey: request.onlyKey != nil),
-            request.idempotencyKey == nil || budget.hasIDForChange
-        {
-            return nil
+        if budget.hasPlaces(state.accounts.places(forNewKeysOf: request), forOneKey: request.onlyKey != nil) {
+            return state.accounts.shortage(forIDOf: request, in: budget).map { .unavailable($0) }
         }
         if request.idempotencyKey != nil {
-            return .unavailable("the memory for keys and ids is used up: try again, or raise --key-memory")
+            return .unavailable("the memory for keys is used up: try again, or raise --key-memory")
         }
         return .refused(
             "the memory for keys is used up, with \(state.accounts.counts.plans) stored plans: raise --key-memory")

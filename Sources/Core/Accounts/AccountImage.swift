@@ -13,6 +13,7 @@ package struct AccountImage: Sendable {
     fileprivate let proposers: Proposers
     fileprivate let plain: PlainKeys
     fileprivate let retention: Retention
+    fileprivate let chores: Chores
 
     /// About the size of its encoding, and rather more.
     package var expectedBytes: Int {
@@ -69,6 +70,7 @@ package struct AccountImage: Sendable {
         books.store.splits.encode(into: &writer, at: clock)
         books.expired.encode(into: &writer)
         books.skippedEnds.encode(into: &writer)
+        chores.encode(into: &writer)
         writer.write(each: books.rules.briefUntil.sorted { $0.key < $1.key }) { writer, rule in
             writer.write(rule.key)
             writer.write(rule.value)
@@ -79,7 +81,8 @@ package struct AccountImage: Sendable {
 extension AccountTable {
     package func image() -> AccountImage {
         AccountImage(
-            books: books, calls: calls, history: history, proposers: proposers, plain: plain, retention: retention)
+            books: books, calls: calls, history: history, proposers: proposers, plain: plain, retention: retention,
+            chores: chores)
     }
 
     /// Reads what ``AccountImage/encode(into:)`` has written into an empty table.
@@ -126,6 +129,7 @@ extension AccountTable {
         try books.store.splits.read(from: &reader)
         try books.expired.read(from: &reader)
         try books.skippedEnds.read(from: &reader)
+        try chores.read(from: &reader)
         for _ in 0..<(try reader.readCount(bytesEach: 16)) {
             let rule: UInt64 = try reader.read()
             books.rules.briefUntil[rule] = try reader.readTime()

@@ -29,9 +29,11 @@ extension AccountTable {
 
     // MARK: Whether a batch is due
 
-    /// Whether a review of the keys, a break in the journal or the end of a plan waits for a batch at this time.
+    /// Whether work on many keys, a break in the journal or the end of a plan waits for a batch at this time.
     package func hasWork(at time: Int64) -> Bool {
-        retention.review != nil || books.journal.owesBreaks || books.store.planEnds.earliest ?? .max <= time
+        retention.review != nil || !chores.isEmpty || books.holds.hasOverdue(at: clock)
+            || books.expired.hasOverdue(at: clock) || books.journal.owesBreaks
+            || books.store.planEnds.earliest ?? .max <= time
     }
 
     /// Whether keys wait for their rules' new rates.

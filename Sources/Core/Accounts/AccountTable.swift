@@ -15,6 +15,7 @@ package struct AccountTable: ~Copyable {
     var plain = PlainKeys()
     var proposers = Proposers()
     var retention = Retention()
+    var chores = Chores()
     /// No part of the state: a cache of rulings.
     var precedents = Precedents()
     /// No part of the state: the rules that calls have moved to the log, until the caller takes them.
@@ -53,6 +54,7 @@ package struct AccountTable: ~Copyable {
         books.now.hash = hash
         precedents.forget(in: &books.store.keys)
         books.rules.follow(rules.map(\.rule), at: books.now)
+        chores.follow(books.rules)
         retention.follow(&books)
         books.journal.follow(books.rules.policies.keys().map { books.rules.policies[known: $0] })
     }
@@ -70,9 +72,7 @@ package struct AccountTable: ~Copyable {
     /// Frees the stored plans and terms of rules that no rollback can bring back.
     package mutating func forgetPlans(ofRules names: Set<String>) {
         guard !semantics.keepsNoNames, !names.isEmpty else { return }
-        for (id, rule) in books.store.keys(heldBy: Set(names.map { hash(ofRule: $0) })) {
-            books.update(id, rule: rule) { KeyChanges(at: $1).forgetPlans(of: &$0) }
-        }
+        chores.forgetPlans(ofRules: Set(names.map { hash(ofRule: $0) }), &books)
     }
 
     /// Replaces the offsets of the time zones that keys have. Open windows keep their ends.
@@ -147,6 +147,7 @@ package struct AccountTable: ~Copyable {
         calls.sweep(steps, at: books.now.clock)
         if hasChangedRules { followChangedRules() }
         retention.continueReview(&books)
+        chores.step(&books)
         // Tokens count as spent if nobody has returned them in time.
         for (reserved, _) in expired { books.notify(ofEnd: reserved, actual: reserved.billedAtExpiry) }
         guard awaitsLoans, before.steady >> 30 != clock.steady >> 30 else { return }
@@ -329,14 +330,9 @@ package struct AccountTable: ~Copyable {
         defer { books.now.clock.retentionLimit = .max }
         guard abs(step) >= ClockStep.smallest else { return }
         precedents.forget(in: &books.store.keys)
-        // A key's counters may move in separate rounds of this loop, and the clock moves after it. The invariants do
-        // not hold meanwhile, so they are checked at the end.
         let before: [Account] = books.accountsToCheck()
         defer { books.check(since: before) }
-        for (id, counters) in books.store.everythingTimed {
-            let account: Account = books.store.load(id, in: Account.Setting(), counters: counters, at: old)
-            books.store.save(account.moved(by: step, from: books.now), at: old)
-        }
+        books.store.move(by: step, from: books.now)
         let moved = { (time: Int64) -> Int64 in time.moved(by: old.part(of: step, forTimesFrom: time)) }
         books.holds.moveTimes(moved)
         books.expired.moveTimes(moved)
@@ -348,11 +344,7 @@ package struct AccountTable: ~Copyable {
         books.journal.noteStepOfClock(to: clock.time)
         guard step < 0, !semantics.dropsUsageEarly else { return }
         undoSkippedEnds()
-        for id in books.store.kept.cells.ids {
-            guard var account = books.load(named: id) else { continue }
-            Bookkeeper(at: books.now).reopenKeptWindows(of: &account)
-            books.save(account)
-        }
+        chores.reopenWindows(&books)
     }
 
     // MARK: Planned ends

@@ -10,10 +10,12 @@ struct KeyListing {
     private let books: Books
     private var now: Moment { books.now }
 
-    /// A page looks at no more names, so that it does not keep its node from its heartbeats.
-    private static let maximumSearched: Int = 32_768
-    /// Reading an account counts as so many names, a row as one, and a byte of its key as a 64th.
-    private static let costOfAccount: Int = 16
+    /// A page does no more work, so that it does not keep its node from its heartbeats. Skipping a key of another rule
+    /// counts as 1.
+    private static let maximumWork: Int = 1 << 19
+    /// A name and a row each count as so many, and a byte of a key as a quarter.
+    private static let costOfName: Int = 16
+    private static let costOfAccount: Int = 256
 
     /// Nil if there is no such rule.
     init?(_ query: KeyQuery, ofRule name: String, in books: Books) {
@@ -57,15 +59,18 @@ struct KeyListing {
 
     private func search() -> KeyPage {
         var (page, work, last): (KeyPage, Int, BucketID?) = (KeyPage(), 0, query.after?.last)
-        let isAtEnd: Bool = books.store.keys.customers.scanNames(after: last) { id, name in
-            guard work < KeyListing.maximumSearched else { return false }
-            work += 1
-            if name.rule == rule, mayList(id, name), case let account = books.load(id, rule: rule),
+        let isAtEnd: Bool = books.store.keys.customers.scanNames(of: rule, after: last) { id in
+            (work, last) = (work + 1, id)
+            return work < KeyListing.maximumWork
+        } _: { id, name in
+            guard work < KeyListing.maximumWork else { return false }
+            work += KeyListing.costOfName
+            if mayList(id, name), case let account = books.load(id, rule: rule),
                 let entry = entry(of: account)
             {
                 guard page.keys.count < query.top else { return false }
                 let rows: Int = query.usage == nil ? 0 : (account.kept?.bytes.count ?? 0) / 4
-                work += KeyListing.costOfAccount + name.key.count / 64 + rows
+                work += KeyListing.costOfAccount + name.key.count / 4 + rows * KeyListing.costOfName
                 if query.lists(entry) { page.keys.append(entry) }
             }
             last = id

@@ -22,6 +22,9 @@ package struct Semantics: Equatable, Sendable {
     /// A plan that a leap of the clock has ended stays ended.
     package var losesPlansToLeaps: Bool = false
 
+    /// One entry expires all due reservations, and does its work on all keys, however many there are.
+    package var finishesAtOnce: Bool = false
+
     // MARK: Rows
 
     /// A window has one row, with its last plan. Only the credits of the tokens that return come back, also after a

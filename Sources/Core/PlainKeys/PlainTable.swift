@@ -59,16 +59,22 @@ struct PlainTable: Sendable {
 
     /// The clock is set, by `step` nanoseconds. All keys keep the time that they have left.
     mutating func move(by step: Int64, from clock: ClusterClock) {
-        let (known, milliseconds) = (values, clock.time.moved(by: step) / 1_000_000 - clock.milliseconds)
-        known.forEach { key, old in
+        let milliseconds: Int64 = clock.time.moved(by: step) / 1_000_000 - clock.milliseconds
+        var freed: [BucketID] = []
+        values.replaceAll { key, old in
+            guard !old.isOver(at: clock) else {
+                if case .stamps = old.content { freed.append(key) }
+                return nil
+            }
             var value: PlainValue = old
             if old.expiry > 0 { value.expiry = max(1, (Amount(old.expiry) + milliseconds).value) }
             if case .bucket(let level, let time, false) = old.content {
                 value.content = .bucket(
                     level: level, at: max(0, (Amount(time) + step / 1_000).value), isByCaller: false)
             }
-            set(key, to: old.isOver(at: clock) ? nil : value)
+            return value
         }
+        for key in freed { removeLog(key) }
     }
 
     // MARK: Snapshots

@@ -53,6 +53,12 @@ package struct ShardedTable<Value: Sendable>: Sendable {
         return old
     }
 
+    /// See ``PagedTable/replaceAll(_:)``.
+    @inlinable package mutating func replaceAll(_ body: (BucketID, Value) -> Value?) {
+        for i in shards.indices { shards[i].replaceAll(body) }
+        count = shards.reduce(0) { $0 + $1.count }
+    }
+
     /// Looks at about `steps` values. It removes those for which `isRemoved` is true, and passes each to `removed`.
     @inlinable package mutating func sweep(_ steps: Int, where isRemoved: (Value) -> Bool, removed: (Value) -> Void) {
         guard count > 0 else { return }

@@ -179,7 +179,8 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
         if status.idsNearlyFull == true {
             problems.append(
                 "The memory for idempotency keys is nearly full. When it is full, the rules that have the most get no "
-                    + "new ones, and such calls fail. Give the nodes more memory for keys.")
+                    + "new ones, and such calls fail. Grants and refunds fail when those of a week fill half of it. "
+                    + "Give the nodes more memory for keys.")
         }
         if let minutes = status.idsKeptForMinutes {
             problems.append(

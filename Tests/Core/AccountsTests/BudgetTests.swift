@@ -24,12 +24,17 @@ final class BudgetTests {
     {
         var request: AccountRequest = log.permit(1, rule: rule, key: key)
         request.id = id.flatMap { log.ledger.named(1, id: $0).id }
+        let answer: AccountAnswer = propose(.request(request)).answer
+        return answer.admitted == 1 ? nil : answer.refusal
+    }
+
+    private func propose(_ operation: AccountOperation) -> AccountOutcome {
         let (context, now) = (AccountBatcher.Context(room: room, drift: .standard, isCurrent: false), ClockTime(ns: 0))
-        _ = batcher.submit(.request(request), for: .nobody, table: log.ledger.table, context: context, now: now)
+        _ = batcher.submit(operation, for: .nobody, table: log.ledger.table, context: context, now: now)
         let batch: AccountBatch = batcher.flush(applied: 0, now: now, isTick: true)[0]
         let outcomes: [AccountOutcome] = log.apply(batch.operations)
         _ = batcher.applied(batch.number, outcomes: outcomes, clock: log.ledger.table.clock, now: now)
-        return outcomes[0].answer.admitted == 1 ? nil : outcomes[0].answer.refusal
+        return outcomes[0]
     }
 
     /// Returns how many of 220 new keys have passed.
@@ -95,6 +100,34 @@ final class BudgetTests {
         #expect((0..<16).allSatisfy { refusal(of: "k", id: "\($0)") == nil })
         let budget: AccountBudget = log.ledger.table.budget(of: room)
         #expect(budget.hasIDForChange && budget.isShortOfIDs)
+    }
+
+    @Test func grantsLeaveHalfOfTheIdsToCalls() {
+        func shortage(_ action: KeyRequest.Action, id: String) -> String? {
+            var request = KeyRequest(rule: "api", key: Array("k".utf8), action: action)
+            request.idempotencyKey = IdempotencyKey(id)
+            return log.ledger.table.shortage(forIDOf: request, in: log.ledger.table.budget(of: room))
+        }
+        var warnedAt: Int?
+        for i in 0..<300 where shortage(.credit(1), id: "\(i)") == nil {
+            log.edit(.credit(1), id: "\(i)")
+            if log.ledger.table.areIDsNearlyFull(in: log.ledger.table.budget(of: room)) { warnedAt = warnedAt ?? i }
+        }
+        #expect(log.credits == 80 && warnedAt == 60)
+        #expect(shortage(.credit(1), id: "0") == nil && shortage(.plan("pro"), id: "upgrade") == nil)
+        #expect((0..<80).allSatisfy { refusal(of: "k", id: "call \($0)") == nil })
+    }
+
+    @Test func finishedWorkIsBilledWhileItsRuleGetsNoIds() {
+        log.stream(50, as: 1)
+        #expect((0..<200).count { refusal(of: "visitor \($0 % 4)", id: "\($0)") == nil } == 160)
+        let commit = AccountOperation.end(reservation: 1, actual: .all(5), id: log.ledger.named(5, id: "commit").id)
+        let ids: Int = log.ledger.table.used.ids
+        for _ in 0..<2 { _ = propose(commit) }
+        #expect(log.rows().map(\.used) == [5] && log.ledger.table.used.ids == ids)
+        var rest: AccountRequest = log.permit(7)
+        (rest.purpose, rest.id) = (.charge, log.ledger.named(7, id: "rest").id)
+        #expect([propose(.request(rest)), propose(.request(rest))].map(\.answer.counted) == [7, 0])
     }
 
     @Test func aRulesIdsCountForFiveToTenMinutes() {

@@ -90,6 +90,14 @@ package struct AccountBudget: Sendable {
         used.ids < room.ids || own() < Self.timesFree * (room.ids + room.ids / Self.timesFree - used.ids)
     }
 
-    /// Whether a purchase, a refund or another change of keys may have an id. Calls cannot take this room.
-    package var hasIDForChange: Bool { used.ids < room.ids + room.ids / 4 }
+    /// Whether a charge may have an id although its rule may not. It bills work that is done, such as the rest of a
+    /// commit, so it may use half of the smaller rules' room.
+    var hasIDForCharge: Bool { used.ids < room.ids + room.ids / 16 }
+
+    /// Whether a change of keys may have an id. Calls cannot take this room.
+    var hasIDForChange: Bool { used.ids < room.ids + room.ids / 4 }
+
+    /// The maximum number of ids of purchases, gifts and refunds. They never go early, so they leave half of the room
+    /// to calls.
+    var roomForGrants: Int { room.ids / 2 }
 }

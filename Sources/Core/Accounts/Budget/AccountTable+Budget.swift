@@ -67,6 +67,25 @@ extension AccountTable {
         return places
     }
 
+    /// Why there is no room for the id of a request; nil if there is, or if it needs none.
+    package func shortage(forIDOf request: KeyRequest, in budget: AccountBudget) -> String? {
+        guard let call = CallID(of: request) else { return nil }
+        let key: [UInt8] = request.items[0].key
+        let account: BucketID = books.now.account(of: key.span.bytes, rule: hash(ofRule: request.rule))
+        guard calls.entry(of: call.key, in: account, at: books.now) == nil else { return nil }
+        if request.isLikeGrant, calls.ids.grantCount >= budget.roomForGrants {
+            return "the last week's grants, refunds and new windows have used up their memory for idempotency keys: "
+                + "raise --key-memory"
+        }
+        return budget.hasIDForChange
+            ? nil : "the memory for idempotency keys is used up: try again, or raise --key-memory"
+    }
+
+    /// Whether operators must be warned that calls or grants will soon find no room for their ids.
+    package func areIDsNearlyFull(in budget: AccountBudget) -> Bool {
+        budget.isShortOfIDs || 4 * calls.ids.grantCount > 3 * budget.roomForGrants
+    }
+
     /// How many new places commands may take, and how many of those they are likely to. `budget` includes the
     /// `pending` places.
     func room(for commands: [PlainCommand], pending: Int, in budget: AccountBudget) -> (allowed: Int, expected: Int) {

@@ -53,7 +53,7 @@ struct ChangeStep {
         if let call = CallID(of: request) {
             calls.remember(
                 call, in: accounts[0], under: books.rules.policies[rule], result: UInt64(returned),
-                isGrant: request.items.contains(where: \.action.isLikeGrant), at: books.now)
+                isGrant: request.isLikeGrant, at: books.now)
         }
         return (answer(returning: returned, isReplayed: false), records)
     }
@@ -96,6 +96,10 @@ struct ChangeStep {
         if case .refund = request.items[0].action { return .refunded(tokens, isReplayed: isReplayed) }
         return isReplayed ? .replayed(nil) : .done(nil)
     }
+}
+
+extension KeyRequest {
+    var isLikeGrant: Bool { items.contains(where: \.action.isLikeGrant) }
 }
 
 extension KeyRequest.Action {

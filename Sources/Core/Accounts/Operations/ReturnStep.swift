@@ -72,7 +72,7 @@ enum ReturnStep {
         }
         let outcome: AccountOutcome =
             late?.apply(&books, &calls) ?? end(reservation: id, actual: actual, &books, &calls)
-        guard case .ended(let ended?) = outcome else { return outcome }
+        guard case .ended(let ended?) = outcome, call.use != .check || now.semantics.lacksRows else { return outcome }
         let policy: AccountPolicy? = parts.first.flatMap { books.rules.policies[$0.rule] }
         for (scope, result) in zip(own, ended.results) {
             calls.remember(call, in: scope, under: policy, result: result.firstResult, at: now)

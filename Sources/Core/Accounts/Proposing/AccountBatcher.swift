@@ -142,8 +142,9 @@ package struct AccountBatcher: Sendable {
             if budget.hasID(besides: recentIDs.count(of: rule, at: now)) {
                 takes.ids = 1 + parts.count
                 recentIDs.add(takes.ids, to: rule, at: now)
-            } else {
-                call.use = .refuse
+            } else if !table.semantics.lacksRows {
+                // A reservation must be able to end. It ends once anyway, so a repeat only gets another answer.
+                call.use = .check
                 operation = .end(reservation: id, actual: actual, id: call)
             }
         case .undo(var undo):
@@ -189,7 +190,9 @@ package struct AccountBatcher: Sendable {
     ) -> AccountAnswer? {
         if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
-        if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)) {
+        if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)),
+            request.purpose != .charge || !budget.hasIDForCharge
+        {
             request.id!.use = .refuse
         }
         request.mayOpen = table.hasRoom(for: request.account, under: request.limits, in: budget)

@@ -34,7 +34,9 @@ struct ExpiredReservations: Sendable {
 
     mutating func remove(_ id: UInt64) { _ = table.take(id) }
 
-    mutating func sweep(at clock: ClusterClock) { _ = table.takeExpired(at: clock.steady) }
+    func hasOverdue(at clock: ClusterClock) -> Bool { table.hasOverdue(at: clock.steady) }
+
+    mutating func sweep(at clock: ClusterClock) { _ = table.takeExpired(at: clock.steady, most: Holds.expiredAtOnce) }
 
     /// Makes an erased key's parts count nothing, and forgets its name.
     mutating func erase(_ account: BucketID) {
@@ -48,9 +50,8 @@ struct ExpiredReservations: Sendable {
 
     /// Follows a step of the clock.
     mutating func moveTimes(_ moved: (Int64) -> Int64) {
-        for var entry in table.all.map(\.value) {
+        table.updateAll { entry in
             for i in entry.names.indices { entry.reserved.parts[i].time = moved(entry.reserved.parts[i].time) }
-            table.replace(entry.reserved.id, with: entry)
         }
     }
 

@@ -22,6 +22,9 @@ package struct Holds: Sendable {
     private var erasedParts: [BucketID: Int] = [:]
     private var creditsByAccount: [BucketID: Int128] = [:]
 
+    /// The maximum number of reservations that expire in one batch. The others can still be committed meanwhile.
+    static let expiredAtOnce: Int = 2_048
+
     /// The number of permits in all open reservations.
     package var count: Int { open.count }
 
@@ -92,9 +95,12 @@ package struct Holds: Sendable {
     /// Notes that a reservation was committed or cancelled after its expiry.
     mutating func noteLateEnd(of id: UInt64) { past.noteLateEnd(of: id) }
 
+    func hasOverdue(at clock: ClusterClock) -> Bool { open.hasOverdue(at: clock.steady) }
+
     /// Removes the reservations whose time has run out, and returns each with the steady time at which it has.
     mutating func takeExpired(at now: Moment) -> [(reserved: Reserved, time: Int64)] {
-        open.takeExpired(at: now.clock.steady).map { entry in
+        open.takeExpired(at: now.clock.steady, most: now.semantics.finishesAtOnce ? .max : Holds.expiredAtOnce).map {
+            entry in
             let reserved: Reserved = entry.value
             tally(reserved, until: entry.deadline, isOpen: false)
             if !now.semantics.lacksUndo { expiredCount &+= 1 }
@@ -120,9 +126,8 @@ package struct Holds: Sendable {
 
     /// Follows a step of the clock.
     mutating func moveTimes(_ moved: (Int64) -> Int64) {
-        for var reserved in open.all.map(\.value) {
+        open.updateAll { reserved in
             for i in reserved.parts.indices { reserved.parts[i].time = moved(reserved.parts[i].time) }
-            open.replace(reserved.id, with: reserved)
         }
         tallyAll()
     }

@@ -75,6 +75,9 @@ struct RememberedCalls: Sendable {
     /// Its part of the budget. A call that can be undone counts one and a half times.
     var count: Int { entries.count + claimed.count * 3 / 2 }
 
+    /// How many of them are grants.
+    var grantCount: Int { countsByMinute[.max / 60] ?? 0 }
+
     func entry(_ id: BucketID, at clock: ClusterClock) -> Entry? {
         if claimed.count > 0, let entry = claimed[id]?.entry, isKept(entry, at: clock) { return entry }
         return entries[id].flatMap { isKept($0, at: clock) ? $0 : nil }
@@ -122,10 +125,10 @@ struct RememberedCalls: Sendable {
 
     /// Follows a step of the clock.
     mutating func moveTimes(_ moved: (Int64) -> Int64) {
-        for id in claimed.ids {
-            var call: (entry: Entry, claim: Claim) = claimed[id]!
+        claimed.replaceAll { _, old in
+            var call: (entry: Entry, claim: Claim) = old
             call.claim.receipt.time = moved(call.claim.receipt.time)
-            claimed.set(id, to: call)
+            return call
         }
     }
 

@@ -88,14 +88,18 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         return entry
     }
 
-    /// Removes those whose deadline has come, and the stale ones if over a quarter of the places are still taken.
-    package mutating func takeExpired(at time: Int64) -> [Entry] {
+    /// Whether ``takeExpired(at:most:)`` has left some whose deadline has come.
+    func hasOverdue(at time: Int64) -> Bool { deadlines.earliest.map { $0.ns <= time } ?? false }
+
+    /// Removes up to `most` of those whose deadline has come, and of the stale ones if over a quarter of the places are
+    /// still taken.
+    package mutating func takeExpired(at time: Int64, most: Int = .max) -> [Entry] {
         var expired: [Entry] = []
-        while let id = deadlines.takeDue(at: ClockTime(ns: time)) {
+        while expired.count < most, let id = deadlines.takeDue(at: ClockTime(ns: time)) {
             if let entry = open[id], entry.deadline <= time { expired.append(take(id)!) }
         }
         guard count > capacity / 4 else { return expired }
-        while let id = staleTimes.takeDue(at: ClockTime(ns: time)) {
+        while expired.count < most, let id = staleTimes.takeDue(at: ClockTime(ns: time)) {
             if let entry = open[id], entry.staleAt <= time { expired.append(take(id)!) }
         }
         return expired
@@ -113,6 +117,10 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     func deadline(of id: UInt64) -> Int64 { open[id]!.deadline }
 
     mutating func replace(_ id: UInt64, with value: Value) { open[id]!.value = value }
+
+    mutating func updateAll(_ change: (inout Value) -> Void) {
+        for place in open.values.indices { change(&open.values[place].value) }
+    }
 
     /// In the order of their ids.
     var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }

@@ -196,55 +196,38 @@ struct AccountStore: Sendable {
             && planEnds.time(of: id) - time >= AccountAnswer.maximumLife + Examiner.endingMargin
     }
 
-    /// Each identity under which a part with a time is stored, with the counters to load for it. A counter does not
-    /// know its account. So one outside of a cell comes as a key of its own, and so does a shared bill.
-    var everythingTimed: [(id: BucketID, counters: [BucketID])] {
-        var inCells: [BucketID: BucketID] = [:]
-        keys.customers.cells.forEach { inCells[$0] = keys.customers.shapes[$1.shape].counterID(in: $0) }
-        let all: [BucketID] = Account.Part.allCases.filter(\.hasTimes).flatMap(ids) + Tally.Part.allCases.flatMap(ids)
-        let counters: Set<BucketID> = Set(inCells.values)
-        return Set(all).subtracting(counters).sorted().map { id in (id, inCells[id].map { [id, $0] } ?? [id]) }
-    }
-
-    /// The keys that have a part, unless it lies within another.
-    private func ids(with part: Account.Part) -> [BucketID] {
-        switch part {
-        case .name: keys.customers.cells.ids
-        case .plan: plans.ids
-        case .planEnd: planEnds.entries.ids
-        case .terms, .zone: details.terms.ids
-        case .block: blocks.ids
-        case .bucket: keys.otherRates.ids
-        case .loans: loans.ids
-        case .waitingCalls: waitingCalls.ids
-        case .kept: kept.cells.ids
-        case .splits: splits.cells.ids
-        case .erasedAt: erasures.ids
-        case .resets: resets.ids
-        case .awaitsNotice: Array(awaitingNotices)
+    /// Follows an operator's step of the clock. What has expired goes, or a step back would revive it on the replicas
+    /// that have not swept it yet.
+    ///
+    /// It changes each table in place. Loading and saving two million keys would take so long that it cost an election.
+    mutating func move(by step: Int64, from now: Moment) {
+        let clock: ClusterClock = now.clock
+        for part in Account.Part.allCases {
+            switch part {
+            // A name's cell has its counter, and the details have the rest of a tally.
+            case .name:
+                keys.move(by: step, from: now)
+                details.move(by: step, from: clock)
+                told.replaceAll { $1.end > clock.time ? $1.moved(by: step) : nil }
+            case .planEnd: planEnds.move(by: step)
+            case .block:
+                blocks.replaceAll { _, block in
+                    guard block.until <= clock.time else { return block.moved(by: step) }
+                    blocksByLimit.add(-1, to: block.limit)
+                    return nil
+                }
+            case .kept: kept.move(by: step, from: clock)
+            case .splits: splits.move(by: step, from: clock)
+            case .resets:
+                resets.replaceAll { _, all in
+                    clock.time - all.last!.time > AccountStore.lifeOfErasures ? nil : all.map { $0.moved(by: step) }
+                }
+            case .erasedAt: erasures = ShardedTable()
+            case .waitingCalls: waitingCalls = OpenLoans()
+            // Rates and loans have clocks of their own.
+            case .plan, .terms, .zone, .bucket, .loans, .awaitsNotice: break
+            }
         }
-    }
-
-    private func ids(with part: Tally.Part) -> [BucketID] {
-        switch part {
-        case .counter: keys.otherCounters.ids
-        case .ownBill, .sharedBill: details.bills.ids
-        case .slide: details.slides.ids
-        case .told: told.ids
-        }
-    }
-
-    /// The keys for which one of these rules holds a plan, terms or a name.
-    func keys(heldBy rules: Set<UInt64>) -> [(id: BucketID, rule: UInt64)] {
-        var found: [BucketID: UInt64] = [:]
-        plans.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
-        details.terms.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
-        planEnds.entries.forEach { if rules.contains($1.rule) { found[$0] = $1.rule } }
-        _ = keys.customers.scanNames(after: nil) { id, name in
-            if rules.contains(name.rule), name.heldUntil == .max { found[id] = name.rule }
-            return true
-        }
-        return found.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
     /// Removes some of what has expired since the last batch.

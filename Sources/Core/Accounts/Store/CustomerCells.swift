@@ -1,3 +1,4 @@
+import MillraceJudge
 import MillraceTables
 import MillraceLimiterCore
 
@@ -9,6 +10,7 @@ struct CustomerCells: Sendable {
     private(set) var cells: ShardedTable<CustomerCell> = ShardedTable()
     private(set) var shapes = ShapeTable()
     private(set) var names = NameStore()
+    private var smallRules = SmallRules()
     /// The number of cells that have a counter, in all and for each rule.
     private(set) var counterCount: Int = 0
     private(set) var countersByLimit = WorkTable<LimitNumber, Int>()
@@ -62,9 +64,40 @@ struct CustomerCells: Sendable {
         var freed: [CustomerCell] = []
         cells.sweep(steps, where: isOver) { freed.append($0) }
         for cell in freed {
+            if let name = shapes[cell.shape].name { smallRules.removeKey(of: name.rule) }
             release(cell.shape)
             names.remove(cell.key)
         }
+    }
+
+    /// Follows a step of the clock, and removes the names and counters that have expired.
+    mutating func move(by step: Int64, from now: Moment) {
+        var all: ShardedTable<CustomerCell> = ShardedTable()
+        swap(&all, &cells)
+        all.replaceAll { moved($1, by: step, from: now) }
+        cells = all
+    }
+
+    private mutating func moved(_ old: CustomerCell, by step: Int64, from now: Moment) -> CustomerCell? {
+        var (cell, shape): Open = (old, shapes[old.shape])
+        if let name = shape.name, now.clock.isPast(max(cell.usedUntil, name.heldUntil)) {
+            smallRules.removeKey(of: name.rule)
+            (cell.usedUntil, shape.name) = (0, nil)
+        } else if let name = shape.name {
+            cell.usedUntil = cell.usedUntil.kept(after: step)
+            shape.name?.heldUntil = name.heldUntil.kept(after: step)
+        }
+        if let counter = shape.counter(in: cell), let unit = shape.unit {
+            shape.put(counter.moved(by: step, from: now), per: unit, into: &cell)
+            if counter.isOver(at: now.clock) { shape.removeCounter() }
+        }
+        defer { release(old.shape) }
+        guard !shape.isEmpty else {
+            names.remove(cell.key)
+            return nil
+        }
+        cell.shape = use(shape)
+        return cell
     }
 
     // MARK: Names
@@ -76,10 +109,31 @@ struct CustomerCells: Sendable {
         cells.scan(after: last) { account, cell in name(in: cell).map { body(account, $0) } ?? true }
     }
 
+    /// The same for the names of one rule. `skip` is called for each other key on the way, and ends the scan if it
+    /// returns false.
+    func scanNames(
+        of rule: UInt64, after last: BucketID?, skip: (BucketID) -> Bool, _ body: (BucketID, AccountName) -> Bool
+    ) -> Bool {
+        func visit(_ account: BucketID, _ cell: CustomerCell) -> Bool {
+            shapes[cell.shape].name?.rule == rule ? body(account, name(in: cell)!) : skip(account)
+        }
+        guard let accounts = smallRules.accounts(of: rule, after: last) else { return cells.scan(after: last, visit) }
+        return accounts.allSatisfy { account in cells[account].map { visit(account, $0) } ?? true }
+    }
+
+    private mutating func list(_ account: BucketID, under rule: UInt64) {
+        smallRules.add(account, to: rule) { id in cells[id].flatMap { shapes[$0.shape].name } != nil }
+    }
+
     /// Stores or removes a name. A key gets its cell with its name.
     mutating func setName(of account: BucketID, to name: AccountName?) {
         let shared: CellShape.Name? = name.map { CellShape.Name(rule: $0.rule, plan: $0.plan, heldUntil: $0.heldUntil) }
-        if var open = self[account] {
+        let stored: Open? = self[account]
+        if case let old = stored?.shape.name?.rule, old != name?.rule {
+            if let old { smallRules.removeKey(of: old) }
+            if let name { list(account, under: name.rule) }
+        }
+        if var open = stored {
             if let name, name.key != names[open.cell.key] {
                 names.remove(open.cell.key)
                 open.cell.key = names.add(name.key)
@@ -110,6 +164,7 @@ struct CustomerCells: Sendable {
         cell.key = names.add(key)
         shapes.use(cell.shape)
         count(1, of: limit)
+        list(account, under: shapes[cell.shape].name!.rule)
         replace(cell, as: account)
     }
 }

@@ -24,6 +24,15 @@ struct KeptWindowTable: Sendable {
         cells.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
     }
 
+    /// Follows a step of the clock.
+    mutating func move(by step: Int64, from clock: ClusterClock) {
+        cells.replaceAll { _, old in
+            let new: KeptWindows? = clock.isPast(old.keptUntil) ? nil : old.moved(by: step, from: clock)
+            allocatedBytes += (new?.allocatedBytes ?? 0) - old.allocatedBytes
+            return new
+        }
+    }
+
     // MARK: Snapshots
 
     func encode(into writer: inout ByteWriter, at clock: ClusterClock) {

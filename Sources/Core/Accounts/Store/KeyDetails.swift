@@ -56,6 +56,16 @@ struct KeyDetails: Sendable {
         allocatedBytes += (slide?.usage.allocatedBytes ?? 0) - (slides.set(id, to: slide)?.usage.allocatedBytes ?? 0)
     }
 
+    /// Follows a step of the clock.
+    mutating func move(by step: Int64, from clock: ClusterClock) {
+        bills.replaceAll { clock.isPast($1.keptUntil) ? nil : $1.moved(by: step, from: clock) }
+        slides.replaceAll { _, old in
+            let new: Slide? = clock.isPast(old.keptUntil) ? nil : old.moved(by: step, from: clock)
+            allocatedBytes += (new?.usage.allocatedBytes ?? 0) - old.usage.allocatedBytes
+            return new
+        }
+    }
+
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
         slides.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.usage.allocatedBytes }
         bills.sweep(steps, where: { clock.isPast($0.keptUntil) }) { _ in }

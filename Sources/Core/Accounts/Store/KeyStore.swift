@@ -52,6 +52,18 @@ struct KeyStore: Sendable {
         for counter in freed { count(from: counter, to: nil) }
     }
 
+    /// Follows a step of the clock.
+    mutating func move(by step: Int64, from now: Moment) {
+        var freed: [Counter] = []
+        customers.move(by: step, from: now)
+        otherCounters.replaceAll { _, counter in
+            guard counter.isOver(at: now.clock) else { return counter.moved(by: step, from: now) }
+            freed.append(counter)
+            return nil
+        }
+        for counter in freed { count(from: counter, to: nil) }
+    }
+
     // MARK: Names
 
     func name(of account: BucketID, at clock: ClusterClock) -> AccountName? {

@@ -9,7 +9,6 @@ struct OpenLoans: Sendable {
     private static let maximumAccounts: Int = 65_536
 
     var hasRoom: Bool { accounts.count < OpenLoans.maximumAccounts }
-    var ids: [BucketID] { Array(accounts.keys) }
 
     subscript(account: BucketID) -> KeyLoans? {
         get { accounts.isEmpty ? nil : accounts[account] }

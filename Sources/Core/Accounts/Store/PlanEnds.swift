@@ -25,7 +25,16 @@ struct PlanEnds: Sendable {
         if let old = entries.set(account, to: entry) { add(-1, toFollowersOf: old) }
         if let entry { add(1, toFollowersOf: entry) }
         if let entry { deadlines.insert(account.high, at: ClockTime(ns: entry.end.until)) }
-        guard deadlines.count > 2 * count + 64 else { return }
+        if deadlines.count > 2 * count + 64 { scheduleAll() }
+    }
+
+    /// Follows a step of the clock.
+    mutating func move(by step: Int64) {
+        entries.replaceAll { $1.moved(by: step) }
+        scheduleAll()
+    }
+
+    private mutating func scheduleAll() {
         deadlines = Deadlines()
         entries.forEach { deadlines.insert($0.high, at: ClockTime(ns: $1.end.until)) }
     }

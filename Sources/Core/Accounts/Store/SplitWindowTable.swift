@@ -19,6 +19,15 @@ struct SplitWindowTable: Sendable {
         cells.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
     }
 
+    /// Follows a step of the clock.
+    mutating func move(by step: Int64, from clock: ClusterClock) {
+        cells.replaceAll { _, old in
+            let new: SplitWindows? = clock.isPast(old.keptUntil) ? nil : old.moved(by: step, from: clock)
+            allocatedBytes += (new?.allocatedBytes ?? 0) - old.allocatedBytes
+            return new
+        }
+    }
+
     // MARK: Snapshots
 
     func encode(into writer: inout ByteWriter, at clock: ClusterClock) {

@@ -11,14 +11,6 @@ package struct Account: Sendable {
     package enum Part: UInt8, CaseIterable, Sendable {
         case name, plan, planEnd, terms, zone, block, bucket, loans, waitingCalls, kept, erasedAt, resets, awaitsNotice
         case splits
-
-        /// Whether it has times of the cluster's clock. Rates and loans have clocks of their own.
-        package var hasTimes: Bool {
-            switch self {
-            case .name, .planEnd, .block, .waitingCalls, .kept, .erasedAt, .resets, .splits: true
-            case .plan, .terms, .zone, .bucket, .loans, .awaitsNotice: false
-            }
-        }
     }
 
     package let id: BucketID
@@ -236,19 +228,6 @@ package struct Account: Sendable {
             erasedAt: terms?.hasHadCredits == true ? time : erasedAt,
             resets: nil, awaitsNotice: awaitsNotice, tallies: tallies.map { $0.erased() })
         (new.changedParts, new.effects) = (.max, effects)
-        return new
-    }
-
-    /// The key after an operator has set the clock by `step`.
-    package func moved(by step: Int64, from now: Moment) -> Account {
-        var new = Account(
-            id: id, setting: setting, name: name?.moved(by: step), plan: plan, planEnd: planEnd?.moved(by: step),
-            terms: terms, zone: zone, block: block?.moved(by: step), bucket: bucket, loans: loans, waitingCalls: nil,
-            kept: kept?.moved(by: step, from: now.clock), splits: splits?.moved(by: step, from: now.clock),
-            erasedAt: nil,
-            resets: resets?.map { Reset(of: $0.counter, at: $0.time.moved(by: step)) }, awaitsNotice: awaitsNotice,
-            tallies: tallies.map { $0.moved(by: step, from: now) })
-        new.changedParts = Part.allCases.filter(\.hasTimes).reduce(0) { $0 | 1 << $1.rawValue }
         return new
     }
 

@@ -17,12 +17,6 @@ package struct AccountName: Equatable, Sendable {
     }
 
     package var keptUntil: UInt32 { max(usedUntil, heldUntil) }
-
-    func moved(by step: Int64) -> AccountName {
-        AccountName(
-            key: key, rule: rule, plan: plan, usedUntil: usedUntil.kept(after: step),
-            heldUntil: heldUntil.kept(after: step))
-    }
 }
 
 /// The plan that is stored for a key.
@@ -47,7 +41,7 @@ package struct PlannedEnd: Sendable {
         (self.end, self.rule, self.isDuration) = (end, rule, isDuration)
     }
 
-    func moved(by step: Int64) -> PlannedEnd {
+    package func moved(by step: Int64) -> PlannedEnd {
         var new: PlannedEnd = self
         if isDuration { new.end.until = end.until.moved(by: step) }
         return new
@@ -84,6 +78,8 @@ package struct Reset: Equatable, Sendable {
     package let counter: BucketID?
     package let time: Int64
 
+    package func moved(by step: Int64) -> Reset { Reset(of: counter, at: time.moved(by: step)) }
+
     /// A key remembers so many: two for each period, and an erasure.
     package static let maximumCount: Int = 2 * Quota.maximumPeriods + 1
 
@@ -101,7 +97,9 @@ package struct Block: Hashable, Sendable, BitwiseCopyable {
         (self.until, self.limit, self.isLockOut) = (until, limit, isLockOut)
     }
 
-    func moved(by step: Int64) -> Block { Block(until: until.moved(by: step), limit: limit, isLockOut: isLockOut) }
+    package func moved(by step: Int64) -> Block {
+        Block(until: until.moved(by: step), limit: limit, isLockOut: isLockOut)
+    }
 }
 
 extension TimeZoneRules {

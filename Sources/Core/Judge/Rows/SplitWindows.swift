@@ -35,7 +35,7 @@ package struct SplitWindows: Sendable {
     }
 
     /// Follows a step of the clock. A window of the calendar that has opened too early joins the present one.
-    func moved(by whole: Int64, from clock: ClusterClock) -> SplitWindows? {
+    package func moved(by whole: Int64, from clock: ClusterClock) -> SplitWindows? {
         SplitWindows(
             all.map { old in
                 let step: Int64 = KeptWindow.isFixed(old.counter) ? 0 : clock.part(of: whole, forTimesFrom: old.start)

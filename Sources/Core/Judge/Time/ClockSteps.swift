@@ -47,7 +47,7 @@ extension UInt32 {
     init(keeping end: Int64, for span: Int64) { self = Swift.min(.max - 1, UInt32(end.moved(by: span) >> 31)) }
 
     /// A time in the unit of ``Counter/keptUntil`` after a step. No step makes it earlier.
-    func kept(after step: Int64) -> UInt32 { Swift.max(self, UInt32(clamping: Int64(self) + step >> 31 + 1)) }
+    package func kept(after step: Int64) -> UInt32 { Swift.max(self, UInt32(clamping: Int64(self) + step >> 31 + 1)) }
 }
 
 extension Int64 {

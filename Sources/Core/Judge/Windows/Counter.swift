@@ -54,7 +54,7 @@ package struct Counter: Hashable, Sendable, BitwiseCopyable {
     package var unnamed: LimitNumber? { stamp == 0 && !limit.isOfCaller ? limit : nil }
 
     /// The counter after a step of the clock. ``Tally/datedAgain(_:by:_:)`` corrects one of the calendar.
-    func moved(by step: Int64, from now: Moment) -> Counter {
+    package func moved(by step: Int64, from now: Moment) -> Counter {
         var new: Counter = self
         if era == now.steps.era, now.clock.part(of: step, forTimesFrom: start) == 0 {
             new.era &+= 1

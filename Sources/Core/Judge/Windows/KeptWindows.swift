@@ -5,13 +5,15 @@ package import MillraceLimiterCore
 package struct KeptWindows: Sendable {
     package let bytes: KeyBytes
     /// As in ``Counter/keptUntil``.
-    package let keptUntil: UInt32
+    package private(set) var keptUntil: UInt32
+    /// Whether all are windows of the calendar. Then setting the clock need not unpack them.
+    private let areFixed: Bool
 
     /// Nil if there are none.
     init?(_ windows: [KeptWindow], keptUntil: UInt32) {
         guard !windows.isEmpty else { return nil }
         bytes = KeptWindow.packed(KeptWindow.ordered(windows)).withUnsafeBytes { KeyBytes(copying: $0) }
-        self.keptUntil = keptUntil
+        (self.keptUntil, areFixed) = (keptUntil, windows.allSatisfy(\.isFixed))
     }
 
     /// Those of these windows that a rule keeps; nil if it keeps none.
@@ -23,17 +25,20 @@ package struct KeptWindows: Sendable {
 
     /// Checks the bytes of a snapshot.
     package init(bytes: KeyBytes, keptUntil: UInt32) throws(DecodingFailure) {
-        _ = try KeptWindow.unpacked(bytes.array)
+        areFixed = try KeptWindow.unpacked(bytes.array).allSatisfy(\.isFixed)
         (self.bytes, self.keptUntil) = (bytes, keptUntil)
     }
 
     /// By period and end.
     package var all: [KeptWindow] { try! KeptWindow.unpacked(bytes.array) }
 
-    func moved(by step: Int64, from clock: ClusterClock) -> KeptWindows? {
+    package func moved(by step: Int64, from clock: ClusterClock) -> KeptWindows? {
+        var new: KeptWindows = self
+        new.keptUntil = keptUntil.kept(after: step)
+        guard !areFixed else { return new }
         var windows: [KeptWindow] = all
         for i in windows.indices where !windows[i].isFixed { windows[i].billed.move(by: step, from: clock) }
-        return KeptWindows(windows, keptUntil: keptUntil.kept(after: step))
+        return KeptWindows(windows, keptUntil: new.keptUntil)
     }
 }
 

@@ -24,6 +24,12 @@ package struct Tally: Sendable {
             (self.percent, self.limit, self.end) = (percent, limit, end)
             (self.isFixed, self.wasRefused) = (isFixed, wasRefused)
         }
+
+        package func moved(by step: Int64) -> Told {
+            var new: Told = self
+            if !isFixed { new.end = end.moved(by: step) }
+            return new
+        }
     }
 
     /// A set of parts.
@@ -168,16 +174,6 @@ package struct Tally: Sendable {
 
     func erased() -> Tally {
         Tally(id: id, counter: nil, ownBill: nil, sharedBill: nil, slide: nil, told: nil).allChanged
-    }
-
-    /// See ``Account/moved(by:from:)``. A shared bill moves as the own bill of its place.
-    func moved(by step: Int64, from now: Moment) -> Tally {
-        var told: Told? = told?.end ?? 0 > now.time ? told : nil
-        if let end = told?.end, !told!.isFixed { told!.end = end.moved(by: step) }
-        return Tally(
-            id: id, counter: counter?.moved(by: step, from: now), ownBill: ownBill?.moved(by: step, from: now.clock),
-            sharedBill: sharedBill, slide: slide?.moved(by: step, from: now.clock), told: told
-        ).allChanged
     }
 
     /// The shared bill belongs to other keys, too.

@@ -174,6 +174,28 @@ public struct PagedTable<Value: Sendable>: Sendable {
         for i in 0..<pages.count { for cell in pages[i].indices { body(&pages[i][cell].value) } }
     }
 
+    /// Replaces each value with what `body` makes of it, or removes it for nil.
+    @inlinable public mutating func replaceAll(_ body: (BucketID, Value) -> Value?) {
+        var next: UInt64 = 0
+        repeat {
+            let bits: Int = bits(at: next)
+            let before: Int = self[next, bits: bits].count
+            var kept: Int = 0
+            changePage(at: next, bits: bits) { page in
+                for i in page.indices {
+                    guard let value = body(page[i].id, page[i].value) else { continue }
+                    page[kept] = Cell(id: page[i].id, value: value)
+                    kept += 1
+                }
+                page.removeLast(before - kept)
+                Self.trim(&page)
+            }
+            used -= before - kept
+            next = (next >> (64 - bits) &+ 1) << (64 - bits)
+        } while next != 0
+        merge()
+    }
+
     /// Removes the values for which `isRemoved` is true, and passes each to `removed`. It looks at whole pages with
     /// about `steps` values, starting where the last sweep ended; by default at all.
     @inlinable public mutating func sweep(
