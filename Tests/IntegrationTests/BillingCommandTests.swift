@@ -44,8 +44,8 @@ extension SystemTests {
                 #expect(try run("key", "history", "--top", "1").output.contains("in api: reset"))
                 #expect(try run("usage", "api", "--key", "=1+1").output.contains(",950,0,900,"))
                 let without: String = try cluster.folder.write("rules.yaml", "rules: [{name: api, quota: 100/720h}]")
-                #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key: "))
-                #expect(try run("rules", "apply", without).errors.contains("'pro' is stored for 1 key: "))
+                #expect(try run("rules", "apply", without, "--dry-run").output.contains("'pro' is stored for 1 key ("))
+                #expect(try run("rules", "apply", without).errors.contains("'pro' is stored for 1 key ("))
             }
         }
 

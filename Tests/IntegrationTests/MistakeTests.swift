@@ -19,13 +19,11 @@ extension SystemTests {
         }
 
         @discardableResult
-        private func apply(_ rules: String, _ options: String = "", at desk: CommandDesk) throws -> String {
-            try desk.run("rules apply \(desk.cluster.folder.write("rules.yaml", "rules: [\(rules)]")) \(options)")
-        }
-
-        /// Runs the rollback that a warning names.
-        private func follow(_ advice: String, at desk: CommandDesk) throws {
-            try desk.run(String(try #require(advice.firstMatch(of: /'millrace (rules rollback \d+[^']*)'/)).1))
+        private func apply(_ rules: String, _ options: String = "", code: Int32 = 0, at desk: CommandDesk) throws
+            -> String
+        {
+            let file: String = try desk.cluster.folder.write("rules.yaml", "rules: [\(rules)]")
+            return try desk.run("rules apply \(file) \(options)", code: code)
         }
 
         @Test(arguments: [0, 40])
@@ -47,6 +45,33 @@ extension SystemTests {
             }
         }
 
+        @Test func aLoadSaysThatAnExportHasNoPlannedEnds() throws {
+            try withDesk { desk in
+                try desk.run("key plan api ann pro --until 14d --then free")
+                try desk.spend(4, of: "ann")
+                let file: String = try desk.cluster.folder.write("export.csv", desk.run("usage api"))
+                try apply(Self.api.replacing("api", with: "other"), at: desk)
+                #expect(try desk.run("key load other \(file)").contains("an export has no planned ends"))
+            }
+        }
+
+        @Test func aRestartDoesNotDateOldChangesOfRulesToItself() throws {
+            try withDesk { desk in
+                let node: ClusterHarness.Node = desk.cluster.nodes[0]
+                #expect(desk.cluster.terminate(node) == .exited(0))
+                try desk.cluster.start(node)
+                try desk.cluster.waitUntilWhole()
+                try apply("{name: new, rate: 1/s}", at: desk)
+                try Browser.open("http://127.0.0.1:\(node.httpPort)/") { browser in
+                    func events() throws -> String {
+                        try browser.run("return traffic?.timeline.map(entry => entry.text).join()") as? String ?? ""
+                    }
+                    try #require(try eventually(within: 30) { try events().contains("2 rules are in force") })
+                    #expect(try !events().contains("1 rule is in force"))
+                }
+            }
+        }
+
         @Test func aKeysOwnQuotaDoesNotEndSilently() throws {
             try withDesk { desk in
                 let refusal: String = try desk.run("key set api ann --quota 5000/720h --until 2d", code: 64)
@@ -64,18 +89,17 @@ extension SystemTests {
             try withDesk { desk in
                 try desk.run("key plan api ann pro --until 14d --then free")
                 let without: String = "{name: api, quota: 10/720h, plans: {pro: {quota: 100/720h}}}"
-                let warning: String = "the removed plan 'free' follows the planned end of 1 key"
-                #expect(try apply(without, "--dry-run", at: desk).contains(warning))
-                let advice: String = try apply(without, at: desk)
-                #expect(advice.contains(warning), "\(advice)")
-                try follow(advice, at: desk)
+                for (options, code): (String, Int32) in [("--dry-run", 1), ("--dry-run --force", 0), ("", 1)] {
+                    let text: String = try apply(without, options, code: code, at: desk)
+                    #expect(text.contains("api: the plan 'free' follows the planned end of 1 key ('ann')\n"), "\(text)")
+                }
                 #expect(try desk.run("rules get api").contains("free"))
                 try desk.run("key set api ann --until none")
                 #expect(try !apply(without, at: desk).contains("warning"))
             }
         }
 
-        @Test func aDeletedRuleComesBackAsAdvised() throws {
+        @Test func aRuleWithCustomersIsDeletedOnlyByForceAndComesBack() throws {
             try withDesk { desk in
                 try desk.run("key grant api ann 30 --lasting")
                 for key in ["ann", "bob"] { try desk.spend(4, of: key) }
@@ -83,9 +107,13 @@ extension SystemTests {
                 #expect(try desk.run("rules delete api", code: 1).contains("delete 'trial' first"))
                 #expect(try desk.run("rules delete unused") == "rule unused deleted\n")
                 try desk.run("rules delete trial")
-                let advice: String = try desk.run("rules delete api")
-                #expect(advice.contains("2 with recent usage, 0 with a stored plan, and 1 with credits"))
-                try follow(advice, at: desk)
+                for change in ["rules delete api", "rules rollback 1"] {
+                    let refusal: String = try desk.run(change, code: 1)
+                    #expect(refusal.contains("of 2 keys would leave the export") && refusal.contains("--force"))
+                    #expect(refusal.contains("the credits of 1 key would be lost ('ann')"), "\(refusal)")
+                }
+                try desk.run("rules delete api --force")
+                try apply(Self.api, at: desk)
                 #expect(try desk.status("ann").credits == 30 && desk.rows("bob") == [" 4"])
             }
         }
@@ -213,7 +241,7 @@ extension SystemTests {
                 try apply("{name: api, rate: 9/s, quota: 10/720h, notifyAt: 80%}", at: desk)
                 try desk.run("key grant api erika 30 --lasting")
                 for key in ["erika", "bob"] { try desk.spend(9, of: key) }
-                let advice: String = try desk.run("rules delete api")
+                try desk.run("rules delete api --force")
                 #expect(try desk.run("key delete api erika") == "'erika' in api: erased\n")
                 #expect(try desk.run("key delete apo erika", code: 1).contains("apo"))
                 let file: String = desk.cluster.folder.file("backup")
@@ -224,7 +252,7 @@ extension SystemTests {
                     try desk.cluster.nodes[0].get("/v1/keys").body,
                 ]
                 #expect(texts.map { $0.contains("erika") } == [false, false, false, false] && texts[0].contains("bob"))
-                try follow(advice, at: desk)
+                try apply(Self.api, at: desk)
                 #expect(try desk.status("erika").isBlank && desk.rows("bob") == [" 9"])
             }
         }

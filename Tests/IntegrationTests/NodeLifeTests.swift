@@ -1,4 +1,5 @@
 import Foundation
+import MillraceAdminAPI
 import TestSupport
 import Testing
 
@@ -69,8 +70,29 @@ extension SystemTests {
             }
         }
 
-        @Test(
-            "An edited rules file is applied after SIGHUP, and otherwise named in the log; a port in use is waited for")
+        @Test("A watched file that would lose a plan is refused, and all nodes say so until an operator insists")
+        func refusedFile() throws {
+            let folder = try TemporaryFolder()
+            let text: String = "rules: [{name: api, quota: 5/month, plans: {pro: {}}}]"
+            let file: String = try folder.write("rules.yaml", text)
+            try ClusterHarness.run(
+                nodes: 3, prepare: { if $0.id == 1 { $0.extraArguments = ["--rules", file, "--watch-rules"] } }
+            ) { cluster in
+                let desk = CommandDesk(cluster: cluster)
+                func isShown() throws -> Bool {
+                    try cluster.nodes[1].get("/v1/cluster").body.contains("The rules file of node 1 is refused")
+                }
+                try desk.run("key plan api erika pro")
+                _ = try folder.write("rules.yaml", text.replacing("pro", with: "plus"))
+                try waitFor("the plan 'pro' is stored for 1 key", in: cluster.nodes[0])
+                #expect(try eventually(within: 20, isShown) && desk.status("erika").plan == "pro")
+                #expect(!Binary.text(of: cluster.nodes[0].log).contains("erika"))
+                try desk.run("rules apply \(file) --force")
+                #expect(try eventually(within: 20) { try !isShown() })
+            }
+        }
+
+        @Test("An edited rules file is applied after SIGHUP or a restart; a port in use is waited for")
         func editedFile() throws {
             let folder = try TemporaryFolder()
             let file: String = try folder.write("rules.yaml", Self.rule("a", burst: 5))
@@ -97,10 +119,15 @@ extension SystemTests {
                 try waitFor("another process listens there", times: 2, in: node)
                 listener.stop()
                 try cluster.waitUntilWhole()
-                try waitFor("rules apply -f \(file)", times: 2, in: node)
-                #expect(try burst(of: "a", at: node) == 50)
-                node.process?.send(SIGHUP)
                 try waitFor(burst: 500, of: "a", at: node)
+
+                // With the same file, a restart does not undo an operator's change.
+                try #require(try eventually(within: 20) { try node.metric("millrace_rules_file_ok") == 1 })
+                try cluster.apply(#"{"rules":[{"name":"a","rate":{"tokens":1,"per":"1s"},"burst":8}]}"#)
+                #expect(cluster.terminate(node) == .exited(0))
+                try cluster.start(node)
+                try waitFor("rules apply -f \(file)", times: 2, in: node)
+                #expect(try burst(of: "a", at: node) == 8)
             }
         }
 

@@ -237,7 +237,7 @@ extension SystemTests {
         func keyboard() throws {
             let folder = try TemporaryFolder()
             let reader = try TokenTests.newToken("reader", "read")
-            let editor = try TokenTests.newToken("editor", "read", "decide", "rules:api")
+            let editor = try TokenTests.newToken("editor", "read", "decide", "rules:api", "keys:api")
             let arguments = ["--tokens", try folder.write("tokens", reader.line + editor.line)]
             try ClusterHarness.run(nodes: 1, with: arguments, prepare: { $0.token = editor.secret }) { cluster in
                 let node = cluster.nodes[0]
@@ -269,7 +269,19 @@ extension SystemTests {
                     try browser.wait(for: trial, in: "#rules") {
                         _ = try client.ask("MR.ACQUIRE", "api", "bob")
                     }
+                    let sold: String = #"{"tries":"api","rate":"1/h","quota":"5/month"}"#
+                    for (line, body) in [
+                        ("PUT /v1/rules/api-trial", sold), ("PUT /v1/rules/api-trial/keys/cy", #"{"credits":9}"#),
+                    ] {
+                        let answer = try HTTPCall.send(
+                            line, port: node.httpPort, headers: ["Authorization": "Bearer \(editor.secret)"], body: body
+                        )
+                        try #require(answer.status == 200, "\(answer)")
+                    }
                     try browser.type("\n", into: "#end-trial")
+                    try browser.wait(for: "the credits of 1 key would be lost ('cy')", in: "#trial-result")
+                    #expect(try node.get("/v1/rules/api-trial").status == 200)
+                    try browser.type("\n", into: "#force-trial")
                     try browser.wait(for: "api-trial is deleted", in: "#trial-result")
                     #expect(try node.get("/v1/rules/api-trial").status == 404)
                     let focused = try browser.run(

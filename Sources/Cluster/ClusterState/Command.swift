@@ -167,7 +167,7 @@ public struct ReleaseChunk: Hashable, Sendable {
 /// An entry of the log, as the state machine reads it (docs/internals/log.md, "Entries").
 public enum Command: Hashable, Sendable {
     case genesis(Genesis)
-    case rules([RuleChange], RequestID, by: ChangeOrigin = .unknown)
+    case rules([RuleChange], RequestID, by: ChangeOrigin = .unknown, when: RuleCondition = .always)
     /// Rule changes that release d699631 logged. They are applied as that release applied them.
     case rulesOfFormat3([RuleChange], RequestID)
     case assign([Assignment])

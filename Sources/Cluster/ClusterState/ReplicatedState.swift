@@ -50,6 +50,7 @@ public struct ReplicatedState: ~Copyable {
     var history = RuleHistory()
     var domainHistory = Domains()
     var restores = Restores()
+    var watches = RiskWatches()
     var ranges: RangeMap<RangeState>
     public internal(set) var slots = SlotTable()
     package internal(set) var accounts = AccountTable()
@@ -143,9 +144,9 @@ public struct ReplicatedState: ~Copyable {
             let capacity = genesis.parameters.boundsPerRange
             ranges = RangeMap { _ in RangeState(capacity: capacity) }
             return [.formed]
-        case .rules(let changes, let request, let origin):
+        case .rules(let changes, let request, let origin, let condition):
             let (known, housed): (Set<String>, Set<String>) = (restorableRules, format >= .rates ? knownRules : [])
-            let effects = apply(changes, request, by: origin, at: index)
+            let effects = apply(changes, request, by: origin, when: condition, at: index)
             guard effects.contains(.rulesChanged) else { return effects }
             accounts.forgetPlans(ofRules: known.subtracting(restorableRules))
             followRules()
@@ -160,10 +161,12 @@ public struct ReplicatedState: ~Copyable {
             return apply(format3: changes, request, at: index)
         case .accounts(let batch):
             guard format >= .keys else { return [] }
+            let watched: [RiskWatches.Touched] = watches.keys(of: batch, in: accounts)
             let outcomes: [AccountOutcome]? = accounts.apply(
                 batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
             restores.follow(accounts.clock.time)
+            watches.review(watched, in: accounts)
             var effects: [Effect] = accounts.movedRules.isEmpty ? [] : [.moved(accounts.movedRules.takeAll())]
             if !accounts.endedPlans.isEmpty { effects.append(.plansEnded(accounts.endedPlans.takeAll())) }
             if !accounts.erasedKeys.isEmpty { effects += finishErasing(accounts.erasedKeys.takeAll()) }
@@ -270,8 +273,48 @@ public struct ReplicatedState: ~Copyable {
     }
 
     private mutating func apply(
-        _ changes: [RuleChange], _ request: RequestID, by origin: ChangeOrigin, at index: LogIndex
+        _ changes: [RuleChange], _ request: RequestID, by origin: ChangeOrigin, when condition: RuleCondition,
+        at index: LogIndex
     ) -> [Effect] {
+        let next: ChangedRules
+        do { next = try outcome(of: changes, by: origin, at: index) } catch {
+            return [.done(request, refusal: error.reason)]
+        }
+        // A snapshot in an earlier format would not have the watches.
+        if case .ifHarmless(let surveyed) = condition, format >= .rows,
+            !watches.vouch(for: risks(of: next), surveyed: surveyed, at: index, in: accounts)
+        {
+            return [.done(request, refusal: RuleCondition.needsSurvey)]
+        }
+        for case .renewZones(let zones) in changes where format >= .ledger { accounts.renew(zones) }
+        let changed = next.rules != rules || next.domains.current != domainHistory.current
+        history.add(from: rules, to: next.rules, version: index, origin: origin)
+        (rules, deletedRules, domainHistory) = (next.rules, next.deleted, next.domains)
+        watches.follow(rules)
+        return (changed ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
+    }
+
+    /// Begins to look for what these changes would take from keys. Throws if the next entry could not make them.
+    package func survey(of changes: [RuleChange]) throws(RuleRefusal) -> LossSurvey {
+        LossSurvey(risks(of: try outcome(of: changes, by: .unknown, at: applied + 1)), in: accounts, after: applied)
+    }
+
+    private func risks(of next: ChangedRules) -> [RuleRisk] {
+        rules.compactMap { old in
+            RuleRisk(from: old.rule, to: next.rules.place(ofRule: old.rule.name).map { next.rules[$0].rule })
+        }
+    }
+
+    /// The rules as some changes leave them.
+    private struct ChangedRules {
+        let rules: [VersionedRule]
+        let deleted: DeletedRules
+        let domains: Domains
+    }
+
+    private func outcome(of changes: [RuleChange], by origin: ChangeOrigin, at index: LogIndex) throws(RuleRefusal)
+        -> ChangedRules
+    {
         var (next, deleted, domains) = (rules, deletedRules, domainHistory)
         let axis = latestAxis
         let domainOrigin: ChangeOrigin = format >= .keys ? origin : .unknown
@@ -284,42 +327,39 @@ public struct ReplicatedState: ~Copyable {
                 let new =
                     known?.changed(to: rule, version: index, axis: axis, format: format, lastLegacy: lastLegacyEntry)
                     ?? VersionedRule(rule: rule, version: index)
-                if format < .keys, let refusal = new.refusal(axis: axis) { return [.done(request, refusal: refusal)] }
+                if format < .keys, let refusal = new.refusal(axis: axis) { throw RuleRefusal(refusal) }
                 if let at { next[at] = new } else { next.append(new) }
             case .delete(let name):
                 guard let at = next.firstIndex(where: { $0.rule.name == name }) else {
-                    return [.done(request, refusal: "there is no rule '\(name)'")]
+                    throw RuleRefusal("there is no rule '\(name)'")
                 }
                 deleted.add(next.remove(at: at), axis: axis, lastLegacy: lastLegacyEntry)
             case .rollBack(let version, let prefix):
                 // This produces ordinary rule changes, so it refills no bucket either.
                 guard version < index, version >= domains.forgotten,
                     let back = history.changes(of: next, backTo: version, prefix: prefix)
-                else { return [.done(request, refusal: refusal(ofVersion: version))] }
+                else { throw RuleRefusal(refusal(ofVersion: version)) }
                 domains.rollBack(to: version, prefix: prefix, version: index, origin: domainOrigin)
                 rest = back[...] + rest
             case .putDomain(let domain, let new):
                 let old = domains[domain.name]
                 domains.set(domain.name, to: domain, version: index, origin: domainOrigin)
                 rest = ReplicatedState.replace(old, by: new, among: next)[...] + rest
-            case .renewZones(let zones): if format >= .ledger { accounts.renew(zones) }
+            case .renewZones: break
             case .deleteDomain(let name):
                 guard let old = domains[name] else {
-                    return [.done(request, refusal: "there is no domain '\(name)'")]
+                    throw RuleRefusal("there is no domain '\(name)'")
                 }
                 domains.set(name, to: nil, version: index, origin: domainOrigin)
                 rest = ReplicatedState.replace(old, by: [], among: next)[...] + rest
             }
         }
         if let refusal = ReplicatedState.refusal(rules: next.count, &deleted, axis: axis) ?? domains.refusal {
-            return [.done(request, refusal: refusal)]
+            throw RuleRefusal(refusal)
         }
         next.sort { $0.rule.name < $1.rule.name }
-        if let refusal = next.refusalOfTrials { return [.done(request, refusal: refusal)] }
-        let changed = next != rules || domains.current != domainHistory.current
-        history.add(from: rules, to: next, version: index, origin: origin)
-        (rules, deletedRules, domainHistory) = (next, deleted, domains)
-        return (changed ? [.rulesChanged] : []) + [.done(request, refusal: nil)]
+        if let refusal = next.refusalOfTrials { throw RuleRefusal(refusal) }
+        return ChangedRules(rules: next, deleted: deleted, domains: domains)
     }
 
     /// The changes that put `new` rules in the place of those that a domain had.

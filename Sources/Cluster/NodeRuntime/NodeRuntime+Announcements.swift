@@ -40,7 +40,7 @@ struct Announcements {
 extension NodeRuntime {
     /// Proposes a change, or its announcement if it needs one.
     mutating func announce(_ command: Command) -> ProposalOutcome {
-        guard case .rules(_, let request, _) = command, raft.role != .leader else {
+        guard case .rules(_, let request, _, _) = command, raft.role != .leader else {
             return propose(command)
         }
         announcements.own = announcements.own.filter { own in
@@ -63,7 +63,7 @@ extension NodeRuntime {
 
     /// Whether a proposal from another node is a change of rules that has come too late, or twice.
     mutating func isLate(_ proposal: Command?, in message: Message, now: ClockTime) -> Bool {
-        guard case .rules(_, let request, _)? = proposal, raft.role == .leader
+        guard case .rules(_, let request, _, _)? = proposal, raft.role == .leader
         else { return false }
         return message.term != raft.term || !announcements.admits(request, in: raft.term, now: now)
     }

@@ -341,9 +341,12 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     /// Proposes to make all these rule changes or none. The ``Completion`` will have the returned number.
-    public mutating func change(rules: [RuleChange], by origin: ChangeOrigin = .unknown) -> UInt64 {
-        let reason = state.refusal(ofSize: rules) ?? IneffectiveRules.refusal(of: rules, to: state.rules.map(\.rule))
-        guard let reason else { return propose { .rules(rules, $0, by: origin) } }
+    public mutating func change(
+        rules: [RuleChange], by origin: ChangeOrigin = .unknown, when condition: RuleCondition = .always
+    ) -> UInt64 {
+        guard let reason = refusal(ofProposing: rules) else {
+            return propose { .rules(rules, $0, by: origin, when: condition) }
+        }
         return completeAtOnce(.refused(reason))
     }
 

@@ -20,6 +20,9 @@ public struct RuleSet: Equatable, Sendable {
         parts.compactMap { if case .domain(let domain, _) = $0 { domain } else { nil } }
     }
 
+    /// The texts of its files, without their names.
+    package var texts: [String] { sources.map(\.text) }
+
     init() {}
 
     /// Reads files, folders and pipes. `-` is the standard input. Each path must have rules or a domain.

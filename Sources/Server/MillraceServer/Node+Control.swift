@@ -118,7 +118,7 @@ extension Node: NodeControl {
             abstaining: abstaining, clockOffsetMs: offset / 1_000_000, clockLeapMs: leap / 1_000_000)
         // They leave the state as it is: a client's mistake must not stop a rollout that waits for health.
         let reachable: [NodeID] = status.members.filter(\.reachable).map { NodeID(UInt32($0.id)) }
-        status.condition?.problems += driver.unsupportedNotices(at: reachable)
+        status.condition?.problems += driver.rulesFileNotices(at: reachable) + driver.unsupportedNotices(at: reachable)
         status.ranges = view.ranges.map {
             ClusterStatus.Range(id: $0.range.index, owner: $0.owner.map { Int($0.rawValue) }, epoch: $0.epoch)
         }
@@ -168,22 +168,26 @@ extension Node: NodeControl {
         return false
     }
 
-    public func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
-        try await change(rules.map { .put($0) }, by: author)
+    var ruleChanger: RuleChanger { RuleChanger(driver: driver) }
+
+    public func apply(_ rules: [Rule], by author: String, force: Bool = false) async throws(ControlError) -> UInt64 {
+        try await ruleChanger.change(rules.map { .put($0) }, by: author, force: force)
     }
 
-    public func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64 {
-        try await change([.rollBack(to: version, prefix: prefix)], by: author)
+    public func rollBack(to version: UInt64, prefix: String, by author: String, force: Bool) async throws(ControlError)
+        -> UInt64
+    {
+        try await ruleChanger.change([.rollBack(to: version, prefix: prefix)], by: author, force: force)
     }
 
     public func ruleChanges() async -> [PastRuleChange] {
         (try? await driver.withRuntime { runtime, _ in runtime.ruleChanges }) ?? []
     }
 
-    public func delete(rule name: String, by author: String) async throws(ControlError) -> Bool {
+    public func delete(rule name: String, by author: String, force: Bool) async throws(ControlError) -> Bool {
         // The log accepts only valid names.
         guard Rule.isName(name) else { return false }
-        do { _ = try await change([.delete(name)], by: author) } catch {
+        do { _ = try await ruleChanger.change([.delete(name)], by: author, force: force) } catch {
             // Only the log knows whether the rule exists, because this node's own list may be out of date.
             if error.code == .refused, error.message.hasPrefix("there is no rule") { return false }
             throw error
@@ -191,9 +195,13 @@ extension Node: NodeControl {
         return true
     }
 
-    public func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
+    public func apply(parts: [RuleFile.Contents], by author: String, force: Bool) async throws(ControlError) -> UInt64 {
         try await renewZones(by: author)
-        return try await change(changes(applying: parts), by: author)
+        return try await ruleChanger.change(changes(applying: parts), by: author, force: force)
+    }
+
+    public func losses(applying parts: [RuleFile.Contents]) async throws(ControlError) -> [RuleLoss] {
+        try await ruleChanger.survey(of: changes(applying: parts)).losses
     }
 
     /// Gives the keys' own time zones the offsets of this node's table, which the rules' zones get too.
@@ -205,7 +213,8 @@ extension Node: NodeControl {
         }
         var rest: ArraySlice<TimeZoneRules> = (changed ?? [])[...]
         while !rest.isEmpty {
-            _ = try await change([.renewZones(Array(rest.prefix(RuleChange.maximumZones)))], by: author)
+            let zones: [TimeZoneRules] = Array(rest.prefix(RuleChange.maximumZones))
+            _ = try await ruleChanger.change([.renewZones(zones)], by: author, force: true)
             rest = rest.dropFirst(RuleChange.maximumZones)
         }
     }
@@ -216,27 +225,14 @@ extension Node: NodeControl {
         (try? await driver.withRuntime { runtime, _ in runtime.domainChanges }) ?? []
     }
 
-    public func delete(domain name: String, by author: String) async throws(ControlError) -> Bool {
+    public func delete(domain name: String, by author: String, force: Bool) async throws(ControlError) -> Bool {
         // The log accepts only such names.
         guard name.utf8.count <= Domain.maximumNameBytes else { return false }
-        do { _ = try await change([.deleteDomain(name)], by: author) } catch {
-            if error.code == .refused { return false }
+        do { _ = try await ruleChanger.change([.deleteDomain(name)], by: author, force: force) } catch {
+            if error.code == .refused, error.message.hasPrefix("there is no domain") { return false }
             throw error
         }
         return true
-    }
-
-    private func change(_ changes: [RuleChange], by author: String) async throws(ControlError) -> UInt64 {
-        switch await driver.change(changes, by: author) {
-        case .applied(let index): return index
-        case .refused(let why): throw ControlError(.refused, why)
-        case .notProposed(let why): throw ControlError(.unavailable, why)
-        case .unknown:
-            throw ControlError(
-                .timeout,
-                "the change was not committed in time and may still come into force: look at the rules before trying again"
-            )
-        }
     }
 
     public func hotKeys(rule: String?, top: Int) async -> [HotKey] {

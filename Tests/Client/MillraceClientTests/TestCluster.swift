@@ -79,7 +79,7 @@ final class TestCluster {
     /// Applies rules, and tries again if the leader has just changed.
     func put(_ rules: [Rule]) async throws {
         for _ in 0..<20 {
-            if (try? await nodes[0].apply(rules, by: "test")) != nil { break }
+            if (try? await nodes[0].apply(rules, by: "test", force: true)) != nil { break }
             try await Task.sleep(for: .milliseconds(200))
         }
         for node in nodes {

@@ -17,8 +17,10 @@ final class ScriptedControl: NodeControl {
         var rules: [VersionedRule] = []
         var index: UInt64 = 10
         var failure: ControlError?
+        /// What each change of rules would lose.
+        var losses: [RuleLoss] = []
         var changes: [PastRuleChange] = []
-        /// Calls of ``rollBack(to:prefix:by:)``.
+        /// Calls of ``rollBack(to:prefix:by:force:)``.
         var rollbacks: [String] = []
         /// The members with their addresses. Changes are complete at once.
         var members: [NodeID: Address] = [NodeID(1): Address(host: "10.0.0.1", port: 7101)]
@@ -47,6 +49,14 @@ final class ScriptedControl: NodeControl {
         self.runtime = runtime
         slots = TestSlots(of: runtime)
     }
+
+    private func refuseLosses(unless force: Bool) throws(ControlError) {
+        if case let losses = state.withLock({ $0.losses }), !losses.isEmpty, !force {
+            throw ControlError(losing: losses)
+        }
+    }
+
+    func losses(applying parts: [RuleFile.Contents]) async -> [RuleLoss] { state.withLock { $0.losses } }
 
     private func publish(_ changes: [RuleChange]) throws(ControlError) {
         if let failure = state.withLock({ $0.failure }) { throw failure }
@@ -108,7 +118,10 @@ final class ScriptedControl: NodeControl {
 
     func ruleChanges() async -> [PastRuleChange] { state.withLock { $0.changes } }
 
-    func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64 {
+    func rollBack(to version: UInt64, prefix: String, by author: String, force: Bool = false) async throws(ControlError)
+        -> UInt64
+    {
+        try refuseLosses(unless: force)
         let result: Result<UInt64, ControlError> = state.withLock { state in
             if let failure = state.failure { return .failure(failure) }
             state.rollbacks.append("\(version) '\(prefix)' by '\(author)'")
@@ -118,7 +131,8 @@ final class ScriptedControl: NodeControl {
         return try result.get()
     }
 
-    func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64 {
+    func apply(_ rules: [Rule], by author: String, force: Bool = false) async throws(ControlError) -> UInt64 {
+        try refuseLosses(unless: force)
         try publish(rules.map { .put($0) })
         return note(rules, by: author)
     }
@@ -139,14 +153,17 @@ final class ScriptedControl: NodeControl {
         }
     }
 
-    func delete(rule name: String, by author: String) async throws(ControlError) -> Bool {
+    func delete(rule name: String, by author: String, force: Bool = false) async throws(ControlError) -> Bool {
+        try refuseLosses(unless: force)
         let isThere: Bool = state.withLock { $0.rules.contains { $0.rule.name == name } }
         try publish(isThere ? [.delete(name)] : [])
         state.withLock { $0.rules.removeAll { $0.rule.name == name } }
         return isThere
     }
 
-    func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64 {
+    func apply(parts: [RuleFile.Contents], by author: String, force: Bool = false) async throws(ControlError) -> UInt64
+    {
+        try refuseLosses(unless: force)
         try publish(
             parts.flatMap { part -> [RuleChange] in
                 guard case .domain(let domain, let rules) = part else { return part.rules.map { .put($0) } }
@@ -167,8 +184,9 @@ final class ScriptedControl: NodeControl {
 
     func domainChanges() async -> [PastDomainChange] { state.withLock { $0.domainChanges } }
 
-    func delete(domain name: String, by author: String) async throws(ControlError) -> Bool {
-        state.withLock { $0.domains.removeValue(forKey: name) != nil }
+    func delete(domain name: String, by author: String, force: Bool = false) async throws(ControlError) -> Bool {
+        try refuseLosses(unless: force)
+        return state.withLock { $0.domains.removeValue(forKey: name) != nil }
     }
 
     func hotKeys(rule: String?, top: Int) async -> [HotKey] {

@@ -96,7 +96,7 @@ final class HTTPInterface: ModelInterface {
         switch call {
         case .put(let rule):
             let files: Data = try JSONEncoder().encode(["files": [["name": "script.yaml", "text": rule.file]]])
-            return ("PUT /v1/rules", String(decoding: files, as: UTF8.self))
+            return ("PUT /v1/rules?force=true", String(decoding: files, as: UTF8.self))
         case .usage(let rule, let key): return ("GET /v1/rules/\(rule)/usage?prefix=\(key)&per=all", nil)
         case .pastUsage(let rule, let key, let per, let seconds):
             let since: String = max(Date() - seconds, Date(timeIntervalSince1970: 0)).formatted(.iso8601)

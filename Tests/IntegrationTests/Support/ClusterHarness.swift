@@ -273,9 +273,9 @@ final class ClusterHarness {
         return found
     }
 
-    /// Applies a rules file in JSON, and waits until all running nodes have it.
+    /// Applies a rules file in JSON, whatever that loses, and waits until all running nodes have it.
     func apply(_ rules: String) throws {
-        let answer = try HTTPCall.send("PUT /v1/rules", port: nodes[0].httpPort, body: rules)
+        let answer = try HTTPCall.send("PUT /v1/rules?force=true", port: nodes[0].httpPort, body: rules)
         guard answer.status == 200 else { throw HarnessError("\(rules) was not applied: \(answer)") }
         // This call waits for all changes so far.
         for node in nodes.dropFirst() where node.isRunning { _ = try node.get("/v1/rules") }

@@ -2,59 +2,18 @@ import ArgumentParser
 import Foundation
 import MillraceAdminAPI
 import MillraceLimiterCore
-import MillraceRuleFiles
 import Testing
 
 @testable import millrace
 
 /// Terms and usage in tables.
 struct KeyTermTests {
-    @Test func aDryRunNamesThePeriodsThatLeaveTheExport() throws {
-        let old: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [1/day, 9/month]}]", file: "old")
-        let new: [Rule] = try RuleFile.parse("rules: [{name: a, quota: [], plans: {b: {quota: 2/day}}}]", file: "new")
-        #expect(
-            RuleLosses(current: old, new: new).periods.map { $0.text.contains("per month leaves") } == [true])
-    }
-
-    @Test func aDryRunSaysThatASlidingQuotaCountsApart() throws {
-        let rules: [[Rule]] = try ["3/1h", "{tokens: 3, per: 1h, sliding: true}"].map {
-            try RuleFile.parse("rules: [{name: a, quota: \($0)}]", file: "r")
-        }
-        for (old, new) in zip(rules, rules.reversed()) {
-            #expect(
-                RuleLosses(current: old, new: new).periods.map { $0.text.contains("starts from zero") } == [true]
-            )
-        }
-    }
-
-    @Test func aDryRunSaysThatPastUsageIsLost() throws {
-        let rules: [[Rule]] = try ["keepWindows: 24, usageBy: day", "keepWindows: 3", "notifyAt: 80%"].map {
-            try RuleFile.parse("rules: [{name: a, quota: 5/month, \($0)}]", file: "r")
-        }
-        let losses: [RuleLosses.Loss] = RuleLosses(current: rules[0], new: rules[2]).periods
-        #expect(
-            losses.map(\.text) == [
-                "fewer windows are kept, so older usage leaves the export", "the usage per day leaves the export",
-            ])
-        #expect(losses.allSatisfy { $0.warningBefore.contains("a rollback may not bring it back") })
-        #expect(rules.allSatisfy { RuleLosses(current: rules[1], new: $0).periods.isEmpty })
-        #expect(RuleLosses(current: rules[2], new: rules[1]).periods.map(\.kind) == [.deletedUsage])
-    }
-
     @Test func anOwnQuotaCannotEnd() throws {
         let plans: [PlanList.Entry] = [.init(name: "pro", periods: ["month"])]
         for (text, isRefused): (String, Bool) in [
             ("key,quota,until\na,5/month,2d", true), ("key,quota,until\na,,2d", false),
             ("key,quota,until\na,5/month,", false), ("key,plan,quota,until\na,pro,5/month,2d", false),
         ] { #expect(try (KeyTerm.fault(of: KeyTable(text).rows[0].actions, under: plans) != nil) == isRefused) }
-    }
-
-    @Test(arguments: [("5/day", "5/month", true), ("5/month", "5/day", false)])
-    func aRollbackIsPromisedOnlyForUsageThatStays(old: String, new: String, stays: Bool) throws {
-        let rules: [[Rule]] = try [old, new].map { try RuleFile.parse("rules: [{name: a, quota: \($0)}]", file: "r") }
-        let warning: String = RuleLosses(current: rules[0], new: rules[1]).periods[0].warning(after: 18)
-        #expect(warning.contains("to export it, undo this with 'millrace rules rollback 17'") == stays, "\(warning)")
-        #expect(warning.contains("backup") != stays, "\(warning)")
     }
 
     @Test func theDaysOfAnExportAreLoadedIfTheRuleCountsThem() {

@@ -15,9 +15,12 @@ struct KnownNodesTests {
     @Test func factsTravelAndLaterVersionsMayAddSome() {
         #expect(NodeFacts(decoding: serving.encoded[...]) == serving)
         #expect(NodeFacts(decoding: (serving.encoded + [1, 2, 3])[...]) == serving)
+        var refusing: NodeFacts = serving
+        refusing.isRulesFileRefused = true
+        #expect(NodeFacts(decoding: refusing.encoded[...]) == refusing)
         // What 0.5.0 sends.
-        #expect(NodeFacts(decoding: serving.encoded.dropLast(9)) == serving)
-        for count in 0..<serving.encoded.count - 10 {
+        #expect(NodeFacts(decoding: serving.encoded.dropLast(10)) == serving)
+        for count in 0..<serving.encoded.count - 11 {
             #expect(NodeFacts(decoding: serving.encoded.prefix(count)) == nil)
         }
     }

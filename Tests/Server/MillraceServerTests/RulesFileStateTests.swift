@@ -19,6 +19,19 @@ struct RulesFileStateTests {
         #expect(state.next() == .apply)
     }
 
+    @Test func aFileThatWasEditedBeforeTheStartIsApplied() {
+        var state = RulesFileState(watches: false, wereEdited: true)
+        #expect(state.next() == .apply)
+    }
+
+    @Test func aRefusalEndsOnceTheFileIsInForce() {
+        var state = RulesFileState(watches: true)
+        #expect(state.next() == .apply)
+        state.answered(isApplied: false)
+        #expect(state.next() == .none && state.isRefused)
+        #expect(state.next(differs: false) == .none && !state.isRefused, "an operator has forced it")
+    }
+
     @Test func aReloadBeforeTheFirstComparisonCounts() {
         var state = RulesFileState(watches: false)
         state.asked()

@@ -91,7 +91,7 @@ struct LateCallTests {
         var late: [PeerMessage] = []
         run.cluster.eavesdropper = { [unowned run] _, message, _, _ in
             guard case .raft(let sent) = message, case .forward(let bytes) = sent.body,
-                case .rules(let changes, _, _)? = try? Command(decoding: bytes)
+                case .rules(let changes, _, _, _)? = try? Command(decoding: bytes)
             else { return }
             late.append(message)
             if !changes.isEmpty { run.cluster.network.setCut(from: node, to: leader, true) }

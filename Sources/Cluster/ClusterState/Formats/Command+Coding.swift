@@ -11,7 +11,8 @@ extension Command {
     public var firstFormat: Format {
         switch self {
         case .genesis, .upgrade: .fixedMembers
-        case .rules(let changes, _, _) where changes.contains(where: \.hasOverage): .rows
+        case .rules(_, _, _, .ifHarmless): .rows
+        case .rules(let changes, _, _, _) where changes.contains(where: \.hasOverage): .rows
         default: .oldestServed
         }
     }
@@ -27,8 +28,9 @@ extension Command {
         case .genesis(let genesis):
             writer.write(UInt8(1))
             genesis.encode(into: &writer)
-        case .rules(let changes, let request, let origin):
-            writer.write(UInt8(2))
+        case .rules(let changes, let request, let origin, let condition):
+            writer.write(UInt8(condition == .always ? 2 : 22))
+            if case .ifHarmless(let surveyed) = condition { writer.write(surveyed) }
             writer.write(request)
             writer.write(origin)
             writer.write(each: changes) { $0.write($1) }
@@ -103,13 +105,14 @@ extension Command {
         switch kind {
         case 1:
             self = .genesis(try Genesis(from: &reader))
-        case 2:
+        case 22 where format >= .rows, 2:
+            let condition: RuleCondition = kind == 2 ? .always : .ifHarmless(surveyed: try reader.read())
             let request = try reader.readRequestID()
             let origin = try reader.readOrigin()
             let changes = try reader.readEach(limit: Command.maximumRuleChanges, bytesEach: 5) {
                 (reader: inout ByteReader) throws(DecodingFailure) -> RuleChange in try reader.readRuleChange()
             }
-            self = .rules(changes, request, by: origin)
+            self = .rules(changes, request, by: origin, when: condition)
         case 3:
             self = .assign(
                 try reader.readEach(limit: RangeID.count, bytesEach: 21) {

@@ -12,7 +12,7 @@ extension ReplicatedState {
             deletedRules: deletedRules, history: history, domains: domainHistory, slots: slots,
             accounts: accounts.image(),
             ranges: RangeID.all.map { ranges[$0].image() }, lastLegacyEntry: lastLegacyEntry, maximumKeys: maximumKeys,
-            restores: restores)
+            restores: restores, watches: watches)
     }
 
     /// The whole state as bytes. Equal states give equal bytes.
@@ -65,6 +65,7 @@ extension ReplicatedState {
         if format >= .slots { slots = try reader.readSlotTable() }
         if format >= .ledger { try restores.read(from: &reader) }
         if reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
+        if reader.remaining > 0, format >= .rows { try watches.read(from: &reader) }
         try reader.finish()
     }
 }

@@ -41,6 +41,7 @@ public struct StateImage: Sendable {
     var lastLegacyEntry: LogIndex
     var maximumKeys: Int
     var restores: Restores
+    var watches: RiskWatches
 
     /// The whole state as bytes. Equal states give equal bytes.
     ///
@@ -74,7 +75,8 @@ public struct StateImage: Sendable {
         accounts.encode(into: &writer)
         writer.write(slots)
         restores.encode(into: &writer)
-        if domains != Domains() { writer.write(domains) }
+        if domains != Domains() || !watches.isEmpty { writer.write(domains) }
+        if !watches.isEmpty { watches.encode(into: &writer) }
         return writer.bytes
     }
 

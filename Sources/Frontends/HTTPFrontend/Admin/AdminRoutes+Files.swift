@@ -8,12 +8,19 @@ import NIOCore
 
 /// The routes that apply files, and show the domains that came from them.
 extension AdminRoutes {
-    /// Applies all rules and domains of the body, or none. It is JSON unless the content type says YAML.
-    func applyFile(_ head: HTTPRequest, _ body: ByteBuffer, by caller: Caller) async throws(Problem) -> Response {
+    /// The rules and domains of a body. It is JSON unless the content type says YAML.
+    func ruleSet(_ head: HTTPRequest, _ body: ByteBuffer, of caller: Caller) async throws(Problem) -> RuleSet {
         let isYAML: Bool = (head.headerFields[.contentType] ?? "").lowercased().contains("yaml")
-        let set: RuleSet = try await parse(body, of: caller) { text throws(RuleFileError) in
+        return try await parse(body, of: caller) { text throws(RuleFileError) in
             try RuleSet(body: text, format: isYAML ? .yaml : .json)
         }
+    }
+
+    /// Applies all rules and domains of the body, or none.
+    func applyFile(_ head: HTTPRequest, _ body: ByteBuffer, by caller: Caller, force: Bool) async throws(Problem)
+        -> Response
+    {
+        let set: RuleSet = try await ruleSet(head, body, of: caller)
         for part in set.parts {
             switch part {
             case .rules(let rules): try AdminRoutes.checkScopes(for: rules, of: caller)
@@ -21,8 +28,8 @@ extension AdminRoutes {
             }
         }
         let version: UInt64
-        do { version = try await control.apply(parts: set.parts, by: caller.name) } catch {
-            throw AdminRoutes.problem(error)
+        do { version = try await control.apply(parts: set.parts, by: caller.name, force: force) } catch {
+            throw AdminRoutes.problem(error, for: caller)
         }
         let all: [String] = set.warnings.map(\.description) + (await warnings(aboutMoved: set.rules))
         return AdminRoutes.ok(

@@ -62,7 +62,8 @@ extension AdminRoutes {
                         remedy: "use characters of a-z, 0-9, '.', '_' and '-'")
                 }
                 prefix = value
-            default: throw AdminRoutes.unknownParameter(name, possible: "'version' and 'prefix'")
+            case "force": break
+            default: throw AdminRoutes.unknownParameter(name, possible: "'version', 'prefix' and 'force'")
             }
         }
         guard let wanted else {
@@ -73,9 +74,10 @@ extension AdminRoutes {
         for change in await control.ruleChanges() where change.name.hasPrefix(prefix) {
             if let tried = change.before?.tries { try caller.need(.rules(prefix: tried)) }
         }
+        let force: Bool = try AdminRoutes.isForced(query)
         let version: UInt64
-        do { version = try await control.rollBack(to: wanted, prefix: prefix, by: caller.name) } catch {
-            throw AdminRoutes.problem(error)
+        do { version = try await control.rollBack(to: wanted, prefix: prefix, by: caller.name, force: force) } catch {
+            throw AdminRoutes.problem(error, for: caller)
         }
         return AdminRoutes.ok(encoding: Answers.RolledBack(rolledBackTo: wanted, version: version))
     }

@@ -98,7 +98,7 @@ struct AdminRoutes: Sendable {
         throw .unknownRule(name, near: near)
     }
 
-    func putRule(_ name: String, _ body: ByteBuffer, by caller: Caller) async throws(Problem) -> Response {
+    func putRule(_ name: String, _ body: ByteBuffer, by caller: Caller, force: Bool) async throws(Problem) -> Response {
         guard Rule.isName(name) else {
             throw Problem(
                 status: .unprocessableContent, name: "bad-rule", title: "The rule is refused",
@@ -109,7 +109,10 @@ struct AdminRoutes: Sendable {
             try RuleFile.parseOne(json: text, file: "body", name: name)
         }
         try AdminRoutes.checkScopes(for: [rule], of: caller)
-        let version = try await apply([rule], by: caller)
+        let version: UInt64
+        do { version = try await control.apply([rule], by: caller.name, force: force) } catch {
+            throw AdminRoutes.problem(error, for: caller)
+        }
         let warnings: [String] =
             rule.needsLog ? [rule.shortBurstWarning].compactMap { $0 } : await warnings(aboutMoved: [rule])
         return AdminRoutes.ok(
@@ -124,13 +127,13 @@ struct AdminRoutes: Sendable {
         }
     }
 
-    func deleteRule(_ name: String, by caller: Caller) async throws(Problem) -> Response {
+    func deleteRule(_ name: String, by caller: Caller, force: Bool) async throws(Problem) -> Response {
         guard Rule.isName(name) else { throw .unknownRule(name, near: []) }
         let wasThere: Bool
         do {
-            wasThere = try await control.delete(rule: name, by: caller.name)
+            wasThere = try await control.delete(rule: name, by: caller.name, force: force)
         } catch {
-            throw AdminRoutes.problem(error)
+            throw AdminRoutes.problem(error, for: caller)
         }
         if !wasThere {
             _ = try await find(name)
@@ -143,10 +146,10 @@ struct AdminRoutes: Sendable {
         return AdminRoutes.ok(encoding: Answers.Deleted(name: name))
     }
 
-    func deleteDomain(_ name: String, by caller: Caller) async throws(Problem) -> Response {
+    func deleteDomain(_ name: String, by caller: Caller, force: Bool) async throws(Problem) -> Response {
         let wasThere: Bool
-        do { wasThere = try await control.delete(domain: name, by: caller.name) } catch {
-            throw AdminRoutes.problem(error)
+        do { wasThere = try await control.delete(domain: name, by: caller.name, force: force) } catch {
+            throw AdminRoutes.problem(error, for: caller)
         }
         guard wasThere else {
             throw Problem(
@@ -155,14 +158,6 @@ struct AdminRoutes: Sendable {
                 remedy: "GET /v1/rules lists the rules of all domains, as envoy.DOMAIN.…")
         }
         return AdminRoutes.ok(encoding: Answers.Deleted(name: name))
-    }
-
-    private func apply(_ rules: [Rule], by caller: Caller) async throws(Problem) -> UInt64 {
-        do {
-            return try await control.apply(rules, by: caller.name)
-        } catch {
-            throw AdminRoutes.problem(error)
-        }
     }
 
     // MARK: Helpers

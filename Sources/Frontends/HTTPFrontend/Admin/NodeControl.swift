@@ -9,7 +9,7 @@ public import MillraceSlots
 /// What the HTTP server needs from its node besides decisions: health, rules and statistics.
 ///
 /// All functions are safe to call from any thread. `apply` and `delete` work on any node, and return after the change
-/// is committed.
+/// is committed. Without `force`, a change of rules is refused if it would lose data.
 public protocol NodeControl: SlotHandler, KeyHandler {
     /// Whether the node can decide requests.
     var isReady: Readiness { get }
@@ -29,14 +29,17 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     func catchUp() async -> Bool
 
     /// Adds or replaces all of `rules`, or none. Returns the index of the log entry after its commit.
-    func apply(_ rules: [Rule], by author: String) async throws(ControlError) -> UInt64
+    func apply(_ rules: [Rule], by author: String, force: Bool) async throws(ControlError) -> UInt64
 
     /// Deletes a rule. False if there was none with this name.
-    func delete(rule name: String, by author: String) async throws(ControlError) -> Bool
+    func delete(rule name: String, by author: String, force: Bool) async throws(ControlError) -> Bool
 
     /// Adds or replaces rules, and domains of Envoy's rate limit service: all of them, or none. Returns the index of
     /// the log entry after its commit.
-    func apply(parts: [RuleFile.Contents], by author: String) async throws(ControlError) -> UInt64
+    func apply(parts: [RuleFile.Contents], by author: String, force: Bool) async throws(ControlError) -> UInt64
+
+    /// What applying these parts would take from keys. Throws if the cluster would refuse them for another reason.
+    func losses(applying parts: [RuleFile.Contents]) async throws(ControlError) -> [RuleLoss]
 
     /// The domains that this node knows, sorted by name. They may be outdated, like ``rules()``.
     func domains() async -> [Domain]
@@ -45,11 +48,12 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     func domainChanges() async -> [PastDomainChange]
 
     /// Deletes a domain with its rules. False if there was none with this name.
-    func delete(domain name: String, by author: String) async throws(ControlError) -> Bool
+    func delete(domain name: String, by author: String, force: Bool) async throws(ControlError) -> Bool
 
     /// Rolls back all rules whose names begin with `prefix` to `version`. Returns the index of the log entry once it is
     /// committed.
-    func rollBack(to version: UInt64, prefix: String, by author: String) async throws(ControlError) -> UInt64
+    func rollBack(to version: UInt64, prefix: String, by author: String, force: Bool) async throws(ControlError)
+        -> UInt64
 
     /// The last changes of the rules that this node knows, newest first. They may be outdated, like ``rules()``.
     func ruleChanges() async -> [PastRuleChange]
@@ -152,10 +156,26 @@ public struct ControlError: Error, Equatable, Sendable, CustomStringConvertible 
 
     public var code: Code
     public var message: String
+    /// What a refused change would have taken from keys; empty if it was refused for another reason.
+    public private(set) var losses: [RuleLoss] = []
+
+    /// The most losses that a message names.
+    private static let maximumNamed: Int = 20
 
     public init(_ code: Code, _ message: String) {
         self.code = code
         self.message = message
+    }
+
+    /// The refusal of a change that would lose data. Its message names no keys.
+    public init(losing losses: [RuleLoss]) {
+        self.init(.refused, ControlError.list(losses.map(\.text)))
+        self.losses = losses
+    }
+
+    static func list(_ texts: [String]) -> String {
+        let more: [String] = texts.count > maximumNamed ? ["and \(texts.count - maximumNamed) more"] : []
+        return (texts.prefix(maximumNamed) + more).joined(separator: "; ")
     }
 
     public var description: String { message }

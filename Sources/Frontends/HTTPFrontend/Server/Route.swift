@@ -35,6 +35,7 @@ enum Route: String, CaseIterable {
     case domain = "/v1/domains/{name}"
     case history = "/v1/history"
     case rollback = "/v1/rollback"
+    case dryRun = "/v1/dry-run"
     case members = "/v1/members"
     case member = "/v1/members/{id}"
     case leader = "/v1/leader"
@@ -69,6 +70,7 @@ enum Route: String, CaseIterable {
         case .rule, .key, .queriedKey: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]
         case .domain: [.delete]
+        case .dryRun: [.post]
         case .ruleKeys: [.get, .put]
         case .rollback, .leader: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,

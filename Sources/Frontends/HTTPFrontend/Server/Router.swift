@@ -78,7 +78,7 @@ struct Router: Sendable {
         if let same = route.withKeyInPath { (route, parameter) = (same, try target.takeRule()) }
         switch route {
         case .rules: return try await routeRules(method, head, target, caller, body: body)
-        case .rule: return try await routeRule(parameter, method, caller, body: body)
+        case .rule: return try await routeRule(parameter, method, target, caller, body: body)
         case .key, .keyReset, .keyGrant:
             let id: Invocation? = method == .get ? nil : try Invocation(of: head)
             return try await keys.respond(route, method, rule: parameter, target, id: id, by: caller, body: body)
@@ -103,7 +103,7 @@ struct Router: Sendable {
         case .keyHistory: return try await keys.history(target.query, for: caller)
         case .domain:
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
-            return try await admin.deleteDomain(parameter, by: caller)
+            return try await admin.deleteDomain(parameter, by: caller, force: AdminRoutes.isForced(target.query))
         case .rollback: return try await admin.rollBack(target.query, by: caller)
         case .acquire, .reserve, .commit, .cancel, .progress, .charge, .undo, .descriptors, .rateLimits:
             try caller.need(.decide)
@@ -125,6 +125,7 @@ struct Router: Sendable {
         case .clock: try await admin.clock()
         case .clockSync: try await admin.syncClock()
         case .clockSkip: try await admin.skipClock(target.query)
+        case .dryRun: try await admin.dryRun(head, try await body(AdminRoutes.maximumBytes), for: caller)
         case .domains: try await admin.listDomains(for: caller)
         case .history: try await admin.history(target.query, for: caller)
         case .members: await admin.members()
@@ -199,18 +200,21 @@ struct Router: Sendable {
         default: break
         }
         try caller.needSomeRules()
-        return try await admin.applyFile(head, try await body(AdminRoutes.maximumBytes), by: caller)
+        let force: Bool = try AdminRoutes.isForced(target.query)
+        return try await admin.applyFile(head, try await body(AdminRoutes.maximumBytes), by: caller, force: force)
     }
 
     /// Answers requests for `/v1/rules/{name}`.
     private func routeRule(
-        _ name: String, _ method: HTTPRequest.Method, _ caller: Caller, body: (Int) async throws -> ByteBuffer
+        _ name: String, _ method: HTTPRequest.Method, _ target: RequestTarget, _ caller: Caller,
+        body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
         try caller.need(method == .get ? .read : .rules(prefix: name))
+        let force: Bool = try AdminRoutes.isForced(target.query)
         return switch method {
         case .get: try await admin.getRule(name, for: caller)
-        case .put: try await admin.putRule(name, try await body(AdminRoutes.maximumBytes), by: caller)
-        default: try await admin.deleteRule(name, by: caller)
+        case .put: try await admin.putRule(name, try await body(AdminRoutes.maximumBytes), by: caller, force: force)
+        default: try await admin.deleteRule(name, by: caller, force: force)
         }
     }
 

@@ -498,7 +498,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func log(_ event: NodeEvent) {
-        observer.note(event)
+        observer.note(event, isCatchingUp: !firstReady.isReached)
         switch event {
         case .roleChanged(let role, let term):
             logger.info("role changed", metadata: ["role": "\(role)", "term": "\(term)"])
@@ -620,9 +620,9 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Changes all these rules or none. Returns when the change is in force here or was refused. If the task is
     /// cancelled, the result is unknown.
-    func change(_ rules: [RuleChange], by author: String) async -> Completion.Result {
+    func change(_ rules: [RuleChange], by author: String, when condition: RuleCondition) async -> Completion.Result {
         let origin = ChangeOrigin(author: author, wallTimeMs: wallClock.now / 1_000_000)
-        return await change { $0.change(rules: rules, by: origin) }
+        return await change { $0.change(rules: rules, by: origin, when: condition) }
     }
 
     /// Waits until this node knows everything that was committed before this call.

@@ -15,9 +15,10 @@ struct RulesFileState: Equatable, Sendable {
         case starting
         /// They have changed, and nobody has been told.
         case edited
-        /// They differ from the rules, and the node has said so, or the cluster has refused them. A reload applies
-        /// them.
+        /// They differ from the rules, and the node has said so. A reload applies them.
         case waiting
+        /// The cluster has refused them. A reload tries again.
+        case refused
         /// They are to be applied, until the cluster has answered.
         case due
         /// Nothing is left to do. A reload, perhaps for a certificate, must not undo later changes of the rules.
@@ -27,13 +28,14 @@ struct RulesFileState: Equatable, Sendable {
     private let watches: Bool
     private var stage: Stage
 
-    init(watches: Bool) {
+    /// The files `wereEdited` if they are not those that the node has dealt with before its start.
+    init(watches: Bool, wereEdited: Bool = false) {
         self.watches = watches
-        stage = watches ? .due : .starting
+        stage = watches || wereEdited ? .due : .starting
     }
 
     /// Whether ``compared(differs:clusterHasRules:)`` may have something to do, so it needs the newest rules.
-    var needsCluster: Bool { stage != .waiting && stage != .settled }
+    var needsCluster: Bool { stage != .waiting && stage != .refused && stage != .settled }
 
     /// The files were read again, are valid, and say something else than before.
     mutating func edited() { if stage != .starting { stage = watches ? .due : .edited } }
@@ -52,15 +54,17 @@ struct RulesFileState: Equatable, Sendable {
             stage = .due
             return .apply
         case .starting, .edited:
-            // After a restart, only the operator knows whether the files or the rules were changed.
+            // At a start with the same files, it is the rules that were changed, and that must not be undone.
             stage = .waiting
             return .warn
-        case .waiting, .settled: return .none
+        case .waiting, .refused, .settled: return .none
         }
     }
 
     /// The cluster has answered. Without an answer, the files stay due.
-    mutating func answered(isApplied: Bool) { stage = isApplied ? .settled : .waiting }
+    mutating func answered(isApplied: Bool) { stage = isApplied ? .settled : .refused }
+
+    var isRefused: Bool { stage == .refused }
 
     /// Whether the files have been in force since their last change, so that a reload leaves the rules alone.
     var isSettled: Bool { stage == .settled }

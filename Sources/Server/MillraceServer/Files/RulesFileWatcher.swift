@@ -26,6 +26,12 @@ struct RulesFileWatcher: FileWatcher {
     private var compared: RulesInForce?
     private var differences: [String] = []
     private var hasSaidThatItWaits: Bool = false
+    /// What the other nodes were last told.
+    private var isShownAsRefused: Bool = false
+    private let mark: RulesFileMark
+    /// The checksum that the mark has, and that of the last valid files.
+    private var marked: UInt64?
+    private var checksum: UInt64
 
     static let interval: Duration = .milliseconds(500)
     /// The author of these changes in the history.
@@ -41,7 +47,9 @@ struct RulesFileWatcher: FileWatcher {
         var logger: Logger = node.logger
         logger[metadataKey: "file"] = "\(paths.joined(separator: ","))"
         self.logger = logger
-        state = RulesFileState(watches: node.options.watchesRules)
+        mark = RulesFileMark(folder: node.options.dataFolder)
+        (marked, checksum) = (mark.read(), RulesFileMark.checksum(of: rules))
+        state = RulesFileState(watches: node.options.watchesRules, wereEdited: marked ?? checksum != checksum)
         for warning in rules.warnings { logger.warning("\(warning)") }
     }
 
@@ -56,6 +64,12 @@ struct RulesFileWatcher: FileWatcher {
                 metadata: ["differences": "\(Self.list(differences))"])
         }
         node.rulesFileIsInForce.withLock { $0 = fault == nil && differences.isEmpty }
+        if case let isRefused = fault != nil || state.isRefused, isRefused != isShownAsRefused {
+            isShownAsRefused = isRefused
+            node.driver.announce { $0.rulesFileChanged(isRefused: isRefused) }
+        }
+        // A node without a mark takes its first files for old ones, so that it notices the next edit.
+        if state.isSettled || marked == nil && !state.needsCluster && !state.isRefused { await renewMark() }
         // A change may have to wait for the end of an upgrade, and the upgrade for this node. So the node does not wait
         // for a change if the cluster has rules.
         if fault != nil || !state.needsCluster || compared?.isEmpty == false { node.rulesAreKnown.reach() }
@@ -76,7 +90,7 @@ struct RulesFileWatcher: FileWatcher {
             }
             fault = error
         case .success(let new):
-            fault = nil
+            (fault, checksum) = (nil, RulesFileMark.checksum(of: new))
             guard new.parts != rules.parts else { return }
             for warning in new.warnings { logger.warning("\(warning)") }
             (rules, compared) = (new, nil)
@@ -86,6 +100,16 @@ struct RulesFileWatcher: FileWatcher {
 
     private func load() async -> Result<RuleSet, RuleFileError>? {
         await blocking { [paths] in Result { () throws(RuleFileError) in try RuleSet(loading: paths) } }
+    }
+
+    private mutating func renewMark() async {
+        guard marked != checksum else { return }
+        marked = checksum
+        guard case .failure(let error)? = await blocking({ [mark, checksum] in Result { try mark.write(checksum) } })
+        else { return }
+        logger.warning(
+            "cannot note which rules file was applied, so the next start may misjudge it: check the data folder",
+            metadata: ["why": "\(error)"])
     }
 
     // MARK: The cluster
@@ -113,23 +137,31 @@ struct RulesFileWatcher: FileWatcher {
     }
 
     private mutating func apply() async {
-        let changes: [RuleChange]
-        do { changes = try await node.changes(applying: rules.parts) } catch { return sayThatItWaits(error.message) }
-        switch await node.driver.change(changes, by: Self.author) {
-        case .applied(let index):
+        do {
+            let changes: [RuleChange] = try await node.changes(applying: rules.parts)
+            let index: UInt64 = try await node.ruleChanger.change(changes, by: Self.author, force: false)
             logger.info("rules file applied", metadata: ["index": "\(index)", "changes": "\(Self.list(differences))"])
             (differences, compared) = ([], nil)
             state.answered(isApplied: true)
-        case .refused(let why) where !node.rulesAreKnown.isReached && compared?.isEmpty == true:
-            // The node would have no rule to decide by, so this ends its start, like a file that is not valid.
-            node.refusalOfFirstRules.withLock { $0 = why }
-            node.rulesAreKnown.abandon()
-        case .refused(let why):
-            logger.error("the cluster refuses the rules file: the rules stay as they are", metadata: ["why": "\(why)"])
-            state.answered(isApplied: false)
-        case .notProposed(let why): sayThatItWaits(why)
-        case .unknown: sayThatItWaits("no result came in time")
+        } catch {
+            if error.code == .refused { takeRefusal(error) } else { sayThatItWaits(error.message) }
         }
+    }
+
+    private mutating func takeRefusal(_ error: ControlError) {
+        guard node.rulesAreKnown.isReached || compared?.isEmpty != true else {
+            // The node would have no rule to decide by, so this ends its start, like a file that is not valid.
+            node.refusalOfFirstRules.withLock { $0 = error.message }
+            return node.rulesAreKnown.abandon()
+        }
+        var metadata: Logger.Metadata = ["why": "\(error.message)"]
+        if !error.losses.isEmpty {
+            // A log keeps no names of keys, since an erasure would not reach them.
+            let command: String = "millrace rules apply -f \(paths.joined(separator: " -f "))"
+            metadata["remedy"] = "'\(command) --dry-run' names keys, and '\(command) --force' accepts the loss"
+        }
+        logger.error("the cluster refuses the rules file: the rules stay as they are", metadata: metadata)
+        state.answered(isApplied: false)
     }
 
     private mutating func sayThatItWaits(_ why: String) {

@@ -31,6 +31,8 @@ struct KnownNodes: Equatable, Sendable {
 
     mutating func diskChanged(isNearlyFull: Bool) { own.isDiskNearlyFull = isNearlyFull }
 
+    mutating func rulesFileChanged(isRefused: Bool) { own.isRulesFileRefused = isRefused }
+
     mutating func refused(unsupported: [String], more: UInt8) {
         own.unsupported = unsupported
         own.moreUnsupported = more

@@ -27,6 +27,14 @@ extension NodeDriver {
             metadata: ["index": "\(found.entry)", "equal": "\(found.equal)", "different": "\(found.different)"])
     }
 
+    /// A sentence for each of these nodes whose rules file is invalid or refused.
+    func rulesFileNotices(at nodes: [NodeID]) -> [String] {
+        nodes.filter { node in knownNodes.withLock { $0[node]?.isRulesFileRefused == true } }.map {
+            "The rules file of node \($0) is refused, so the earlier rules stay in force. The node's log says why, and "
+                + "so does 'millrace rules apply --dry-run'."
+        }
+    }
+
     /// What Redis clients have sent to these nodes in vain, in sentences for operators. Each request is named once.
     func unsupportedNotices(at nodes: [NodeID]) -> [String] {
         var seen: Set<Substring> = []

@@ -11,6 +11,7 @@ import MillraceRESPFrontend
 ///     unsupported  counted texts   what Redis clients have sent in vain
 ///     more         UInt8           how many of those are left out
 ///     digests      counted pairs   an entry's index and the state's checksum, each UInt64
+///     rulesFile    UInt8           1 if it is invalid or refused
 ///
 /// The fields after `disk` may be missing, and later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
@@ -30,6 +31,7 @@ struct NodeFacts: Equatable, Sendable {
     var moreUnsupported: UInt8 = 0
     /// The node's state at the last entries that the leader has named, oldest first.
     var digests: [StateDigest] = []
+    var isRulesFileRefused: Bool = false
 
     /// Nodes do not finish a digest at the same moment, so the one before is needed too.
     static let maximumDigests: Int = 2
@@ -56,6 +58,7 @@ struct NodeFacts: Equatable, Sendable {
             writer.write(digest.entry)
             writer.write(digest.checksum)
         }
+        writer.write(isRulesFileRefused)
         return writer.bytes
     }
 }
@@ -82,6 +85,7 @@ extension NodeFacts {
             try StateDigest(entry: reader.read(), checksum: reader.read())
         }
         digests = reported ?? []
+        isRulesFileRefused = reported != nil && (try? reader.readBool()) == true
     }
 
     /// Whether a text has only the characters of versions and addresses.

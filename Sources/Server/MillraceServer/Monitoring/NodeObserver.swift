@@ -66,8 +66,10 @@ struct NodeObserver {
         transport.flush()
     }
 
-    mutating func note(_ event: NodeEvent) {
+    /// A node that `isCatchingUp` after its start applies old entries, whose changes have not happened now.
+    mutating func note(_ event: NodeEvent, isCatchingUp: Bool) {
         switch event {
+        case .rulesChanged where isCatchingUp, .ruleMoved where isCatchingUp, .membersChanged where isCatchingUp: break
         // All nodes hear of it, and say the same.
         case .leaderChanged(let leader?, let term): note(.leader, "node \(leader) leads (term \(term))")
         case .leaderChanged(nil, _): note(.leader, "node \(node) knows no leader")

@@ -49,7 +49,8 @@ extension KeyCommand {
                 follows from the usage and the quotas. Before you bill from the loaded rule, check these:
 
                 - 'fromCredits' is not loaded: keep the file, and subtract it from this window's overage, down to 0.
-                - An export has no credits, caps, start days or time zones: add those columns. Give grants again.
+                - An export has no planned ends, credits, caps, start days or time zones: add those columns. Give \
+                grants again.
                 - The plans are stored. If your requests name them, load the keys once more, with an empty 'plan'.
                 - A window may end at another time than in the export. --dry-run warns of that.
                 """)
@@ -144,6 +145,11 @@ extension KeyCommand {
             if table.columns.lacksEnds {
                 warn(
                     "this export has lost its column 'end': its usage counts in the current windows, however old it is")
+            }
+            if table.columns.isExport, table.columns.ends == nil, table.rows.contains(where: { $0.plan != nil }) {
+                warn(
+                    "an export has no planned ends, so its plans are stored for good: if one is to end, add the columns "
+                        + "'until' and 'then' from 'millrace key list --json'")
             }
             table.columns.escapedKeys.print(file: text.name)
             table.columns.paidRows.print(file: text.name)

@@ -16,6 +16,8 @@ struct HTTPClient {
     let source: String
     /// The file with the authority of the nodes' certificates; nil if the system knows it.
     let authority: String?
+    /// How long ``send(_:_:body:type:id:)`` waits for an answer.
+    var patience: TimeAmount = HTTPClient.timeout
     private let token: String?
     private var tls: TLSConfiguration = .makeClientConfiguration()
 
@@ -92,7 +94,7 @@ struct HTTPClient {
         var headers: HTTPHeaders = headers
         if let id { headers.add(name: "Idempotency-Key", value: HTTPClient.idempotencyField(id)) }
         if body != nil { headers.add(name: "Content-Type", value: type) }
-        return try await withNode(silence: HTTPClient.timeout, waitsForStart: true) { node, exchange in
+        return try await withNode(silence: patience, waitsForStart: true) { node, exchange in
             try await exchange.run(
                 method: HTTPMethod(rawValue: method), path: node.prefix + path, headers: headers,
                 body: body.map { ByteBuffer(bytes: $0) }
@@ -129,7 +131,8 @@ struct HTTPClient {
 
     private func exchange(with node: NodeURL, silence: TimeAmount?) -> HTTPExchange {
         HTTPExchange(
-            address: node.address, tls: node.isSecure ? tls : nil, connectTimeout: silence ?? HTTPClient.timeout,
+            address: node.address, tls: node.isSecure ? tls : nil,
+            connectTimeout: min(silence ?? HTTPClient.timeout, HTTPClient.timeout),
             silence: silence)
     }
 

@@ -1,3 +1,6 @@
+import MillraceAdminAPI
+import MillraceTerminalOutput
+
 /// The body of an answer with an error.
 ///
 /// A node words it for callers of HTTP, so it is reworded here for the users of commands.
@@ -10,6 +13,8 @@ struct Problem: Decodable {
     /// Either is set if an export cannot be complete.
     var missingUntil: String?
     var incomplete: Bool?
+    /// Set if a change of rules would lose data.
+    var losses: [LossList.Entry]?
 
     /// What a node advises, and the same for the user of a command.
     private static let remedies: [(call: String, command: String)] = [
@@ -19,6 +24,7 @@ struct Problem: Decodable {
         ("GET /v1/clock", "'millrace clock'"),
         ("send it again with the same 'Idempotency-Key', at any node", "repeat it only with the same --id"),
         ("use 'next' of the last answer", "use a cursor from 'millrace notices --json'"),
+        ("send it again with '?force=true'", "run the command again with --force"),
         ("send it again", "run the command again"),
         ("use one of these paths", "check the node's URL, or upgrade the node"),
     ]
@@ -38,6 +44,6 @@ struct Problem: Decodable {
             if remedy.hasPrefix("send JSON such as") { return "correct the value; nothing was changed" }
             return Self.remedies.reduce(remedy) { $0.replacing($1.call, with: $1.command) }
         }
-        return [detail, remedy].compactMap(\.self)
+        return (losses?.map(\.text.visible) ?? [detail].compactMap(\.self)) + [remedy].compactMap(\.self)
     }
 }

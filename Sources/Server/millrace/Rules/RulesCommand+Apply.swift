@@ -1,11 +1,12 @@
 import ArgumentParser
 import Foundation
-import MillraceClusterState
+import MillraceAdminAPI
 import MillraceCommandLineSupport
 import MillraceDescriptors
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceServer
+import MillraceTerminalOutput
 
 extension RulesCommand {
     /// `millrace rules apply`.
@@ -16,9 +17,8 @@ extension RulesCommand {
                 A file is YAML or JSON, with rules, with domains of Envoy's rate limit service, or with Kubernetes ConfigMaps \
                 that have either. Rules that no file names stay in force, and --dry-run lists them.
 
-                The command warns if the change removes a plan that keys have stored or get at a planned end, removes \
-                a quota's period, or keeps less past usage. Run it with --dry-run first, because a rollback may not \
-                bring past usage back. For these warnings, your token must be allowed to read the rules.
+                The cluster refuses a change that would take usage out of the export, remove a plan that keys have, \
+                or end a journal. It names what is at stake, and so does --dry-run.
                 """)
 
         @Option(
@@ -32,6 +32,8 @@ extension RulesCommand {
         @Flag(help: "Only print what would change. Fails if the cluster would refuse the change.")
         var dryRun: Bool = false
 
+        @OptionGroup var force: ForceOption
+
         @OptionGroup var target: Target
 
         func validate() throws {
@@ -42,32 +44,28 @@ extension RulesCommand {
             try await withExitCodes {
                 let set = try RuleSet.checked { () throws(RuleFileError) in try RuleSet(loading: files + paths) }
                 if dryRun { return try await preview(set) }
-                let (lost, warnings): ([RuleLosses.Loss], [String]) = try await losses(by: set)
-                let (text, format) = set.body
-                let answer: Data = try await HTTPClient(target.http).get(
-                    "PUT", "/v1/rules", body: Data(text.utf8),
-                    type: format == .json ? "application/json" : "application/yaml")
+                let warnings: [String] = await warningsAboutHomes(of: set)
+                _ = try await send(set, "PUT", force.path("/v1/rules"))
                 let names: [String] = set.rules.map(\.name)
                 print(
                     "\(names.count) rule\(names.count == 1 ? "" : "s") in force" + (names.isEmpty ? "" : ": ")
                         + names.joined(separator: ", "))
                 for line in set.domains.flatMap({ DomainOutline($0).linesWithoutRules }) { print(line) }
-                let version: UInt64? = try? JSONDecoder().decode(Change.self, from: answer).version
-                for loss in lost { warn(loss.warning(after: version)) }
                 warnings.forEach(warn)
             }
         }
 
-        /// The warnings of a dry run. There are none if the rules cannot be read: a token may only be allowed to change
-        /// them.
-        private func losses(by set: RuleSet) async throws -> ([RuleLosses.Loss], warnings: [String]) {
-            let client = try HTTPClient(target.http)
-            let answer: HTTPClient.Answer = try await client.send("GET", ShownHomes.path, body: nil)
-            guard answer.status == 200, let current = try? rules(in: answer) else { return ([], []) }
+        private func send(_ set: RuleSet, _ method: String, _ path: String) async throws -> Data {
+            let (text, format) = set.body
+            return try await RulesCommand.patientClient(for: target).get(
+                method, path, body: Data(text.utf8), type: format == .json ? "application/json" : "application/yaml")
+        }
+
+        /// There are none if the rules cannot be read: a token may only be allowed to change them.
+        private func warningsAboutHomes(of set: RuleSet) async -> [String] {
+            guard let body: Data = try? await HTTPClient(target.http).get("GET", ShownHomes.path) else { return [] }
             let outlines: [DomainOutline] = set.domains.isEmpty ? [] : (try? await domains(at: target)) ?? []
-            let losses = RuleLosses(current: current, new: set.parts.flatMap { $0.settled(among: outlines).rules })
-            let plans: [RuleLosses.Loss]? = try? await losses.plans(asking: client)
-            return (losses.periods + (plans ?? []), ShownHomes(in: answer.body).warnings(about: losses.new))
+            return ShownHomes(in: body).warnings(about: set.parts.flatMap { $0.settled(among: outlines).rules })
         }
 
         private func preview(_ set: RuleSet) async throws {
@@ -77,31 +75,18 @@ extension RulesCommand {
             let difference = RuleDifference(from: current, domains: outlines, to: set)
             say(difference.lines.isEmpty ? "nothing would change" : difference.lines.joined(separator: "\n"))
             let new: [Rule] = set.parts.flatMap { $0.settled(among: outlines).rules }
-            let losses = RuleLosses(current: current, new: new)
-            let plans: [RuleLosses.Loss] = try await losses.plans(asking: HTTPClient(target.http))
-            for loss in losses.periods + plans { say("! " + loss.warningBefore) }
             for line in ShownHomes(in: answer.body).warnings(about: new) { say("! " + line) }
             let named: Set<String> = Set(new.map(\.name) + difference.removedRules)
             if case let others = current.map(\.name).filter({ !named.contains($0) }), !others.isEmpty {
                 warn("rules that no file names stay in force until 'millrace rules delete': \(list(others))")
             }
-            let changes: [RuleChange] = difference.removedRules.map { .delete($0) } + new.map { .put($0) }
-            if let refusal = Apply.refusal(of: changes, to: current) {
-                throw StartFailure(.failed, "the cluster would refuse this: \(refusal)")
+            let verdict: Data = try await send(set, "POST", "/v1/dry-run")
+            let losses: [LossList.Entry] = try JSONDecoder().decode(LossList.self, from: verdict).losses
+            for loss in losses { say("! " + loss.text.visible) }
+            guard losses.isEmpty || force.force else {
+                throw StartFailure(
+                    .failed, "the cluster would refuse this, because it loses data: --force accepts that")
             }
-        }
-
-        /// Tries the changes on a state of its own, with the code that the nodes run.
-        static func refusal(of changes: [RuleChange], to current: [Rule]) -> String? {
-            var state = ReplicatedState()
-            let request = RequestID(incarnation: 1, number: 1)
-            _ = state.apply(.upgrade(to: .newest), at: 1)
-            _ = state.apply(.rules(current.map { .put($0) }, request), at: 2)
-            if let refusal = state.refusal(ofSize: changes) ?? IneffectiveRules.refusal(of: changes, to: current) {
-                return refusal
-            }
-            for case .done(_, let refusal) in state.apply(.rules(changes, request), at: 3) { return refusal }
-            return nil
         }
     }
 }

@@ -45,7 +45,7 @@ extension RulesCommand {
             commandName: "rollback", abstract: "Roll all rules back to an earlier version.",
             discussion: """
                 'millrace rules history' shows the versions. A rollback is a change like any other: it appears in the \
-                history, refills no bucket, and can be undone.
+                history, refills no bucket, can be undone, and is refused if it would lose data.
                 """)
 
         @Argument(help: "The version. Later changes are undone.")
@@ -54,6 +54,8 @@ extension RulesCommand {
         @Option(help: "Roll back only the rules with this name prefix.")
         var prefix: String?
 
+        @OptionGroup var force: ForceOption
+
         @OptionGroup var target: Target
 
         func run() async throws {
@@ -61,7 +63,7 @@ extension RulesCommand {
                 if let prefix { try checkName(prefix) }
                 let query = "?version=\(version)" + (prefix.map { "&prefix=\($0)" } ?? "")
                 let before: [String]? = await ruleNames()
-                _ = try await HTTPClient(target.http).get("PUT", "/v1/rollback\(query)")
+                _ = try await patientClient(for: target).get("PUT", force.path("/v1/rollback\(query)"))
                 let which = prefix.map { "the rules '\($0)…'" } ?? "all rules"
                 print("\(which) are what they were at version \(version)")
                 guard let before, let after = await ruleNames().map(Set.init),
@@ -72,11 +74,5 @@ extension RulesCommand {
         }
 
         private func ruleNames() async -> [String]? { await readableRules(at: target)?.map(\.name) }
-
-        /// The command that undoes the change which has made a version, in quotes.
-        static func command(undoing version: UInt64?, prefix: String? = nil) -> String {
-            let before: String = version.flatMap { $0 > 0 ? String($0 - 1) : nil } ?? "VERSION"
-            return "'millrace rules rollback \(before)\(prefix.map { " --prefix " + $0 } ?? "")'"
-        }
     }
 }

@@ -4,6 +4,7 @@ import MillraceCommandLineSupport
 import MillraceLimiterCore
 import MillraceRuleFiles
 import MillraceServer
+import NIOCore
 
 /// `millrace rules`: the rules of a running cluster.
 struct RulesCommand: AsyncParsableCommand {
@@ -75,8 +76,12 @@ struct RulesCommand: AsyncParsableCommand {
         }
     }
 
-    /// A change of rules, in an answer or in the history.
-    struct Change: Decodable { var version: UInt64 }
+    /// A client that waits while a node looks at millions of keys for what a change would lose.
+    static func patientClient(for target: Target) throws -> HTTPClient {
+        var client = try HTTPClient(target.http)
+        client.patience = .minutes(2)
+        return client
+    }
 
     private struct Staleness: Decodable { var stale: Bool? }
 

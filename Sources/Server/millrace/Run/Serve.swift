@@ -86,7 +86,7 @@ struct Serve: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "Rules to apply once the cluster exists, if it has none yet. Repeat it for several.",
+            "Rules to apply if the cluster has none, or they were edited. Repeat it for several.",
             valueName: "file|folder"))
     var rules: [String] = []
 

@@ -11,16 +11,16 @@ const mayChange = (kind, rule) => !scopes || scopes.some(scope => scope === 'adm
 // Without access tokens, the history of changes has this name as their author.
 const headers = () => token ? {Authorization: 'Bearer ' + token} : {'Millrace-User': 'page'};
 
-// Returns the response if it is a success. Otherwise it throws an error with the node's explanation and the `status`,
-// which is undefined if no answer came.
+// Returns the response if it is a success. Otherwise it throws an error with the node's explanation, the problem's
+// `type` and the `status`, which is undefined if no answer came.
 async function call(path, {method, body, fields, seconds = 30} = {}) {
   const response = await fetch(path, {
     method, body: JSON.stringify(body), cache: 'no-store', signal: AbortSignal.timeout(1000 * seconds),
     headers: {...headers(), ...method && {'Content-Type': 'application/json'}, ...fields},
   }).catch(() => { throw new Error('this node does not answer'); });
   if (response.ok) return response;
-  const {detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(detail), {status: response.status});
+  const {type, detail = 'the answer has the status ' + response.status} = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(detail), {status: response.status, type});
 }
 
 const get = async (path, seconds) => (await call(path, {seconds})).json();

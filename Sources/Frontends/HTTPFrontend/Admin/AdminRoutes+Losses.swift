@@ -1,0 +1,60 @@
+import HTTPTypes
+import HummingbirdCore
+import MillraceAdminAPI
+import MillraceLimiterCore
+import MillraceRuleFiles
+import NIOCore
+
+/// The answers about changes of rules that would lose data.
+extension AdminRoutes {
+    /// Answers `POST /v1/dry-run`. It has a path of its own, since a node that does not know a parameter of
+    /// `PUT /v1/rules` would apply the rules.
+    func dryRun(_ head: HTTPRequest, _ body: ByteBuffer, for caller: Caller) async throws(Problem) -> Response {
+        let set: RuleSet = try await ruleSet(head, body, of: caller)
+        let losses: [RuleLoss]
+        do { losses = try await control.losses(applying: set.parts) } catch { throw AdminRoutes.problem(error) }
+        return AdminRoutes.ok(encoding: LossList(losses: losses.map { LossList.Entry($0, for: caller) }))
+    }
+
+    /// Whether a request says that its change may lose data.
+    static func isForced(_ query: [(name: String, value: String)]) throws(Problem) -> Bool {
+        let text: String = query.last { $0.name == "force" }?.value ?? "false"
+        guard let isForced = Bool(text) else {
+            throw .malformed("the parameter 'force' is '\(text.prefix(60))'", remedy: "use true or false")
+        }
+        return isForced
+    }
+
+    /// The answer to a change of rules that has failed.
+    static func problem(_ error: ControlError, for caller: Caller) -> Problem {
+        guard !error.losses.isEmpty else { return problem(error) }
+        let entries: [LossList.Entry] = error.losses.map { LossList.Entry($0, for: caller) }
+        return Problem(
+            status: .conflict, name: "would-lose-data", title: "The change would lose data",
+            detail: ControlError.list(entries.map(\.text)),
+            remedy: "nothing was changed: keep what the keys need, or change those keys first. If it may go, export "
+                + "the usage, and send it again with '?force=true'",
+            members: [("losses", String(buffer: AdminJSON.encode(entries)))])
+    }
+}
+
+extension LossList.Entry {
+    fileprivate init(_ loss: RuleLoss, for caller: Caller) {
+        let keys: [String] = caller.seesKeyChanges(ofRule: loss.rule) ? loss.examples.map(KeyText.text) : []
+        let named: [String] = keys.map { "'\($0.prefix(80))'" } + (loss.keys > keys.count ? ["…"] : [])
+        let kind: String =
+            switch loss.kind {
+            case .usage: "usage"
+            case .olderUsage: "olderUsage"
+            case .plan: "plan"
+            case .nextPlan: "nextPlan"
+            case .ownQuota: "ownQuota"
+            case .terms: "terms"
+            case .credits: "credits"
+            case .journal: "journal"
+            }
+        self.init(
+            rule: loss.rule, kind: kind, keys: loss.keys, examples: keys,
+            text: loss.text + (keys.isEmpty ? "" : " (\(named.joined(separator: ", ")))"))
+    }
+}
