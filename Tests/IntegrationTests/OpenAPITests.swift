@@ -48,6 +48,8 @@ extension SystemTests {
                         "--exclude-path", "/json",
                         // They take any method and any further path, which a description cannot say.
                         "--exclude-path", "/v1/check/{rule}", "--exclude-path", "/v1/auth-request/{rule}",
+                        // A wrong call gets its problem inside an answer of 200.
+                        "--exclude-path", "/v1/batch",
                         // Its answer never ends.
                         "--exclude-path", "/v1/events", "--exclude-path", "/v1/record",
                     ], within: 480)

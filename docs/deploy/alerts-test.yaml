@@ -161,11 +161,11 @@ tests:
         exp_alerts:
           - exp_labels: {instance: a, severity: warning}
             exp_annotations:
-              summary: "a forgets idempotency keys early, or refuses new ones"
+              summary: "a is short of memory for idempotency keys"
               runbook: runbook.md#millracenoroomforids
           - exp_labels: {instance: b, severity: warning}
             exp_annotations:
-              summary: "b forgets idempotency keys early, or refuses new ones"
+              summary: "b is short of memory for idempotency keys"
               runbook: runbook.md#millracenoroomforids
   - interval: 15s
     input_series:

@@ -112,10 +112,11 @@ groups:
       - alert: MillraceNoRoomForIds
         expr: >-
           millrace_idempotency_keys_shortened_life_seconds > 0
+          or millrace_idempotency_keys_nearly_full > 0
           or increase(millrace_idempotency_keys_no_room_total[5m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} forgets idempotency keys early, or refuses new ones"
+          summary: "{{ $labels.instance }} is short of memory for idempotency keys"
           runbook: runbook.md#millracenoroomforids
       - alert: MillraceJournalBehind
         expr: max by (job) (millrace_journal_outbox_used_ratio) >= 0.5

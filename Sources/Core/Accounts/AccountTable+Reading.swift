@@ -105,6 +105,9 @@ extension AccountTable {
         return fitted.items.contains { if case .cap = $0.action { true } else { false } } ? nil : fitted
     }
 
+    /// Whether the log's format can end a reservation without remembering the id of its commit.
+    var endsWithoutIDs: Bool { !semantics.lacksRows }
+
     /// Whether a rule's keys may have usage that the log could not take over with their bounds.
     package func mayInherit(_ rule: UInt64) -> Bool { homes[rule]?.mayInherit(at: clock) ?? true }
 

@@ -62,7 +62,7 @@ import Testing
     func limits() throws {
         let schemas = try #require((try description()["components"] as? Object)?["schemas"] as? Object)
         let expected: [(path: String, value: Int)] = [
-            ("Key/maxLength", Rule.maximumKeyBytes),
+            ("Key/maxLength", Rule.maximumKeyBytes), ("Batch/properties/calls/maxItems", BatchScanner.maximumCalls),
             ("AcquireSeveral/properties/permits/maxItems", AcquireBody.maximumPermits),
             ("Reserve/properties/ttlMs/maximum", Int(Call.maximumTTL)),
             ("Reserve/properties/ttlMs/default", Int(Call.defaultTTL)),

@@ -14,6 +14,7 @@ import Testing
         ("POST", "/v1/acquire", AcquireTests.call, "decide"), ("POST", "/v1/reserve", AcquireTests.call, "decide"),
         ("POST", "/v1/reserve/x/cancel", "", "decide"), ("POST", "/v1/GetRateLimits", "{}", "decide"),
         ("POST", "/v1/charge", AcquireTests.call, "decide"), ("POST", "/v1/undo", AcquireTests.call, "decide"),
+        ("POST", "/v1/batch", "{}", "decide"),
         ("POST", "/v1/reserve/x/progress", "{}", "decide"), ("GET", "/v1/journal", "", "journal"),
         ("POST", "/v1/journal/acknowledge", "{}", "journal"),
         ("GET", "/v1/rules", "", "read"),

@@ -142,7 +142,7 @@ package struct AccountBatcher: Sendable {
             if budget.hasID(besides: recentIDs.count(of: rule, at: now)) {
                 takes.ids = 1 + parts.count
                 recentIDs.add(takes.ids, to: rule, at: now)
-            } else if !table.semantics.lacksRows {
+            } else if table.endsWithoutIDs {
                 // A reservation must be able to end. It ends once anyway, so a repeat only gets another answer.
                 call.use = .check
                 operation = .end(reservation: id, actual: actual, id: call)

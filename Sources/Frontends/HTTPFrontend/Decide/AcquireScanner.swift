@@ -189,13 +189,11 @@ struct AcquireScanner {
             throw json.error("expected a field's name in double quotes", body)
         }
         let name = try json.string(body, field: "name")
-        if name.unescaped == nil {
-            if matches(body, name.range, "key") { return .key }
-            if matches(body, name.range, "rule") { return .rule }
-            if matches(body, name.range, "cost") { return .cost }
-            if matches(body, name.range, "plan") { return .plan }
-            if matches(body, name.range, "labels") { return .labels }
-        }
+        if name.is("key", in: body) { return .key }
+        if name.is("rule", in: body) { return .rule }
+        if name.is("cost", in: body) { return .cost }
+        if name.is("plan", in: body) { return .plan }
+        if name.is("labels", in: body) { return .labels }
         let text = name.string(in: body)
         if let field = Field(rawValue: text) { return field }
         throw ScanError(
@@ -204,14 +202,6 @@ struct AcquireScanner {
                 "unknown field '\(text.prefix(40))': use rule, key, cost, plan, waitMs, ttlMs, onExpiry, labels, "
                 + "priority, details or permits"
         )
-    }
-
-    @inline(__always)
-    private func matches(_ body: Span<UInt8>, _ range: Range<Int>, _ name: StaticString) -> Bool {
-        guard range.count == name.utf8CodeUnitCount else { return false }
-        let letters = name.utf8Start
-        for i in 0..<range.count where body[range.lowerBound + i] != letters[i] { return false }
-        return true
     }
 
     // MARK: Values

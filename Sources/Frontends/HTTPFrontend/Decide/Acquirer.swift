@@ -9,7 +9,8 @@ struct Acquirer: Sendable {
     let path: SharedAllowances
     let handler: any PendingRequestHandler
     let pending: PendingDecisions
-    let turn: Turn
+    /// Nil if calls cannot wait for their turn, because they would hold up the rest of their batch.
+    var turn: Turn?
     let hasLegacyHeaders: Bool
     /// See ``RequestedBucket/isForRepeats``.
     var findsOnlyRepeats: Bool = false
@@ -28,17 +29,20 @@ struct Acquirer: Sendable {
     }
 
     /// Answers a request. Throws `Problem`, or `CancellationError` if the client has disconnected.
-    func respond(to head: HTTPRequest, _ body: ByteBuffer, client channel: any Channel) async throws -> Response {
+    func respond(to head: some CallHead, _ body: ByteBuffer, client channel: any Channel) async throws -> Response {
         try await finish(
-            step(body, by: Invocation(undoable: head), patience: Patience(of: head)), for: head, client: channel)
+            step(body, by: head.invocation(isUndoable: true), patience: head.patience()), for: head, client: channel)
     }
 
     /// Does what is left after a step, and returns the answer.
-    func finish(_ step: Step, for head: HTTPRequest, client channel: any Channel) async throws -> Response {
+    func finish(_ step: Step, for head: some CallHead, client channel: any Channel) async throws -> Response {
         switch step {
         case .decided(let decision, let answer):
             return answer.response(decision, to: head)
         case .undecided(let request, let answer):
+            if turn == nil, request.maximumWait > 0 {
+                throw Patience.needsWait(request.maximumWait, since: Patience.inBatch)
+            }
             let decision = await pending.decide(request, by: handler).decision
             if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
             return answer.response(try await waitForTurn(decision, client: channel), to: head)
@@ -48,10 +52,10 @@ struct Acquirer: Sendable {
     }
 
     /// Takes the tokens of all permits, or none.
-    private func acquire(_ resolved: ResolvedCall, for head: HTTPRequest, client channel: any Channel) async throws
+    private func acquire(_ resolved: ResolvedCall, for head: some CallHead, client channel: any Channel) async throws
         -> Response
     {
-        var answer: Call.Answer = await self.answer(to: try begin(resolved, by: Invocation(undoable: head)))
+        var answer: Call.Answer = await self.answer(to: try begin(resolved, by: head.invocation(isUndoable: true)))
         if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
         // Only the repeat of a call without permits can have a turn.
         answer.decision = try await waitForTurn(answer.decision, client: channel)
@@ -214,12 +218,19 @@ struct Acquirer: Sendable {
     /// Waits if the request is admitted but its turn has not come. Returns what it is told then.
     private func waitForTurn(_ decision: Decision, client channel: any Channel) async throws -> Decision {
         guard decision.isAllowed, decision.dueIn > 0 else { return decision }
+        guard let turn else { throw leaveTurn(of: decision) }
         switch await turn.wait(for: decision, on: path, client: channel) {
         case .come: return decision.atItsTurn
         case .clientGone: throw CancellationError()
         case .serverStopping:
             throw Problem.unavailable("the node is stopping", remedy: "send the request to another node")
         }
+    }
+
+    /// Gives up the turn that a repeat in a batch has got from its first call. Returns the problem that says so.
+    func leaveTurn(of decision: Decision) -> Problem {
+        path.abandon(turn: decision.turnNumber)
+        return Patience.needsWait(decision.dueIn, since: Patience.inBatch)
     }
 
     // MARK: Problems

@@ -7,10 +7,10 @@ import NIOCore
 struct Charger: Sendable {
     let acquirer: Acquirer
 
-    func charge(_ body: ByteBuffer, for head: HTTPRequest) async throws -> Response {
+    func charge(_ body: ByteBuffer, for head: some CallHead) async throws -> Response {
         let resolved: ResolvedCall = try resolve(body)
         let permits: [JointCall.Permit] = resolved.permits
-        let invocation: Invocation? = try Invocation(of: head)
+        let invocation: Invocation? = try head.invocation(isUndoable: false)
         if let place = acquirer.path.directory?.rejectedCharge(among: permits) {
             let permit: JointCall.Permit = permits[place]
             let largest: Int64 = try await largestCharge(of: permit)
@@ -86,7 +86,7 @@ struct Charger: Sendable {
     }
 
     /// The answer if a debt would be too large, now or at any time, or if the idempotency key is taken.
-    private func refusal(of resolved: ResolvedCall, _ answer: Call.Answer, to head: HTTPRequest) -> Response {
+    private func refusal(of resolved: ResolvedCall, _ answer: Call.Answer, to head: some CallHead) -> Response {
         let bucket: RequestedBucket = resolved.parts[answer.deciding].permit.bucket
         let largest: Int64 = Charger.largestCharge(to: bucket, by: answer.decision)
         // The permits of one key add up.

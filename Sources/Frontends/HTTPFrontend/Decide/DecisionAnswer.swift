@@ -70,9 +70,9 @@ struct DecisionAnswer {
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.
     ///
     /// A request that had to wait has had its turn.
-    func response(_ decision: Decision, to head: HTTPRequest, with extras: Extras? = nil) -> Response {
+    func response(_ decision: Decision, to head: some CallHead, with extras: Extras? = nil) -> Response {
         if let problem = impossibility(decision) { return problem.response }
-        let isProblem = !decision.isAllowed && Problem.isAccepted(by: head)
+        let isProblem = !decision.isAllowed && head.acceptsProblem
         var fields = HTTPFields()
         fields.reserveCapacity(9)
         addFields(of: decision, isProblem: isProblem, to: &fields)
@@ -89,6 +89,16 @@ struct DecisionAnswer {
         var text = ResponseText(decision.isAllowed ? .ok : refusal)
         addFields(of: decision, isProblem: isProblem, to: &text)
         return text.end(body(decision, isProblem: isProblem, with: extras), form: form, date: date)
+    }
+
+    /// The same response as an answer of a batch.
+    func add(_ decision: Decision, acceptsProblem: Bool, with extras: Extras? = nil, to answers: inout BatchAnswers) {
+        if let problem = impossibility(decision) { return answers.add(CollectedResponse(problem)) }
+        let isProblem: Bool = !decision.isAllowed && acceptsProblem
+        answers.begin(
+            decision.isAllowed ? .ok : refusal, body: body(decision, isProblem: isProblem, with: extras),
+            isProblem: isProblem)
+        addFields(of: decision, isProblem: isProblem, to: &answers)
     }
 
     /// The decision about one permit of a list, as an entry of the field `permits`.

@@ -27,7 +27,13 @@ struct Invocation {
     /// The key in a field's value. Parameters are part of it, or `"Dune";page=1` and `"Dune";page=2` would be billed
     /// as one call.
     init?(field: String) {
-        guard let text = IdempotencyField.text(of: field), let key = IdempotencyKey(text) else { return nil }
+        guard let text = IdempotencyField.text(of: field) else { return nil }
+        self.init(text: text)
+    }
+
+    /// Nil if the key is empty or too long.
+    init?(text: String) {
+        guard let key = IdempotencyKey(text) else { return nil }
         (self.key, self.text) = (key, text)
     }
 

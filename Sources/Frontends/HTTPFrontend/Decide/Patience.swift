@@ -24,12 +24,19 @@ struct Patience {
 
     /// Throws if the caller would not wait for so many nanoseconds.
     func check(delay: Int64) throws(Problem) {
-        let delayMs: Int64 = (delay + 999_999) / 1_000_000
-        guard delayMs > milliseconds else { return }
-        throw Problem(
+        guard DecisionAnswer.ceiling(delay, 1_000_000) > milliseconds else { return }
+        throw Patience.needsWait(delay, since: "which is above its 'Millrace-Patience'")
+    }
+
+    static let inBatch: String = "and no call waits in a batch"
+
+    /// The problem of a call that may wait for so many nanoseconds.
+    static func needsWait(_ delay: Int64, since reason: String) -> Problem {
+        let delayMs: Int64 = DecisionAnswer.ceiling(delay, 1_000_000)
+        return Problem(
             status: .unprocessableContent, name: "needs-wait", title: "The call may have to wait for its turn",
-            detail: "the rule delays a call for up to \(delayMs) ms, which is above its 'Millrace-Patience'",
-            remedy: "repeat it with \"waitMs\":\(delayMs); nothing has counted",
+            detail: "the rule delays a call for up to \(delayMs) ms, \(reason)",
+            remedy: "repeat it in a request of its own with \"waitMs\":\(delayMs); nothing has counted",
             members: [("delayMs", String(delayMs))])
     }
 }

@@ -3,51 +3,81 @@ import Synchronization
 
 /// The HTTP requests that wait for a decision of the runtime.
 ///
-/// Their number is limited by the number of connections: each has one request, which makes one call, or one
-/// for each descriptor.
+/// Their number is limited by the number of connections: each has one request, which makes one call, or one for each
+/// descriptor or each call of a batch.
 final class PendingDecisions: DecisionSink {
+    /// Requests that were submitted together, and are answered together.
+    private struct Group {
+        var answers: [Call.Answer?]
+        var missing: Int
+        let continuation: CheckedContinuation<[Call.Answer?], Never>
+    }
+
     private struct State {
-        var nextNumber: UInt64 = 1
-        var waiting: [UInt64: CheckedContinuation<Call.Answer, Never>] = [:]
+        var nextGroup: UInt64 = 1
+        var groups: [UInt64: Group] = [:]
         /// The answers to joint calls. They arrive just before the decisions.
         var joint: [UInt64: JointAnswer] = [:]
     }
 
     private let state = Mutex(State())
 
-    /// The number of waiting requests.
-    var count: Int { state.withLock { $0.waiting.count } }
+    /// A request's number is its group's times this, plus its place in the group.
+    private static let places = UInt64(BatchScanner.maximumCalls)
 
-    /// Submits a request, with a number of its own, and waits for the answer. It
-    /// ignores cancellation, because the handler always decides in the end.
+    /// The number of waiting requests.
+    var count: Int { state.withLock { $0.groups.values.reduce(0) { $0 + $1.missing } } }
+
+    /// Submits a request, with a number of its own, and waits for the answer. It ignores cancellation, because the
+    /// handler always decides in the end.
     func decide(_ request: PendingRequest, by handler: any PendingRequestHandler) async -> Call.Answer {
-        var request = request
-        return await withCheckedContinuation { continuation in
-            request.number = state.withLock { state in
-                defer { state.nextNumber += 1 }
-                state.waiting[state.nextNumber] = continuation
-                return state.nextNumber
-            }
-            handler.submit([request], to: self)
-        }
+        await decide(all: [request], by: handler)[0]
     }
 
-    /// Resumes the requests that wait for these decisions. Other decisions are ignored.
+    /// The same for the requests of a batch. Their answers have the same order.
+    func decide(all requests: consuming [PendingRequest], by handler: any PendingRequestHandler) async -> [Call.Answer]
+    {
+        precondition(requests.count <= Self.places, "\(requests.count) requests in one group")
+        guard !requests.isEmpty else { return [] }
+        var numbered: [PendingRequest] = requests
+        let answers: [Call.Answer?] = await withCheckedContinuation { continuation in
+            let group = Group(
+                answers: Array(repeating: nil, count: numbered.count), missing: numbered.count,
+                continuation: continuation)
+            let first: UInt64 = state.withLock { state in
+                defer { state.nextGroup += 1 }
+                state.groups[state.nextGroup] = group
+                return state.nextGroup * Self.places
+            }
+            for place in numbered.indices { numbered[place].number = first + UInt64(place) }
+            handler.submit(numbered, to: self)
+        }
+        return answers.compactMap(\.self)
+    }
+
+    /// Resumes the groups whose last decisions these are. Decisions that nobody waits for are ignored.
     func deliver(_ decisions: [(number: UInt64, decision: Decision)]) {
-        let ready = state.withLock { state in
+        let ready: [Group] = state.withLock { state in
             decisions.compactMap { number, decision in
-                state.waiting.removeValue(forKey: number).map {
-                    ($0, Call.Answer(decision, joint: state.joint.removeValue(forKey: number)))
-                }
+                let joint: JointAnswer? = state.joint.isEmpty ? nil : state.joint.removeValue(forKey: number)
+                let place = Int(number % Self.places)
+                guard let at = state.groups.index(forKey: number / Self.places),
+                    case .some(nil) = state.groups.values[at].answers.dropFirst(place).first
+                else { return nil }
+                state.groups.values[at].answers[place] = Call.Answer(decision, joint: joint)
+                state.groups.values[at].missing -= 1
+                return state.groups.values[at].missing == 0 ? state.groups.remove(at: at).value : nil
             }
         }
         // Outside the lock, because resuming may run other code.
-        for (continuation, answer) in ready { continuation.resume(returning: answer) }
+        for group in ready { group.continuation.resume(returning: group.answers) }
     }
 
     func deliver(joint answers: [(number: UInt64, answer: JointAnswer)]) {
         state.withLock { state in
-            for (number, answer) in answers where state.waiting[number] != nil { state.joint[number] = answer }
+            for (number, answer) in answers where state.groups[number / Self.places] != nil {
+                state.joint[number] = answer
+            }
         }
     }
 }

@@ -11,12 +11,12 @@ struct Reserver: Sendable {
     // MARK: Reserving
 
     /// Makes a reservation. Throws `Problem`.
-    func reserve(_ body: ByteBuffer, for head: HTTPRequest, from address: String) async throws -> Response {
+    func reserve(_ body: ByteBuffer, for head: some CallHead, from address: String) async throws -> Response {
         let (resolved, ttl, billsProgress) = try resolve(body)
         let id: UInt64 = .random(in: 1 ... .max)
         let call = Call(reserving: resolved.permits, id: id, life: ttl * 1_000_000, from: address)
             .billingProgress(billsProgress)
-        let answer: Call.Answer = try await acquirer.submit(call, of: resolved, by: Invocation(undoable: head))
+        let answer: Call.Answer = try await acquirer.submit(call, of: resolved, by: head.invocation(isUndoable: true))
         let decision: Decision = answer.decision
         if decision.cause == .overloaded {
             throw Problem.unavailable(
@@ -92,16 +92,16 @@ struct Reserver: Sendable {
     // MARK: Settling
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
-    func commit(_ id: String, _ body: ByteBuffer, for head: HTTPRequest) async throws(Problem) -> Response {
+    func commit(_ id: String, _ body: ByteBuffer, for head: some CallHead) async throws(Problem) -> Response {
         try await settle(id, actual: Reserver.costs(in: body, field: "actual"), for: head)
     }
 
-    func cancel(_ id: String, for head: HTTPRequest) async throws(Problem) -> Response {
+    func cancel(_ id: String, for head: some CallHead) async throws(Problem) -> Response {
         try await settle(id, actual: .all(0), for: head)
     }
 
-    private func settle(_ id: String, actual: ActualCosts, for head: HTTPRequest) async throws(Problem) -> Response {
-        let invocation: Invocation? = try Invocation(of: head)
+    private func settle(_ id: String, actual: ActualCosts, for head: some CallHead) async throws(Problem) -> Response {
+        let invocation: Invocation? = try head.invocation(isUndoable: false)
         let call = Call(ending: try Reserver.number(id), actual: actual)
         let answer: Call.Answer = try await acquirer.submit(call.made(by: invocation))
         if answer.decision.isConflict { throw .reusedKey }

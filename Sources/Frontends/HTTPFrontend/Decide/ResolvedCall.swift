@@ -44,7 +44,7 @@ struct ResolvedCall {
     }
 
     /// The response that describes the deciding permit. `reservation` is the identifier of a new reservation.
-    func response(_ answer: Call.Answer, to head: HTTPRequest, reservation: String? = nil) -> Response {
+    func response(_ answer: Call.Answer, to head: some CallHead, reservation: String? = nil) -> Response {
         let deciding: DecisionAnswer = parts[answer.deciding].answer
         if let impossible = deciding.impossibility(answer.decision) {
             return problem(impossible, ofPermit: answer.deciding).response
@@ -63,6 +63,16 @@ struct ResolvedCall {
         }
         let extras = DecisionAnswer.Extras(permit: answer.deciding, details: details(of: answer))
         return deciding.text(answer.decision, form: form, date: date, with: extras)
+    }
+
+    /// The same as an answer of a batch.
+    func add(_ answer: Call.Answer, acceptsProblem: Bool, to answers: inout BatchAnswers) {
+        let deciding: DecisionAnswer = parts[answer.deciding].answer
+        if let impossible = deciding.impossibility(answer.decision) {
+            return answers.add(CollectedResponse(problem(impossible, ofPermit: answer.deciding)))
+        }
+        let extras = DecisionAnswer.Extras(permit: answer.deciding, details: details(of: answer))
+        deciding.add(answer.decision, acceptsProblem: acceptsProblem, with: extras, to: &answers)
     }
 
     /// The field that `details` has asked for: the limits of the one key, or the answer for each permit.

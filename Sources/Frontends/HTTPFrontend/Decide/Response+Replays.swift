@@ -13,11 +13,11 @@ extension Response {
 
 extension Acquirer {
     /// Answers a call. If its rule rejects its plan or cost, it may still repeat one that an earlier version let pass.
-    func answer(_ head: HTTPRequest, by respond: (Acquirer) async throws -> Response) async throws -> Response {
+    func answer(_ head: some CallHead, by respond: (Acquirer) async throws -> Response) async throws -> Response {
         do {
             return try await respond(self)
         } catch let problem as Problem where problem.status == .unprocessableContent {
-            guard try Invocation(of: head) != nil else { throw problem }
+            guard try head.invocation(isUndoable: false) != nil else { throw problem }
             var recalling: Acquirer = self
             recalling.findsOnlyRepeats = true
             do {

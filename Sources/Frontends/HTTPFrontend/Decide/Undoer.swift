@@ -7,8 +7,8 @@ import NIOCore
 struct Undoer: Sendable {
     let acquirer: Acquirer
 
-    func undo(_ body: ByteBuffer, for head: HTTPRequest) async throws(Problem) -> Response {
-        let invocation: Invocation? = try Invocation(undoable: head)
+    func undo(_ body: ByteBuffer, for head: some CallHead) async throws(Problem) -> Response {
+        let invocation: Invocation? = try head.invocation(isUndoable: true)
         guard let invocation, let attempt = invocation.attempt else {
             throw .malformed(
                 "the undo lacks '\(invocation == nil ? HTTPField.Name.idempotencyKey : .attempt)'",

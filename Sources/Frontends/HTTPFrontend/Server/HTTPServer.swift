@@ -101,7 +101,7 @@ public final class HTTPServer: Service {
         }
         self.mailboxes = hasQuickPath ? Dictionary(uniqueKeysWithValues: mailboxes) : nil
         router = Router(
-            acquirer: acquirer, reserver: Reserver(acquirer: acquirer), admin: AdminRoutes(control: control),
+            acquirer: acquirer, admin: AdminRoutes(control: control),
             checker: Checker(
                 acquirer: acquirer, access: configuration.access, proxies: configuration.trustedProxies, logger: logger),
             gubernator: GubernatorRoutes(acquirer: acquirer, control: control),

@@ -66,7 +66,7 @@ struct Problem: Error, Equatable {
         }
     }
 
-    private var body: ByteBuffer {
+    var body: ByteBuffer {
         let type = name == "temporary-reduced-capacity" ? Problem.registered + name : Problem.base + name
         var json = JSONText()
         json.object { json in

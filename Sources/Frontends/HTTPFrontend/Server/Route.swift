@@ -11,6 +11,7 @@ enum Route: String, CaseIterable {
     case progress = "/v1/reserve/{id}/progress"
     case charge = "/v1/charge"
     case undo = "/v1/undo"
+    case batch = "/v1/batch"
     case slots = "/v1/slots"
     case slot = "/v1/slots/{id}"
     case rules = "/v1/rules"
@@ -61,6 +62,7 @@ enum Route: String, CaseIterable {
     /// The methods that the path takes. HEAD is possible wherever GET is.
     var methods: [HTTPRequest.Method] {
         switch self {
+        case .batch: [.post]
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
             .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge, .queriedKeyReset, .queriedKeyGrant:
             [.post]

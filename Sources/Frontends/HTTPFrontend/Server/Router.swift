@@ -12,7 +12,6 @@ import NIOHTTP1
 /// Checks the token of a request, and passes the request on to the function that answers it.
 struct Router: Sendable {
     let acquirer: Acquirer
-    let reserver: Reserver
     let admin: AdminRoutes
     let checker: Checker
     let gubernator: GubernatorRoutes
@@ -40,7 +39,12 @@ struct Router: Sendable {
             if head.path == Route.acquire.rawValue, head.method == .post {
                 try caller(of: head).need(.decide)
                 let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
-                return try await acquirer.answer(head) { try await $0.respond(to: head, bytes, client: channel) }
+                return try await CallRoute(acquirer: acquirer, client: channel).respond(.acquire, of: "", head, bytes)
+            }
+            if head.path == Route.batch.rawValue, head.method == .post {
+                try caller(of: head).need(.decide)
+                return try await BatchRoute(acquirer: acquirer, client: channel).respond(
+                    to: head, body(BatchScanner.maximumBytes))
             }
             if let check = CheckRequest(head) {
                 response = try await checker.respond(to: check, head, client: channel)
@@ -105,7 +109,7 @@ struct Router: Sendable {
             try caller.need(.rules(prefix: Domain.ruleNamePrefix(of: parameter)))
             return try await admin.deleteDomain(parameter, by: caller, force: AdminRoutes.isForced(target.query))
         case .rollback: return try await admin.rollBack(target.query, by: caller)
-        case .acquire, .reserve, .commit, .cancel, .progress, .charge, .undo, .descriptors, .rateLimits:
+        case .acquire, .reserve, .commit, .cancel, .progress, .charge, .undo, .batch, .descriptors, .rateLimits:
             try caller.need(.decide)
             return try await decide(route, parameter, head, client: channel, body: body)
         case .slots:
@@ -166,24 +170,20 @@ struct Router: Sendable {
         _ route: Route, _ id: String, _ head: HTTPRequest, client channel: any Channel,
         body: (Int) async throws -> ByteBuffer
     ) async throws -> Response {
+        func call(_ kind: JoinedCall.Kind) async throws -> Response {
+            let bytes: ByteBuffer = kind == .cancel ? ByteBuffer() : try await body(AcquireBody.maximumBytes)
+            return try await CallRoute(acquirer: acquirer, client: channel).respond(kind, of: id, head, bytes)
+        }
         switch route {
-        case .reserve:
-            let address = channel.remoteAddress?.countedAddress ?? ""
-            let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
-            return try await acquirer.answer(head) {
-                try await Reserver(acquirer: $0).reserve(bytes, for: head, from: address)
-            }
-        case .commit: return try await reserver.commit(id, try await body(AcquireBody.maximumBytes), for: head)
-        case .cancel: return try await reserver.cancel(id, for: head)
-        case .progress: return try await reserver.progress(id, try await body(AcquireBody.maximumBytes))
-        case .undo:
-            return try await Undoer(acquirer: acquirer).undo(try await body(AcquireBody.maximumBytes), for: head)
-        case .charge:
-            let bytes: ByteBuffer = try await body(AcquireBody.maximumBytes)
-            return try await acquirer.answer(head) { try await Charger(acquirer: $0).charge(bytes, for: head) }
+        case .reserve: return try await call(.reserve)
+        case .commit: return try await call(.commit)
+        case .cancel: return try await call(.cancel)
+        case .progress: return try await call(.progress)
+        case .undo: return try await call(.undo)
+        case .charge: return try await call(.charge)
         case .descriptors: return try await acquirer.shouldRateLimit(body)
         case .rateLimits: return try await gubernator.getRateLimits(try await body(GubernatorRoutes.maximumBytes))
-        default: throw Problem.malformed("this path takes no query", remedy: "POST \(Route.acquire.rawValue)")
+        default: throw Problem.malformed("this path takes no query", remedy: "POST \(route.rawValue)")
         }
     }
 

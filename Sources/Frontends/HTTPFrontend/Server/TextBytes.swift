@@ -50,6 +50,24 @@ struct TextBytes: ~Copyable {
         text.extend(by: other.count).copyMemory(from: other.bytes)
     }
 
+    /// Adds printable ASCII as the inside of a JSON string.
+    mutating func add(escaping other: borrowing TextBytes) {
+        let room: UnsafeMutableRawBufferPointer = extend(by: 2 * other.count)
+        var length: Int = 0
+        for byte in other.bytes {
+            if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") {
+                (room[length], length) = (UInt8(ascii: "\\"), length + 1)
+            }
+            (room[length], length) = (byte, length + 1)
+        }
+        count -= room.count - length
+    }
+
+    mutating func removeAll() { count = 0 }
+
+    /// Removes the last occurrence of a byte, and what follows it.
+    mutating func removeLast(through byte: UInt8) { count = bytes.lastIndex(of: byte) ?? count }
+
     /// Adds the number in decimal.
     static func += (text: inout TextBytes, number: Int64) {
         if number < 0 { text.add("-") }

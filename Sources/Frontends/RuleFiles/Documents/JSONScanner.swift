@@ -23,6 +23,15 @@ package struct JSONScanner {
             unescaped ?? body.extracting(range).withUnsafeBufferPointer { Array($0) }
         }
 
+        /// Whether it is this word. It allocates no memory.
+        @inline(__always)
+        package func `is`(_ word: StaticString, in body: Span<UInt8>) -> Bool {
+            guard byteCount == word.utf8CodeUnitCount else { return false }
+            let letters: UnsafePointer<UInt8> = word.utf8Start
+            for i in 0..<byteCount where unescaped?[i] ?? body[range.lowerBound + i] != letters[i] { return false }
+            return true
+        }
+
         package func string(in body: Span<UInt8>) -> String {
             let text = String(decoding: bytes(in: body), as: UTF8.self)
             // The truncated text is quick to compare, and still too long to be a valid name.

@@ -108,6 +108,10 @@ extension MetricsText {
             "millrace_idempotency_keys_shortened_life_seconds",
             "How long they last while a lack of memory makes them go early; otherwise 0.",
             Double(accounts.idsKeptFor ?? 0) / 1e9)
+        gauge(
+            "millrace_idempotency_keys_nearly_full",
+            "1 if calls or grants will soon find no room for theirs; otherwise 0.",
+            accounts.areIdsNearlyFull ? 1 : 0)
         counter(
             "millrace_idempotency_keys_no_room_total", "Calls that failed because their idempotency key found no room.",
             accounts.refusedIds)

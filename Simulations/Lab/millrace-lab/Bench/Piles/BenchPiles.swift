@@ -43,11 +43,13 @@ extension Bench {
             let file: URL = processes.folder.appending(path: "rules.yaml")
             try "rules: [{name: probe, quota: 1000000000/month}, \(pile.rules(size: size))]"
                 .write(to: file, atomically: false, encoding: .utf8)
+            let clock: WrongClock? = pile == .clock ? try WrongClock(in: processes.folder) : nil
             let nodes = try NodeProcesses(
                 program.map { URL(filePath: $0) } ?? MillraceCommandLineSupport.program("millrace"), in: processes,
-                options: ["--rules", file.path, "--key-memory", "2GiB"])
+                options: ["--rules", file.path, "--key-memory", "4GiB"], environment: clock?.environment ?? [:])
             let term: UInt64 = try await nodes.settled().term
-            let callers = PileCallers(respPorts: (1...3).map(nodes.respPort), httpPorts: (1...3).map(nodes.httpPort))
+            let callers = PileCallers(
+                respPorts: (1...3).map(nodes.respPort), httpPorts: (1...3).map(nodes.httpPort), clock: clock)
             try callers.wait("the rules") { try callers.acquire(1, at: 0) { _ in ["probe", "first"] } == 1 }
 
             let probes: [DelayWatch] = callers.respPorts.map { .ofCalls(under: "probe", port: $0) }

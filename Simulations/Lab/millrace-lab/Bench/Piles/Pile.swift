@@ -3,16 +3,16 @@ import Foundation
 
 /// A kind of thing that callers can pile up by ordinary work, under the rule "pile".
 enum Pile: String, CaseIterable, ExpressibleByArgument {
-    case reservations, waiting, loans, notices, erasures, ends, rate
+    case reservations, waiting, loans, notices, erasures, ends, rate, expiry, clock, forgetting
 
     /// About ten times what a large user has.
     var fullSize: Int {
         switch self {
-        case .reservations, .notices, .erasures: 100_000
+        case .reservations, .notices, .erasures, .expiry: 100_000
         case .waiting: 32_000
         case .loans: 10_000
         case .ends: 500_000
-        case .rate: 2_000_000
+        case .rate, .clock, .forgetting: 2_000_000
         }
     }
 
@@ -26,6 +26,9 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
         case .erasures: "erasures"
         case .ends: "plans that end at once"
         case .rate: "customers whose rate changes"
+        case .expiry: "reservations that expire at once"
+        case .clock: "customers whose clock is set back"
+        case .forgetting: "customers whose plans are forgotten"
         }
     }
 
@@ -38,8 +41,9 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
                 + "{name: owned, rate: 10/s, burst: 1, onLimit: {delay: 1h}}"
         case .loans: "{name: pile, rate: 100000/min, quota: 1000000/month}"
         case .notices, .erasures: "{name: pile, quota: 1/month, notifyAt: [80%, 100%]}"
-        case .ends: "{name: pile, rate: 10/day, quota: 10/month, plans: {pro: {rate: 100/day, quota: 100/month}}}"
-        case .rate: "{name: pile, rate: 10/day, quota: 1000/month}"
+        case .ends, .clock, .forgetting:
+            "{name: pile, rate: 10/day, quota: 10/month, plans: {pro: {rate: 100/day, quota: 100/month}}}"
+        case .rate, .expiry: "{name: pile, rate: 10/day, quota: 1000/month}"
         }
     }
 
@@ -70,6 +74,16 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
                 ("PUT /v1/rules/pile", #"{"rate":"20/day","quota":"1000/month"}"#)
             }
             return "\(known) customers, \(changes.count) change of the rule"
+        case .expiry: return try Pile.letExpire(size, by: callers)
+        case .clock:
+            let known: Int = try callEachKey()
+            try callers.storePlans(size, #"{"plan":"pro"}"#)
+            try callers.clock?.set(behindBy: 600)
+            Thread.sleep(forTimeInterval: 4)
+            let answers: [String] = try callers.call(1, connections: 1) { _ in ("POST /v1/clock/sync", "") }
+            return "\(known) customers with a plan, \(answers.count) step of the clock"
+        case .forgetting:
+            return "\(try callEachKey()) customers, \(try Pile.forgetPlans(size, by: callers)) plans freed"
         }
     }
 
@@ -109,17 +123,32 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
         return "\(waiting.reduce(0, +)) waited after four seconds, and then left"
     }
 
+    /// Each key reserves until the same moment, and never commits.
+    private static func letExpire(_ size: Int, by callers: PileCallers) throws -> String {
+        let end: Date = .now + 5 + Double(size) / 2_500
+        let answers: [String] = try callers.call(size, connections: 96) {
+            let life: Int = max(1, Int(1_000 * end.timeIntervalSinceNow))
+            return ("POST /v1/reserve", #"{"rule":"pile","key":"key-\#($0)","cost":1,"ttlMs":\#(life)}"#)
+        }
+        let metric: String = "millrace_expired_reservations_total"
+        let early: Int = try callers.total(of: metric) / 3
+        try callers.wait("the reservations to expire") { try callers.total(of: metric) >= 3 * answers.count }
+        return "\(answers.count - early) expired together"
+    }
+
+    /// Gives all keys a plan, deletes their rule, and pushes that out of the history. Returns how many had the plan.
+    private static func forgetPlans(_ size: Int, by callers: PileCallers) throws -> Int {
+        try callers.storePlans(size, #"{"plan":"pro"}"#)
+        let stored: Int = try callers.total(of: "millrace_account_plans") / 3
+        _ = try callers.call(1, connections: 1) { _ in ("DELETE /v1/rules/pile?force=true", "") }
+        _ = try callers.call(4_200, connections: 1) { ("PUT /v1/rules/other", #"{"rate":"\#($0 + 1)/s"}"#) }
+        try callers.wait("the plans to go") { try callers.total(of: "millrace_account_plans") == 0 }
+        return stored
+    }
+
     /// Gives all keys a plan that ends at the same moment, and waits for that. Returns how many had the plan.
     private static func endPlans(_ size: Int, by callers: PileCallers) throws -> Int {
-        func store(until end: String) throws {
-            let each: Int = 1_000
-            _ = try callers.call((size + each - 1) / each, connections: 1) { call in
-                let keys: [String] = (call * each..<min(size, call * each + each)).map {
-                    #""key-\#($0)":{"plan":"pro","until":"\#(end)"}"#
-                }
-                return ("PUT /v1/rules/pile/keys", #"{"keys":{\#(keys.joined(separator: ","))}}"#)
-            }
-        }
+        func store(until end: String) throws { try callers.storePlans(size, #"{"plan":"pro","until":"\#(end)"}"#) }
         // A first round shows how far ahead the end must be.
         let taken: Duration = try ContinuousClock().measure { try store(until: "14d") }
         let end: Date = .now + 3 + 2 * (taken / .seconds(1))

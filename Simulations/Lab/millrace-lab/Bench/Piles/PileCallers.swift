@@ -6,6 +6,8 @@ import Synchronization
 struct PileCallers: Sendable {
     let respPorts: [Int]
     let httpPorts: [Int]
+    /// Nil if the nodes have the machine's clock.
+    var clock: WrongClock?
 
     /// The most commands that a connection has in progress.
     private static let depth: Int = 100
@@ -40,6 +42,15 @@ struct PileCallers: Sendable {
                 }
             }
             return bodies
+        }
+    }
+
+    /// Makes the same change, in JSON, to so many keys of the rule "pile".
+    func storePlans(_ count: Int, _ change: String) throws {
+        let each: Int = 1_000
+        _ = try call((count + each - 1) / each, connections: 1) { call in
+            let keys: [String] = (call * each..<min(count, call * each + each)).map { #""key-\#($0)":\#(change)"# }
+            return ("PUT /v1/rules/pile/keys", #"{"keys":{\#(keys.joined(separator: ","))}}"#)
         }
     }
 

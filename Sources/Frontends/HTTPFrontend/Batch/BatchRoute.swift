@@ -1,0 +1,123 @@
+import HTTPTypes
+import HummingbirdCore
+import MillraceLimiterCore
+import NIOCore
+
+/// Answers `POST /v1/batch`: many independent calls in one request.
+///
+/// The acquires go to the runtime together, so that they share a commit. Any other call runs beside them in the code
+/// that answers its own request.
+struct BatchRoute: Sendable {
+    /// What is known of a call before anything is awaited.
+    private enum Begun {
+        case wrong(Problem)
+        /// An acquire. Its answer is nil if the runtime decides it.
+        case one(DecisionAnswer, Decision?)
+        case permits(ResolvedCall, Call.Answer?)
+        case apart
+    }
+
+    private let acquirer: Acquirer
+    private let channel: any Channel
+
+    init(acquirer: Acquirer, client channel: any Channel) {
+        var hasty: Acquirer = acquirer
+        hasty.turn = nil
+        (self.acquirer, self.channel) = (hasty, channel)
+    }
+
+    func respond(to head: HTTPRequest, _ body: ByteBuffer) async throws -> Response {
+        let acceptsProblem: Bool = head.acceptsProblem
+        var (asked, apart): ([PendingRequest], [JoinedCall]) = ([], [])
+        let calls: [Begun] = try BatchScanner.scan(body, acceptsProblem: acceptsProblem).map { call in
+            switch call {
+            case .failure(let problem): return .wrong(problem)
+            case .success(let call):
+                if let begun = begin(call, asking: &asked) { return begun }
+                apart.append(call)
+                return .apart
+            }
+        }
+        let (decided, responses): ([Call.Answer], [CollectedResponse]) = try await finish(asked, apart)
+        let text: ByteBuffer = text(of: calls, decided[...], responses[...], acceptsProblem: acceptsProblem)
+        return AdminRoutes.ok(text, type: "application/json")
+    }
+
+    /// Nil unless it is a valid acquire that cannot wait. Nothing has been spent then.
+    private func begin(_ call: JoinedCall, asking asked: inout [PendingRequest]) -> Begun? {
+        guard call.kind == .acquire else { return nil }
+        let invocation: Invocation? = call.invocation(isUndoable: true)
+        switch try? acquirer.step(call.body, by: invocation) {
+        case .decided(let decision, let answer): return .one(answer, decision)
+        case .undecided(let request, let answer) where request.maximumWait == 0:
+            asked.append(request)
+            return .one(answer, nil)
+        case .permits(let resolved):
+            switch try? acquirer.begin(resolved, by: invocation) {
+            case .answered(let answer): return .permits(resolved, answer)
+            case .pending(let request):
+                asked.append(request)
+                return .permits(resolved, nil)
+            case nil: return nil
+            }
+        case .undecided, nil: return nil
+        }
+    }
+
+    private func finish(_ asked: [PendingRequest], _ apart: [JoinedCall]) async throws -> (
+        [Call.Answer], [CollectedResponse]
+    ) {
+        guard !apart.isEmpty else { return (await acquirer.pending.decide(all: asked, by: acquirer.handler), []) }
+        return try await withThrowingTaskGroup(of: (place: Int, response: CollectedResponse).self) { group in
+            for (place, call) in apart.enumerated() { group.addTask { (place, try await response(to: call)) } }
+            let decided: [Call.Answer] = await acquirer.pending.decide(all: asked, by: acquirer.handler)
+            var responses: [(place: Int, response: CollectedResponse)] = []
+            for try await next in group { responses.append(next) }
+            return (decided, responses.sorted { $0.place < $1.place }.map(\.response))
+        }
+    }
+
+    private func response(to call: JoinedCall) async throws -> CollectedResponse {
+        do {
+            let route = CallRoute(acquirer: acquirer, client: channel)
+            return try await CollectedResponse(route.respond(call.kind, of: call.reservation, call, call.body))
+        } catch let problem as Problem {
+            return CollectedResponse(problem)
+        }
+    }
+
+    private func text(
+        of calls: [Begun], _ decided: ArraySlice<Call.Answer>, _ responses: ArraySlice<CollectedResponse>,
+        acceptsProblem: Bool
+    ) -> ByteBuffer {
+        var (decided, responses): (ArraySlice<Call.Answer>, ArraySlice<CollectedResponse>) = (decided, responses)
+        var answers = BatchAnswers(count: calls.count)
+        for call in calls {
+            switch call {
+            case .wrong(let problem): answers.add(CollectedResponse(problem))
+            case .apart: answers.add(responses.removeFirst())
+            case .one(let answer, let known):
+                let decision: Decision = known ?? decided.removeFirst().decision
+                if let problem = problem(of: decision) {
+                    answers.add(CollectedResponse(problem))
+                } else {
+                    answer.add(decision, acceptsProblem: acceptsProblem, to: &answers)
+                }
+            case .permits(let resolved, let known):
+                let answer: Call.Answer = known ?? decided.removeFirst()
+                if let problem = problem(of: answer.decision) {
+                    answers.add(CollectedResponse(problem))
+                } else {
+                    resolved.add(answer, acceptsProblem: acceptsProblem, to: &answers)
+                }
+            }
+        }
+        return answers.end()
+    }
+
+    /// Nil if an acquire is decided. The repeat of an earlier call may have a turn.
+    private func problem(of decision: Decision) -> Problem? {
+        if decision.outcome == .unavailable { return Acquirer.problem(decision.cause) }
+        return decision.isAllowed && decision.dueIn > 0 ? acquirer.leaveTurn(of: decision) : nil
+    }
+}

@@ -1,0 +1,116 @@
+import MillraceRuleFiles
+import NIOCore
+
+/// Cuts the body of `POST /v1/batch` into its calls.
+///
+/// In a copy of the body, it overwrites the members that a call's own request has in its path and its header with
+/// spaces. What is left of each call is that request's body, so one scanner reads both.
+struct BatchScanner {
+    private struct Entry {
+        var range: Range<Int>
+        var members = JoinedCall.Members()
+        var problem: Problem?
+    }
+
+    private var blanked: ByteBuffer
+    private var entries: [Entry] = []
+
+    /// The maximum number of calls, and the maximum length of the body in bytes.
+    static let maximumCalls: Int = 1_024
+    static let maximumBytes: Int = 1 << 20
+
+    /// Throws if the body as a whole is wrong.
+    static func scan(_ body: ByteBuffer, acceptsProblem: Bool) throws(Problem) -> [Result<JoinedCall, Problem>] {
+        var scanner = BatchScanner(blanked: body.slice())
+        do { try scanner.readBatch(body.readableBytesUInt8Span) } catch {
+            guard scanner.entries.count <= maximumCalls else {
+                var problem: Problem = .tooLarge("a batch", maximum: maximumBytes)
+                problem.detail = "a batch may have at most \(maximumCalls) calls"
+                throw problem
+            }
+            throw .malformed(
+                "body, byte \(error.offset): \(error.message)",
+                remedy: #"send JSON such as {"calls":[{"rule":"api","key":"ann"},{"rule":"api","key":"bob"}]}"#)
+        }
+        return scanner.entries.map { entry in
+            Result { () throws(Problem) in
+                if let problem = entry.problem { throw problem }
+                let own: ByteBuffer? = scanner.blanked.getSlice(at: entry.range.lowerBound, length: entry.range.count)
+                return try JoinedCall(entry.members, body: own!, acceptsProblem: acceptsProblem)
+            }
+        }
+    }
+
+    private mutating func readBatch(_ body: Span<UInt8>) throws(ScanError) {
+        var (json, hasCalls): (JSONScanner, Bool) = (JSONScanner(), false)
+        try json.list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+            let start: Int = json.offset
+            guard try json.name(body) == "calls", !hasCalls else {
+                throw ScanError(offset: start, message: "a batch has only the field 'calls', once")
+            }
+            hasCalls = true
+            try json.list(body, from: "[", to: "]") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+                try readCall(&json, body)
+                if entries.count > BatchScanner.maximumCalls { throw json.error("too many calls", body) }
+            }
+        }
+        json.skipSpace(body)
+        guard hasCalls else { throw ScanError(offset: json.offset, message: "the field 'calls' is missing") }
+        guard json.offset == body.count else { throw json.error("unexpected data after the object", body) }
+    }
+
+    private mutating func readCall(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
+        var entry = Entry(range: json.offset..<json.offset)
+        if json.offset < body.count, body[json.offset] == UInt8(ascii: "{") {
+            var (lastEnd, hasKept): (Int, Bool) = (json.offset + 1, false)
+            try json.list(body, from: "{", to: "}") { (json: inout JSONScanner, body: Span<UInt8>) throws(ScanError) in
+                let start: Int = json.offset
+                let isKept: Bool = try BatchScanner.readMember(&json, body, into: &entry)
+                // The comma before a member stays only between two that stay.
+                let end: Int = !isKept ? json.offset : hasKept ? lastEnd : start
+                if end > lastEnd { blanked.setRepeatingByte(UInt8(ascii: " "), count: end - lastEnd, at: lastEnd) }
+                (lastEnd, hasKept) = (json.offset, hasKept || isKept)
+            }
+        } else {
+            // Its own scanner says what is wrong with it.
+            try json.skipValue(body)
+        }
+        entry.range = entry.range.lowerBound..<json.offset
+        entries.append(entry)
+    }
+
+    /// Returns whether the member belongs to the call's own body.
+    private static func readMember(_ json: inout JSONScanner, _ body: Span<UInt8>, into entry: inout Entry)
+        throws(ScanError) -> Bool
+    {
+        let name: JSONScanner.Text = try json.exactName(body)
+        var value: JSONScanner = json
+        try json.skipValue(body)
+        func read(into member: inout String?) -> Problem? {
+            do {
+                guard let text = try value.stringOrNull(body, field: "") else { return nil }
+                guard member == nil else {
+                    return .malformed("the field '\(name.string(in: body))' is given twice", remedy: "give it once")
+                }
+                member = String(decoding: text.bytes(in: body), as: UTF8.self)
+                return nil
+            } catch {
+                return .malformed("the field '\(name.string(in: body))' is not a string", remedy: "put it in quotes")
+            }
+        }
+        let problem: Problem?
+        if name.is("idempotencyKey", in: body) {
+            problem = read(into: &entry.members.idempotencyKey)
+        } else if name.is("attempt", in: body) {
+            problem = read(into: &entry.members.attempt)
+        } else if name.is("do", in: body) {
+            problem = read(into: &entry.members.kind)
+        } else if name.is("id", in: body) {
+            problem = read(into: &entry.members.reservation)
+        } else {
+            return true
+        }
+        entry.problem = entry.problem ?? problem
+        return false
+    }
+}
