@@ -44,7 +44,7 @@ enum Injector {
         let isUp = cluster.nodes[node].process != nil && cluster.nodes[node].pausedUntil <= cluster.time
         switch fault.kind {
         case .crash: cluster.crash(node, restartingAfter: fault.duration, parts: Int(fault.amount))
-        case .failedSync: cluster.crash(node, restartingAfter: fault.duration, parts: 0)
+        case .failedSync: cluster.failSync(node, restartingAfter: fault.duration)
         case .crashEverybody: crashEverybody(fault, cluster)
         case .stop: stop([node], for: fault, cluster)
         case .stopEverybody: stop(cluster.living, for: fault, cluster)

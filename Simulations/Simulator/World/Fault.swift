@@ -23,7 +23,7 @@ package struct Fault: Codable, Equatable, Sendable {
         /// Writes take `amount` nanoseconds longer for `duration`.
         case slowDisk
         /// A write cannot be synced. The process must end, and restarts after `duration`. Nothing of the write is on
-        /// the disk.
+        /// the disk, although its files show it until the machine stops.
         case failedSync
         /// The disk is full for `duration`: writes that need room fail.
         case fullDisk

@@ -56,6 +56,12 @@ extension SimulatedCluster {
         crash(i, restartingAfter: 100_000_000, parts: 0)
     }
 
+    /// A sync fails, so the process ends. If the disk has files, the machine keeps running with the write in its cache.
+    package func failSync(_ i: Int, restartingAfter delay: Int64) {
+        crash(i, restartingAfter: delay, parts: nodes[i].disk.files == nil ? 0 : 3)
+        nodes[i].disk.files?.failSync()
+    }
+
     /// The log cannot be opened. A real process would exit with 74 or 79.
     private func refusesToStart(_ i: Int, _ error: WALError) {
         trace.note("refused", at: time, node: i, [("what", .text("does not start"))])

@@ -52,6 +52,10 @@ package struct SimulatedDisk {
     /// - Throws: `WALError.corrupted` if the log refuses to start.
     mutating func open(node: Int, folder: UInt64) throws(WALError) -> PersistedState {
         guard let files else { return durable }
+        // A misdirected write is one of a new record, and opening only writes old ones again.
+        let misdirects: Bool = files.misdirectsNextWrite
+        files.misdirectsNextWrite = false
+        defer { files.misdirectsNextWrite = misdirects }
         let identity = DataIdentity(node: UInt32(node + 1), cluster: "simulated")
         let (store, restored) = try LogStore.open(
             disk: files, identity: identity, newFolderID: folder,

@@ -57,6 +57,9 @@ final class SimulatedFiles: Disk, @unchecked Sendable {  // one thread runs ever
     /// Handles the death of the process alone. All written data is there.
     func survive() { undoUnprovenAstray() }
 
+    /// Handles a failed sync as Linux does. Readers still see the data, but no later sync writes it.
+    func failSync() { for name in files.keys.sorted() { files[name]!.unsynced = [] } }
+
     /// Flips one durable bit at a place that `below` chooses.
     ///
     /// It spares the data of the last sync. Nobody could tell that damage from an unfinished write, so one copy of a

@@ -20,6 +20,12 @@ extension Mutant {
                 }
                 """, before: "changes.append((number, ticks + NodeRuntime.changeTimeout))", in: runtime)),
         Mutant(
+            "node.trusts-failed-sync",
+            "A node that starts after a failed sync relies on records that only the system's cache has.",
+            .remove(
+                "repairs.append(.rewrite(start, stop.unproven))",
+                in: "Sources/Platform/WriteAheadLog/Recovery/LogRecovery.swift")),
+        Mutant(
             "node.majority-forms",
             "A new cluster forms when a majority of the listed disks is empty, beside those that are full (decision 16).",
             .expression(

@@ -61,8 +61,8 @@ public struct ClusterParameters: Hashable, Sendable {
     /// Throws if these parameters cannot be used.
     public func validate() throws(InvalidValue) {
         if !(0...100_000_000).contains(rho) { throw InvalidValue("rho must be from 0 to 100,000,000 ppb, not \(rho)") }
-        if !(1_000_000...60_000_000_000).contains(horizon) {
-            throw InvalidValue("the horizon must be from 1 ms to 60 s")
+        if !(1_000_000...75_000_000_000).contains(horizon) {
+            throw InvalidValue("the horizon must be from 1 ms to 75 s")
         }
         if !(0...600_000_000_000).contains(grace) { throw InvalidValue("the grace must be from 0 to 600 s") }
         if minimumSlack < 0 || slackDivisor < 1 {

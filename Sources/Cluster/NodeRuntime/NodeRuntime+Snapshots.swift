@@ -1,6 +1,7 @@
+import MillraceAccounts
 public import MillraceClusterState
 import MillraceLimiterCore
-import Raft
+package import Raft
 
 // Copies of the state: how this node makes snapshots and digests of them, and how it takes the leader's snapshot.
 
@@ -25,6 +26,18 @@ extension NodeRuntime {
         return min(96 * bounds, 3 * configuration.compactAfterBytes)
     }
 
+    /// The time since the cluster's first call, in nanoseconds.
+    private var age: Int64 { state.accounts.clock.time - state.accounts.clock.birth }
+
+    /// Renews the data folder once this entry is applied, unless the newest snapshot has it.
+    package mutating func renewFolder(at index: LogIndex) { images.renewals.want(at: index) }
+
+    /// Notes that the state has come from this snapshot.
+    mutating func restartImages(from snapshot: Snapshot) {
+        images.restart(fromSnapshotOf: snapshot.data.count)
+        images.renewals.noteSnapshot(at: snapshot.index, age: age)
+    }
+
     /// Hands the driver the next copy of the state to encode, if one is due.
     mutating func encodeIfDue() {
         guard !state.awaitsSwitch, images.encoding == nil else { return }
@@ -37,14 +50,17 @@ extension NodeRuntime {
             !isDraining
             && images.isSnapshotDue(
                 after: state.applied - min(state.applied, raft.snapshotIndex), room: roomForShortLived)
-        guard isDue || raft.needsSnapshot else { return }
-        images.beginSnapshot()
+        let isRenewal: Bool = !isDraining && images.renewals.isDue(at: state.applied, age: age)
+        guard isDue || isRenewal || raft.needsSnapshot else { return }
+        images.beginSnapshot(isRenewal: isRenewal)
+        images.renewals.noteSnapshot(at: state.applied, age: age)
         outputs.image = state.image()
     }
 
     /// Compacts the log, or reports the state's digest.
     public mutating func encoded(_ image: EncodedImage) {
-        guard images.endEncoding() == .snapshot else {
+        let purpose: StateImages.Purpose? = images.endEncoding()
+        guard purpose == .snapshot || purpose == .renewal else {
             return outputs.events.append(.digested(StateDigest(entry: image.index, checksum: image.checksum)))
         }
         // Expected: a newer snapshot may have come from the leader.
@@ -52,6 +68,7 @@ extension NodeRuntime {
             return
         }
         (outputs.snapshot, images.snapshotBytes) = (snapshot, image.bytes.count)
+        outputs.renewsFolder = purpose == .renewal
         outputs.events.append(.compacted(snapshot.index, bytes: snapshot.data.count))
     }
 
@@ -59,7 +76,7 @@ extension NodeRuntime {
         do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
             return outputs.events.append(.unreadable("the leader's snapshot at entry \(snapshot.index): \(error)"))
         }
-        images.restart(fromSnapshotOf: snapshot.data.count)
+        restartImages(from: snapshot)
         adopted(now: now)
         outputs.events.append(.adoptedSnapshot(snapshot.index))
     }

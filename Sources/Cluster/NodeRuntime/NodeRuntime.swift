@@ -151,7 +151,7 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
                 throw RestoreFailure("the snapshot at entry \(snapshot.index) cannot be read: \(error)")
             }
-            images.restart(fromSnapshotOf: snapshot.data.count)
+            restartImages(from: snapshot)
             adopted(now: now)
         }
         membersAtStart = state.members

@@ -100,6 +100,8 @@ public struct Outputs: Sendable {
     package var hasImage: Bool { !images.isEmpty }
     /// A snapshot of this node's own state. Save it when there is time.
     public var snapshot: Snapshot?
+    /// Whether the log's current file should end with that snapshot, so that it can be deleted in time.
+    package var renewsFolder: Bool = false
     /// Whether to store ``NodeRuntime/savedAxes(at:)`` when there is time, in place of the last ones.
     public var savesAxes = false
     /// Messages to send now, in this order.
@@ -151,6 +153,7 @@ public struct Outputs: Sendable {
         writes.clear()
         images = []
         snapshot = nil
+        renewsFolder = false
         savesAxes = false
         returnedTo.clear()
         messages.clear()

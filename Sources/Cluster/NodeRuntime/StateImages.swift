@@ -5,7 +5,7 @@ import MillraceClusterState
 /// snapshot.
 struct StateImages {
     /// What a copy is encoded for.
-    enum Purpose { case snapshot, comparison }
+    enum Purpose { case snapshot, renewal, comparison }
 
     /// Nil unless the driver is encoding a copy.
     private(set) var encoding: Purpose?
@@ -17,12 +17,16 @@ struct StateImages {
     private var isSnapshotWanted: Bool = false
     /// The state that was last named for a comparison, until it is encoded. The array keeps this type small.
     private var toCompare: [StateImage] = []
+    var renewals: RenewalSchedule
     private let configuration: NodeConfiguration
 
     /// In bytes.
     private static let smallSnapshot: Int = 4 << 20
 
-    init(_ configuration: NodeConfiguration) { self.configuration = configuration }
+    init(_ configuration: NodeConfiguration) {
+        self.configuration = configuration
+        renewals = RenewalSchedule(node: configuration.node)
+    }
 
     mutating func applied(bytes: Int) { appliedBytes += bytes }
 
@@ -45,7 +49,9 @@ struct StateImages {
         return isSnapshotWanted || isLong && isWorthIt
     }
 
-    mutating func beginSnapshot() { (encoding, appliedBytes, isSnapshotWanted) = (.snapshot, 0, false) }
+    mutating func beginSnapshot(isRenewal: Bool) {
+        (encoding, appliedBytes, isSnapshotWanted) = (isRenewal ? .renewal : .snapshot, 0, false)
+    }
 
     /// The copy to encode for a comparison; nil if none waits.
     mutating func beginComparison() -> StateImage? {

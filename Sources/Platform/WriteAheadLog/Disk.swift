@@ -2,7 +2,8 @@
 ///
 /// A crash may lose any part of what was written to a file after the file's last ``sync(_:)``. ``replace(_:with:)`` and
 /// ``remove(_:)`` are durable when they return. Every error is final: the log never repeats a failed call, because the
-/// system may have dropped the data that it failed to write.
+/// system may have dropped the data that it failed to write. Even the next process may still read that data, although
+/// no sync will make it durable.
 public protocol Disk: AnyObject, Sendable {
     /// The names of all files in the folder.
     func list() throws(DiskError) -> [String]

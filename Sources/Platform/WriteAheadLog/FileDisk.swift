@@ -61,6 +61,8 @@ public final class FileDisk: Disk {
             }
             state.withLock { $0.reserve.append(descriptor) }
         }
+        // The last process may have renamed a file, and then have failed to sync the folder.
+        if !onlyReads { try syncDirectory() }
     }
 
     deinit { close() }

@@ -17,6 +17,8 @@ public struct LogStatistics: Equatable, Sendable {
     public var segments: Int = 0
     /// Batches waiting to be written.
     public var queuedBatches: Int = 0
+    /// As of the last time that no file waited to be saved or removed.
+    package var span: FolderSpan = FolderSpan()
 
     /// The figures of a log that has done nothing yet.
     public init() {}

@@ -94,13 +94,13 @@ extension LogStore {
             case .zero(let segment, let range):
                 try disk.write(
                     [UInt8](repeating: 0, count: range.count), to: FileName.segment(segment), at: range.lowerBound)
+            case .rewrite(let start, let bytes):
+                try disk.write(bytes, to: FileName.segment(start.segment), at: Int(start.offset))
             case .remove(let segment):
                 try disk.remove(FileName.segment(segment))
                 sizes[segment] = nil
             }
         }
-        // If only the process crashed, the data just read may still be in the system's cache. Sync it before relying on
-        // it.
         try disk.sync(FileName.segment(outcome.end.segment))
 
         // Delete prepared segments that do not fit: those of another size, and those that do not come next.

@@ -18,6 +18,8 @@ public struct LogStore: Sendable {
     var appender: LogAppender
     var spare: SpareSegment
     var saving: SnapshotSaving?
+    /// Whether to continue in the next segment as soon as that is ready.
+    private var endsSegment: Bool = false
     /// The snapshots that have a file in the folder.
     var snapshotFiles: [SnapshotMark]
     /// Whether every snapshot record is durable. Until then, the files of the older snapshots are needed.
@@ -50,6 +52,14 @@ public struct LogStore: Sendable {
 
     /// Where the next record goes.
     public var end: LogPosition { appender.end }
+
+    /// What the folder has; nil while files wait to be saved or removed.
+    package var span: FolderSpan? {
+        guard saving == nil, obsoleteFile == nil else { return nil }
+        let entry: LogIndex = appender.outline.segments.reduce(.max) { min($0, $1.lowestIndex) }
+        return FolderSpan(
+            oldest: snapshotFiles.reduce(entry) { min($0, $1.index) }, snapshot: appender.outline.bases.last!.index)
+    }
 
     // MARK: - Writing
 
@@ -112,7 +122,7 @@ public struct LogStore: Sendable {
         try syncSegment()
         let next = appender.end.segment + 1
         while spare.state != .ready { try spare.step(number: next, on: disk, options: options) }
-        spare.state = .absent
+        (spare.state, endsSegment) = (.absent, false)
         // This file is still open if one write filled several segments.
         if next > 2 { disk.release(FileName.segment(next - 2)) }
         appender.beginSegment(segmentBytes: options.segmentBytes)
@@ -156,7 +166,7 @@ public struct LogStore: Sendable {
     private mutating func install(_ snapshot: Snapshot) throws(DiskError) {
         precondition(snapshot.index > 0, "a snapshot's index must be positive")
         try saving?.cancel(on: disk)
-        saving = nil
+        (saving, endsSegment) = (nil, false)
         // In pieces, since one large sync would hold up everybody who uses the disk.
         var file = SnapshotSaving(snapshot, folder: folderID)
         while try !file.step(on: disk, stepBytes: options.stepBytes) {}
@@ -179,6 +189,14 @@ public struct LogStore: Sendable {
             try store.saving?.cancel(on: store.disk)
             store.saving = SnapshotSaving(snapshot, folder: store.folderID)
         }
+    }
+
+    /// Does the same as ``save(_:)``, and ends the current segment, so that it can go after two more snapshots. The log
+    /// would not need this yet, so a full disk only skips it.
+    package mutating func renew(with snapshot: Snapshot) throws(WALError) {
+        try save(snapshot)
+        guard saving?.mark == SnapshotMark(snapshot) else { return }
+        (saving!.isOptional, endsSegment) = (true, true)
     }
 
     // MARK: - Housekeeping
@@ -206,7 +224,7 @@ public struct LogStore: Sendable {
             let isSpareLate = store.isSpareLate
             if isSpareLate { try store.stepSpare() }
             if store.saving != nil {
-                try store.stepSaving()
+                if store.endsSegment { try store.endSegmentIfPossible() } else { try store.stepSaving() }
             } else if let file = store.obsoleteFile {
                 try store.removeObsolete(file)
             } else if !isSpareLate, store.wantsSpare {
@@ -240,7 +258,7 @@ public struct LogStore: Sendable {
     private var isSpareLate: Bool {
         switch spare.state {
         case .absent: true
-        case .writing(let written): written < Int(appender.end.offset)
+        case .writing(let written): endsSegment || written < Int(appender.end.offset)
         case .ready, .postponed: false
         }
     }
@@ -249,8 +267,20 @@ public struct LogStore: Sendable {
         try spare.stepIfRoom(number: appender.end.segment + 1, on: disk, options: options)
     }
 
+    private mutating func endSegmentIfPossible() throws(DiskError) {
+        if spare.state == .postponed { endsSegment = false }
+        guard spare.state == .ready else { return }
+        try roll()
+        try flush()
+    }
+
     private mutating func stepSaving() throws(DiskError) {
-        guard try saving!.step(on: disk, stepBytes: options.stepBytes) else { return }
+        do {
+            guard try saving!.step(on: disk, stepBytes: options.stepBytes) else { return }
+        } catch {
+            guard error.code == .full, saving!.isOptional else { throw error }
+            return try saving.take()!.cancel(on: disk)
+        }
         let mark = saving!.mark
         saving = nil
         snapshotFiles.append(mark)

@@ -4,6 +4,8 @@ import Raft
 /// Writes a snapshot to its file piece by piece, so that log writes do not have to wait for all of it.
 struct SnapshotSaving: Sendable {
     let mark: SnapshotMark
+    /// Whether the log can do without it, if the disk is full.
+    var isOptional: Bool = false
     private let header: [UInt8]
     private let data: [UInt8]
     private var written = 0
@@ -41,6 +43,6 @@ struct SnapshotSaving: Sendable {
 
     /// Stops and removes the unfinished file.
     func cancel(on disk: any Disk) throws(DiskError) {
-        if written > 0 { try disk.remove(unfinished) }
+        try disk.remove(unfinished)
     }
 }

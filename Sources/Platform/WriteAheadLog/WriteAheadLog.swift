@@ -10,6 +10,11 @@ public final class WriteAheadLog: Sendable {
     /// Sizes and limits of the log.
     public typealias Options = LogOptions
 
+    private enum WaitingSnapshot {
+        case plain(Snapshot)
+        case renewal(Snapshot)
+    }
+
     private struct State {
         /// The log itself, before the thread takes it over.
         var store: LogStore?
@@ -17,7 +22,7 @@ public final class WriteAheadLog: Sendable {
         var queue: [LogBatch] = []
         var queuedBytes = 0
         var lastNumber: UInt64 = 0
-        var snapshot: Snapshot?
+        var snapshot: WaitingSnapshot?
         var isClosing = false
         var hasFailed = false
         /// The time when the thread began its current work; nil while it waits.
@@ -151,7 +156,12 @@ public final class WriteAheadLog: Sendable {
     /// The log's thread does this piece by piece between batches. It keeps the two newest snapshots and all entries
     /// after the older one. The snapshot must not cover more entries than were submitted. A newer snapshot replaces a
     /// waiting one.
-    public func saveSnapshot(_ snapshot: Snapshot) {
+    public func saveSnapshot(_ snapshot: Snapshot) { save(.plain(snapshot)) }
+
+    /// Does the same, as ``LogStore/renew(with:)`` describes.
+    package func renew(with snapshot: Snapshot) { save(.renewal(snapshot)) }
+
+    private func save(_ snapshot: WaitingSnapshot) {
         monitor.change { state in
             guard !state.hasFailed, !state.isClosing else { return }
             state.snapshot = snapshot
@@ -174,7 +184,7 @@ public final class WriteAheadLog: Sendable {
 
     /// The thread's next piece of work.
     private enum Work {
-        case group([LogBatch], Snapshot?)
+        case group([LogBatch], WaitingSnapshot?)
         case housekeeping
         case close
     }
@@ -183,13 +193,22 @@ public final class WriteAheadLog: Sendable {
         _ opened: LogStore, _ monitor: Monitor<State>, onDurable: (UInt64) -> Void, onFatal: (WALError) -> Void
     ) {
         var store = opened
+        var published: FolderSpan?
         do throws(WALError) {
             while true {
+                if let span = store.span, span != published {
+                    monitor.withLock { $0.statistics.span = span }
+                    published = span
+                }
                 let isIdle = !store.hasHousekeeping
                 switch monitor.wait({ state in nextWork(&state, canWait: isIdle) }) {
                 case .group(let batches, let snapshot):
                     try write(batches, to: &store, monitor, onDurable: onDurable)
-                    if let snapshot { try store.save(snapshot) }
+                    switch snapshot {
+                    case .plain(let snapshot): try store.save(snapshot)
+                    case .renewal(let snapshot): try store.renew(with: snapshot)
+                    case nil: break
+                    }
                     if store.isHousekeepingUrgent { try store.housekeep() }
                 case .housekeeping:
                     try store.housekeep()

@@ -87,25 +87,6 @@ extension Node {
             && (remove + add.keys).contains { member($0)?.state != .voter }
     }
 
-    public func backup() async throws(ControlError) -> [UInt8] {
-        // The backup should include everything committed so far.
-        guard await catchUp() else {
-            throw ControlError(
-                .unavailable,
-                "this node cannot reach a majority, so its copy may be out of date. If the other disks are "
-                    + "lost, stop it and run 'millrace backup --from-data'")
-        }
-        // The clock of an idle cluster stands still, and a restore tells the backup's time by it.
-        _ = await driver.readClock()
-        guard let image = try? await driver.withRuntime({ runtime, _ in runtime.image() }) else {
-            throw ControlError(.unavailable, "there is no cluster yet, so there is nothing to save")
-        }
-        guard let backup = await blocking({ Backup(of: image).encoded }) else {
-            throw ControlError(.unavailable, "this node is stopping: ask another one")
-        }
-        return backup
-    }
-
     public func transferLeadership(to target: NodeID?) async throws(ControlError) -> NodeID {
         // The leader would take no changes while it waits for the target in vain.
         if let target,

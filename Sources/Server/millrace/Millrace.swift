@@ -39,6 +39,7 @@ struct Millrace: AsyncParsableCommand {
         ])
 
     static func main() async {
+        ProcessLimits.spareAddressSpace()
         let arguments: [String] = Array(programArguments.dropFirst())
         if let unknown = UnknownCommand(arguments, of: Millrace.self) {
             exit(withError: ValidationError(unknown.description))

@@ -6,26 +6,20 @@ enum PrivateFile {
     static func write(
         _ name: String, isPrivate: Bool, _ content: ((String) throws -> Void) throws -> Void
     ) throws {
-        try create(name, isPrivate: isPrivate) { file in try content { try file.write(contentsOf: Data($0.utf8)) } }
-    }
-
-    /// Writes a private file, and waits until it is on the disk.
-    static func write(_ data: Data, to name: String) throws {
-        try create(name, isPrivate: true) { file in
-            try file.write(contentsOf: data)
-            try file.synchronize()
-        }
-    }
-
-    private static func create(_ name: String, isPrivate: Bool, _ fill: (FileHandle) throws -> Void) throws {
-        let descriptor = open(name, O_WRONLY | O_CREAT | O_EXCL, isPrivate ? 0o600 : 0o644)
-        guard descriptor >= 0 else {
-            throw StartFailure(.failed, "cannot write '\(name)' (\(String(cString: strerror(errno)))): name a new file")
-        }
-        let handle = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+        let handle: FileHandle = try open(name, isPrivate: isPrivate, shownAs: name)
         do {
-            try fill(handle)
+            try content { try handle.write(contentsOf: Data($0.utf8)) }
             try handle.close()
         } catch { throw StartFailure(.failed, "cannot write '\(name)' (\(error.localizedDescription))") }
+    }
+
+    /// Creates a file, which must not exist. An error calls it `shown`.
+    static func open(_ name: String, isPrivate: Bool, shownAs shown: String) throws(StartFailure) -> FileHandle {
+        let descriptor: CInt = Foundation.open(name, O_WRONLY | O_CREAT | O_EXCL, isPrivate ? 0o600 : 0o644)
+        guard descriptor >= 0 else {
+            throw StartFailure(
+                .failed, "cannot write '\(shown)' (\(String(cString: strerror(errno)))): name a new file")
+        }
+        return FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
     }
 }

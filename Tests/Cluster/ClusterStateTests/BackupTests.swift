@@ -23,9 +23,11 @@ struct BackupTests {
         return state
     }
 
+    private func file() throws -> [UInt8] { Array(Backup(of: try state().image()).parts.joined()) }
+
     @Test func theNewClusterHasRulesAndQuotasAndAnotherNumber() throws {
         let member = ClusterMember(node: NodeID(7), address: Address(host: "new", port: 7100))
-        let disk = try Backup(decoding: Backup(of: try state().image()).encoded).newCluster(99, of: member, disk: 11)
+        let disk = try Backup(decoding: file()).newCluster(99, of: member, disk: 11).disk
         let snapshot = try #require(disk.snapshot)
         #expect(snapshot.index == 4 && disk.hardState.disk == 11)
         #expect(snapshot.members.voters == [Member(id: NodeID(7), disk: 11)])
@@ -37,8 +39,19 @@ struct BackupTests {
         #expect(restored.horizon(of: RangeID(5)) == AxisTime(ns: 500))
     }
 
+    @Test(arguments: [1, 5, 31, 1_000])
+    func onlyTheWholeFilePassesAsItArrives(step: Int) throws {
+        let bytes = try file()
+        var check = Backup.Check()
+        for start in stride(from: 0, to: bytes.count, by: step) {
+            #expect(throws: DecodingFailure.self) { try check.finish() }
+            check.add(Array(bytes[start...].prefix(step)))
+        }
+        try check.finish()
+    }
+
     @Test func aDamagedFileIsRefused() throws {
-        let bytes = Backup(of: try state().image()).encoded
+        let bytes = try file()
         for at in stride(from: 0, to: bytes.count, by: 7) {
             var damaged = bytes
             damaged[at] ^= 1

@@ -13,9 +13,9 @@ struct ClusterParametersTests {
         #expect(parameters.margin == 1)
         // The largest that are allowed do not overflow.
         parameters.rho = 100_000_000
-        parameters.horizon = 60_000_000_000
+        parameters.horizon = 75_000_000_000
         parameters.grace = 600_000_000_000
-        #expect(parameters.refusal == nil && parameters.margin == 132_000_000_001)
+        #expect(parameters.refusal == nil && parameters.margin == 135_000_000_001)
     }
 
     @Test("The wide slack is the whole tolerance up to 250 ms, then 250 ms or a tenth, and nothing for an exact rule")
@@ -67,7 +67,7 @@ struct ClusterParametersTests {
             }
         }
         check(\.rho, 0...100_000_000)
-        check(\.horizon, 1_000_000...60_000_000_000)
+        check(\.horizon, 1_000_000...75_000_000_000)
         check(\.grace, 0...600_000_000_000)
         check(\.boundsPerRange, 16...16_777_216)
         check(\.bucketsPerRange, 16...16_777_216)

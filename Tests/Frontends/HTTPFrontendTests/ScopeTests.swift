@@ -24,7 +24,7 @@ import Testing
         ("GET", "/v1/members", "", "read"), ("PUT", "/v1/members/2?address=h:1", "", "admin"),
         ("DELETE", "/v1/members/2", "", "admin"), ("PUT", "/v1/leader", "", "admin"),
         ("GET", "/v1/clock", "", "read"), ("POST", "/v1/clock/sync", "", "admin"),
-        ("POST", "/v1/clock/skip?to=2027-02-01", "", "admin"),
+        ("POST", "/v1/clock/skip?to=2027-02-01", "", "admin"), ("POST", "/v1/log/purge", "", "admin"),
         ("DELETE", "/v1/rules/api-a", "", "rules:api-a"), ("PUT", "/v1/rules", #"{"rules":[]}"#, "rules:"),
         ("PUT", "/v1/rules/api-a/keys/k", "", "keys:api-a"), ("PUT", "/v1/rules/api-a/keys", "", "keys:api-a"),
         ("POST", "/v1/rules/api-a/keys/k/reset", "", "keys:api-a"),

@@ -37,6 +37,8 @@ final class ScriptedControl: NodeControl {
         var notices: [Notice] = []
         /// How many of them count as dropped.
         var droppedNotices: Int = 0
+        var backups: Int = 0
+        var backupPadding: Int = 0
         var looksForNotices: Int = 0
         var looksForLines: Int = 0
     }
@@ -103,9 +105,17 @@ final class ScriptedControl: NodeControl {
 
     func skipClock(toward time: Int64) async throws(ControlError) -> ClockStatus { try await clock() }
 
-    func backup() async throws(ControlError) -> [UInt8] {
+    func backup() async throws(ControlError) -> [[UInt8]] {
         if let failure = state.withLock({ $0.failure }) { throw failure }
-        return Array("a backup".utf8)
+        return state.withLock { state in
+            state.backups += 1
+            return [Array("a backup".utf8), Array(repeating: 0x61, count: state.backupPadding)]
+        }
+    }
+
+    func purgeLog() async throws(ControlError) -> [NodeID] {
+        if let failure = state.withLock({ $0.failure }) { throw failure }
+        return state.withLock { $0.members.keys.sorted() }
     }
 
     func rules() async -> [VersionedRule] { state.withLock { $0.rules } }

@@ -87,6 +87,18 @@ struct Listener: ~Copyable {
         }
     }
 
+    /// Takes one connection, answers its request with these bytes, and closes it.
+    func answer(with bytes: [UInt8]) throws {
+        var waiting = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        guard poll(&waiting, 1, 60_000) == 1 else { throw HarnessError("nobody has connected") }
+        let connection = accept(descriptor, nil, nil)
+        defer { close(connection) }
+        var request = [UInt8](repeating: 0, count: 16_384)
+        guard recv(connection, &request, request.count, 0) > 0,
+            send(connection, bytes, bytes.count, Int32(MSG_NOSIGNAL)) == bytes.count
+        else { throw HarnessError("cannot answer: \(Socket.lastError)") }
+    }
+
     consuming func stop() {}
 
     deinit { close(descriptor) }

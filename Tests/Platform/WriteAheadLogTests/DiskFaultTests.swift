@@ -21,6 +21,40 @@ import WriteAheadLog
         #expect(disk.with { $0.isClosed })
     }
 
+    /// The failed write is the first of a segment for some of these.
+    @Test(arguments: LogIndex(1)...12)
+    func whatAFailedSyncHasLeftSurvivesALaterPowerFailure(failing: LogIndex) throws {
+        var disk = MemoryDisk()
+        var (store, _) = try openStore(disk)
+        for index in 1..<failing { try store.commit(entries: [entry(index)]) }
+        try store.write([LogBatch(number: 1, entries: [entry(failing)])])
+        disk.with { $0.syncError = MemoryDisk.error("syncing") }
+        #expect(throws: WALError.self) { try store.sync() }
+        // The first restart fails in the same way.
+        disk = disk.killed()
+        disk.with { $0.syncError = MemoryDisk.error("syncing") }
+        #expect(throws: WALError.self) { try openStore(disk) }
+        disk = disk.killed()
+        var (next, restored) = try openStore(disk)
+        #expect(restored.entries == entries(1...failing))
+        try next.commit(entries: [entry(failing + 1)])
+        #expect(try openStore(disk.crashed(losing: .everything)).restored.entries == entries(1...failing + 1))
+    }
+
+    @Test func aRepairWhoseSyncHasFailedIsRepeated() throws {
+        var disk = MemoryDisk()
+        var (store, _) = try openStore(disk)
+        try store.commit(entries: entries(1...1))
+        let (file, end) = (disk.fileNames.last!, Int(store.end.offset))
+        disk[file]![end + 100] = 7
+        disk = disk.killed()
+        disk.with { $0.syncError = MemoryDisk.error("syncing") }
+        #expect(throws: WALError.self) { try openStore(disk) }
+        disk = disk.killed()
+        _ = try openStore(disk)
+        #expect(disk.crashed(losing: .everything)[file]![end...].allSatisfy { $0 == 0 })
+    }
+
     @Test func afterAFailedWriteNothingMoreIsWritten() throws {
         let disk = MemoryDisk()
         var (store, _) = try openStore(disk)

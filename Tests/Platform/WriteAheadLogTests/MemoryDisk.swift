@@ -13,6 +13,13 @@ final class MemoryDisk: Disk {
         var content: [UInt8] = []
         var unsynced: [(offset: Int, bytes: [UInt8])] = []
 
+        /// What the next sync makes durable.
+        var synced: [UInt8] {
+            var bytes = durable
+            for write in unsynced { MemoryDisk.put(write.bytes, into: &bytes, at: write.offset) }
+            return bytes
+        }
+
         static func == (a: File, b: File) -> Bool { a.content == b.content && a.durable == b.durable }
     }
 
@@ -73,7 +80,7 @@ final class MemoryDisk: Disk {
         for (name, file) in files.sorted(by: { $0.key < $1.key }) {
             var content = file.durable
             switch loss {
-            case .nothing: content = file.content
+            case .nothing: content = file.synced
             case .everything: break
             case .blocks(let size, let seed):
                 var generator = SplitMix64(seed: seed)
@@ -131,15 +138,16 @@ final class MemoryDisk: Disk {
         hook?(file)
         try act { state throws(DiskError) in
             if let error = state.syncError {
-                // Linux forgets the error and the data: the next sync would succeed.
+                // Linux forgets the error, and that the pages need writing. Readers still see them.
                 state.syncError = nil
+                state.files[file]?.unsynced = []
                 throw error
             }
             state.syncs += 1
-            guard let content = state.files[file]?.content else {
+            guard let found = state.files[file] else {
                 throw Self.error("syncing \(file), which is not there")
             }
-            state.files[file] = File(durable: content, content: content)
+            state.files[file] = File(durable: found.synced, content: found.content)
         }
     }
 

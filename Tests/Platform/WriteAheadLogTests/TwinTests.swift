@@ -155,7 +155,7 @@ struct LogTwin {
                 let mark = base + 1 + LogIndex(generator.below(Int(last - base)))
                 workload.commit = max(workload.commit, mark)
                 let new = snapshot(mark, bytes: generator.below(2000))
-                try store.save(new)
+                if mark % 2 == 0 { try store.save(new) } else { try store.renew(with: new) }
                 twin.saved(new)
                 // Saving the snapshot also makes all earlier writes durable.
                 try store.settle()

@@ -90,11 +90,13 @@ extension AdminRoutes {
         return AdminRoutes.ok(encoding: ["leader": leader.rawValue])
     }
 
-    /// Answers `GET /v1/backup`.
-    func backup() async throws(Problem) -> Response {
-        let bytes: [UInt8]
-        do { bytes = try await control.backup() } catch { throw AdminRoutes.problem(error) }
-        return AdminRoutes.ok(ByteBuffer(bytes: bytes), type: "application/octet-stream")
+    /// Answers `POST /v1/log/purge`.
+    func purgeLog() async throws(Problem) -> Response {
+        let nodes: [NodeID]
+        do { nodes = try await control.purgeLog() } catch {
+            throw .unavailable(error.message, remedy: "purge again when all nodes are well; GET /v1/cluster shows them")
+        }
+        return AdminRoutes.ok(encoding: ["nodes": nodes.map(\.rawValue)])
     }
 
     private static func node(_ text: String, _ what: String) throws(Problem) -> NodeID {

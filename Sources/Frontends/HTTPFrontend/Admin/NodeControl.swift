@@ -99,8 +99,11 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     /// Moves the wall clock of `millrace dev --date` toward a time, by at most a day. Returns the cluster's clock.
     func skipClock(toward time: Int64) async throws(ControlError) -> ClockStatus
 
-    /// A file with the cluster's rules and what was spent, for `millrace restore`.
-    func backup() async throws(ControlError) -> [UInt8]
+    /// A file with the cluster's rules and what was spent, for `millrace restore`. It comes in parts.
+    func backup() async throws(ControlError) -> [[UInt8]]
+
+    /// Waits until no member's data folder has an entry or a snapshot from before this call. Returns the members.
+    func purgeLog() async throws(ControlError) -> [NodeID]
 
     /// At most `top` of the busiest keys of one rule or of all rules, busiest first.
     func hotKeys(rule: String?, top: Int) async -> [HotKey]

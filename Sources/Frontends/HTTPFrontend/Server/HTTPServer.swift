@@ -108,7 +108,8 @@ public final class HTTPServer: Service {
             slots: SlotRoutes(handler: control), keys: KeyRoutes(control: control),
             notices: NoticeRoute(control: control), journal: JournalRoutes(control: control),
             events: EventRoutes(control: control),
-            recording: RecordRoute(control: control), access: configuration.access,
+            recording: RecordRoute(control: control), backups: BackupRoute(control: control),
+            access: configuration.access,
             isLoopback: Address(host: configuration.host, port: configuration.port).isLoopback,
             names: Set((configuration.names + [configuration.host]).map { $0.lowercased() }))
     }
@@ -186,15 +187,18 @@ public final class HTTPServer: Service {
         if head.headerFields[.expect]?.lowercased() == "100-continue" { try await requests.askForBody() }
         let memory = RequestMemory(budget: configuration.budget, channel: requests.channel)
         defer { memory.end() }
-        var response = try await router.respond(head, client: requests.channel) { maximum in
-            if let length = head.headerFields[.contentLength].flatMap({ Int($0) }), length > maximum {
-                throw NIOTooManyBytesError(maxBytes: maximum)
+        var response = try await RequestMemory.$current.withValue(memory) {
+            try await router.respond(head, client: requests.channel) { maximum in
+                if let length = head.headerFields[.contentLength].flatMap({ Int($0) }), length > maximum {
+                    throw NIOTooManyBytesError(maxBytes: maximum)
+                }
+                return try await HTTPServer.read(requests, maximum: maximum, into: memory)
             }
-            return try await HTTPServer.read(requests, maximum: maximum, into: memory)
         }
         if let length = response.body.contentLength, length > BufferBudget.freeBytes {
             if let problem = memory.holdResponse(length) { response = problem.response }
         }
+        memory.endPage()
         // Once the connection has taken the response, its `InputPacer` counts it.
         if requests.channel.isWritable { memory.end() }
         response.headers.append(HTTPField(name: .date, value: date.now))

@@ -15,6 +15,7 @@ final class LongPoll: Sendable {
     /// What the readers wait for, as a plural for messages.
     private let subject: String
     private let waiting: Atomic<Int> = Atomic(0)
+    private let pages: PageQueue = PageQueue()
 
     init(for subject: String) { self.subject = subject }
 
@@ -35,6 +36,7 @@ final class LongPoll: Sendable {
         within wait: Duration, client channel: any Channel, hasNews: (Page) -> Bool,
         look: (Page?) async throws(Problem) -> Page
     ) async throws(Problem) -> Page {
+        await RequestMemory.current?.beginPage(in: pages)
         var page: Page = try await look(nil)
         guard !hasNews(page), wait > .zero else { return page }
 
@@ -48,9 +50,11 @@ final class LongPoll: Sendable {
         InboundCloseWatcher.set(channel) { hangUp.hasHappened.store(true, ordering: .relaxed) }
         defer { InboundCloseWatcher.set(channel, nil) }
         while !hasNews(page), .now < end {
+            RequestMemory.current?.endPage()
             guard (try? await Task.sleep(until: min(end, .now + Self.pause))) != nil, !Task.isShuttingDownGracefully,
                 !hangUp.hasHappened.load(ordering: .relaxed)
             else { break }
+            await RequestMemory.current?.beginPage(in: pages)
             page = try await look(page)
         }
         return page

@@ -4,6 +4,11 @@ import Synchronization
 
 /// The memory that a large request or its response uses, as an allotment of the node's budget.
 final class RequestMemory: Sendable {
+    /// That of the request which the current task answers.
+    @TaskLocal static var current: RequestMemory?
+
+    /// The queue in which the request has a place.
+    private let place: Mutex<PageQueue?> = Mutex(nil)
     private let allotment: Mutex<BufferBudget.Allotment>
     private let channel: any Channel
     private let isAnswering = Atomic(false)
@@ -25,8 +30,21 @@ final class RequestMemory: Sendable {
         return nil
     }
 
+    /// Waits until the request may make a large page. It keeps that place until ``endPage()`` or ``end()``.
+    func beginPage(in queue: PageQueue) async {
+        endPage()
+        await queue.enter()
+        place.withLock { $0 = queue }
+    }
+
+    /// Says that the page is dropped, or has become the response.
+    func endPage() { place.withLock { $0.take() }?.leave() }
+
     /// Ends the allotment.
-    func end() { _ = allotment.withLock { $0.hold(0) { {} } } }
+    func end() {
+        endPage()
+        _ = allotment.withLock { $0.hold(0) { {} } }
+    }
 
     private func hold(_ bytes: Int) throws(Problem) {
         let isHeld = allotment.withLock { allotment in

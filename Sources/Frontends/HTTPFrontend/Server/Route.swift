@@ -44,6 +44,7 @@ enum Route: String, CaseIterable {
     case clockSync = "/v1/clock/sync"
     case clockSkip = "/v1/clock/skip"
     case backup = "/v1/backup"
+    case purge = "/v1/log/purge"
     case cluster = "/v1/cluster"
     case keys = "/v1/keys"
     case events = "/v1/events"
@@ -71,6 +72,7 @@ enum Route: String, CaseIterable {
         case .rules: [.get, .put, .post]
         case .rule, .key, .queriedKey: [.get, .put, .delete]
         case .member, .slot: [.put, .delete]
+        case .purge: [.post]
         case .domain: [.delete]
         case .dryRun: [.post]
         case .ruleKeys: [.get, .put]

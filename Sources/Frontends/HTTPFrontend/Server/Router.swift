@@ -21,11 +21,13 @@ struct Router: Sendable {
     let journal: JournalRoutes
     let events: EventRoutes
     let recording: RecordRoute
+    let backups: BackupRoute
     let access: PortAccess
     /// Whether the node only listens on the loopback interface.
     let isLoopback: Bool
     /// The DNS names of the node, in lower case.
     let names: Set<String>
+    private let lists: PageQueue = PageQueue()
 
     /// Answers a request. Throws only if the connection cannot be used any more.
     ///
@@ -87,6 +89,7 @@ struct Router: Sendable {
             let id: Invocation? = method == .get ? nil : try Invocation(of: head)
             return try await keys.respond(route, method, rule: parameter, target, id: id, by: caller, body: body)
         case .ruleKeys where method == .get, .usage, .keyUsage:
+            if route != .keyUsage { await RequestMemory.current?.beginPage(in: lists) }
             return try await keys.list(route, rule: parameter, target, for: caller)
         case .refund: return try await keys.refund(target.query, id: Invocation(of: head), by: caller, body: body)
         case .notices:
@@ -118,13 +121,14 @@ struct Router: Sendable {
         case .slot:
             try caller.need(.decide)
             return try await method == .put ? slots.renew(parameter) : slots.giveBack(parameter)
-        case .member, .backup, .leader, .record, .clockSync, .clockSkip: try caller.need(.admin)
+        case .member, .backup, .purge, .leader, .record, .clockSync, .clockSkip: try caller.need(.admin)
         default: try caller.need(.read)
         }
         return switch route {
         case .member where method == .put: try await admin.addMember(parameter, target.query)
         case .member: try await admin.removeMember(parameter, target.query)
-        case .backup: try await admin.backup()
+        case .backup: try await backups.respond(to: channel)
+        case .purge: try await admin.purgeLog()
         case .leader: try await admin.transferLeadership(target.query)
         case .clock: try await admin.clock()
         case .clockSync: try await admin.syncClock()

@@ -11,6 +11,8 @@ package struct LogOutline: Equatable, Sendable {
         package var number: UInt32
         /// The highest index of an entry in the segment that may still be needed.
         package var highestIndex: LogIndex
+        /// The lowest index of any entry in the segment.
+        package var lowestIndex: LogIndex = .max
     }
 
     package private(set) var hardState = HardState()
@@ -42,6 +44,7 @@ package struct LogOutline: Equatable, Sendable {
             lastTerm = entry.term
             let last = segments.count - 1
             segments[last].highestIndex = max(segments[last].highestIndex, entry.index)
+            segments[last].lowestIndex = min(segments[last].lowestIndex, entry.index)
         case .snapshot(let mark, let discardsLog):
             if discardsLog {
                 lastIndex = mark.index

@@ -20,6 +20,9 @@ package struct LogRecovery: Sendable {
     package enum Repair: Equatable, Sendable {
         /// Overwrite with zeros. Otherwise the remains could later look like a part of the log.
         case zero(segment: UInt32, range: Range<Int>)
+        /// Write these bytes again, although the file seems to have them. After a failed sync, Linux shows pages that
+        /// the disk lacks, and no later sync writes them.
+        case rewrite(LogPosition, [UInt8])
         case remove(segment: UInt32)
     }
 
@@ -43,6 +46,9 @@ package struct LogRecovery: Sendable {
         var position: LogPosition
         var reason: String
         var scan: TailScan
+        var fileBytes: Int
+        /// The records before ``position`` of which no record says that they were durable.
+        var unproven: [UInt8]
 
         /// Throws if a later record proves that the log had been durable beyond this position.
         func check(_ provenEnd: LogPosition) throws(LogCorrupted) {
@@ -137,6 +143,7 @@ package struct LogRecovery: Sendable {
         segmentBytes = bytes.count & ~(RecordHeader.alignment - 1)
         var offset = start
         var reason = "a record is not readable"
+        var proven: Int = 0
         while let header = RecordHeader(bytes, at: offset, place: place) {
             let position = LogPosition(segment: number, offset: UInt32(offset))
             // A record that names a later segment is not part of the chain (``LogAppender/takePredecessorProof()``).
@@ -160,10 +167,13 @@ package struct LogRecovery: Sendable {
                 throw LogCorrupted(file: FileName.segment(number), offset: offset, reason: error.description)
             }
             chain = header.checksum
+            if header.durableEnd.segment == number { proven = min(offset, Int(header.durableEnd.offset)) }
             offset += header.recordSize
         }
         let scan = TailScan(bytes, from: offset, place: place)
-        let stop = Stop(position: LogPosition(segment: number, offset: UInt32(offset)), reason: reason, scan: scan)
+        let stop = Stop(
+            position: LogPosition(segment: number, offset: UInt32(offset)), reason: reason, scan: scan,
+            fileBytes: bytes.count, unproven: Array(bytes[proven..<offset]))
         self.stop = stop
         // If the proof names the next segment, reading that segment will tell whether anything is missing.
         if scan.provenEnd.segment == number { try stop.check(scan.provenEnd) }
@@ -210,8 +220,8 @@ package struct LogRecovery: Sendable {
         }
         try stop.check(stop.scan.provenEnd)
         let cut = Int(stop.position.offset)
+        renewTail(at: stop)
         if stop.scan.contentEnd > cut {
-            repairs.append(.zero(segment: stop.position.segment, range: cut..<stop.scan.contentEnd))
             notices.append(
                 "\(stop.position): the last \(stop.scan.contentEnd - cut) bytes were not completely written before the crash "
                     + "(\(stop.reason)): cut off, as nothing says that they had been durable")
@@ -227,6 +237,15 @@ package struct LogRecovery: Sendable {
             state: PersistedState(hardState: hardState, snapshot: snapshot, entries: entries), outline: outline,
             end: stop.position, segmentBytes: segmentBytes, chain: chain, predecessorEnd: predecessorEnd,
             repairs: repairs, notices: notices, wasClosed: wasClosed)
+    }
+
+    /// Has all of the last segment written again that is not known to be durable.
+    private mutating func renewTail(at stop: Stop) {
+        let (segment, cut): (UInt32, Int) = (stop.position.segment, Int(stop.position.offset))
+        let start = LogPosition(segment: segment, offset: UInt32(cut - stop.unproven.count))
+        repairs.append(.rewrite(start, stop.unproven))
+        // Zeros prove nothing either: the sync of an earlier repair may have failed.
+        repairs.append(.zero(segment: segment, range: cut..<stop.fileBytes))
     }
 
     /// The newest readable snapshot from which the entries continue without a gap.

@@ -97,8 +97,7 @@ final class NodeDriver: @unchecked Sendable {
     private var recorder: NodeRecorder
     private var isDraining = false
     private var drained: EventLoopPromise<Void>?
-    /// Completes when the last copy of the state is encoded.
-    private var encoding: EventLoopFuture<Void>?
+    private var encoder: ImageEncoder
     private var isStopped = false
 
     /// Whether a node that has just started has caught up with the cluster's log.
@@ -112,6 +111,7 @@ final class NodeDriver: @unchecked Sendable {
     ) {
         self.loop = loop
         waker = LoopWaker(loop: loop)
+        encoder = ImageEncoder(loop: loop)
         path = runtime.store
         self.wal = wal
         self.axesFile = axesFile
@@ -209,7 +209,7 @@ final class NodeDriver: @unchecked Sendable {
         keyCallers.stop(with: .unknown)
         journalCallers.stop(with: .unavailable(.timeout))
         // Another thread reports to this loop when it has encoded the state, so the loop must still run then.
-        return .andAllComplete([transport?.stop(), encoding].compactMap { $0 }, on: loop)
+        return .andAllComplete([transport?.stop(), encoder.idle].compactMap { $0 }, on: loop)
     }
 
     // MARK: Events
@@ -282,6 +282,7 @@ final class NodeDriver: @unchecked Sendable {
         if let lastReady, lastReady.leader == leader, now - lastReady.at < NodeDriver.publishingInterval, !isDraining {
             return
         }
+        publishFolder()
         topologyReceiver.call(knownNodes.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
         var new = isDraining ? "the node is stopping" : runtime.notReadyReason(now: now) ?? missingEntries(now)
         if runtime.isForming, let searchResult { new = new.map { "\($0); \(searchResult)" } }
@@ -388,7 +389,9 @@ final class NodeDriver: @unchecked Sendable {
         if !outputs.plainAnswers.isEmpty { plainCallers.deliver(outputs.plainAnswers) }
         for write in outputs.writes { submit(write) }
         if outputs.hasImage, let image = outputs.image { encode(image) }
-        if let snapshot = outputs.snapshot { wal.saveSnapshot(snapshot) }
+        if let snapshot = outputs.snapshot {
+            if outputs.renewsFolder { wal.renew(with: snapshot) } else { wal.saveSnapshot(snapshot) }
+        }
         if outputs.savesAxes { save(runtime.savedAxes(at: .beforeOutage())) }
         send(outputs.messages)
         sendToClients(outputs)
@@ -432,15 +435,11 @@ final class NodeDriver: @unchecked Sendable {
         if let axes { axesFile.save(axes.encoded) }
     }
 
-    /// Encodes a copy of the state on another thread, since a large one takes longer than an election.
     private func encode(_ image: StateImage) {
-        // The closure must not keep the image, or all its pages would be freed at once.
-        let box: Mutex<StateImage?> = Mutex(image)
-        let encoded = NIOThreadPool.singleton.runIfActive(eventLoop: loop) { EncodedImage(box.withLock { $0.take()! }) }
-        encoding = encoded.assumeIsolated().map { [self] encoded in
+        encoder.encode(image) { EncodedImage($0) }.assumeIsolated().whenSuccess { [self] encoded in
             runtime.encoded(encoded)
             finish(SystemClock.now())
-        }.nonisolated()
+        }
     }
 
     private func sendToClients(_ outputs: Outputs) {
@@ -565,6 +564,14 @@ final class NodeDriver: @unchecked Sendable {
             let result = body(&runtime)
             finish(SystemClock.now())
             return result
+        }.get()
+    }
+
+    /// A backup of the state as it is now; nil if there is no cluster yet, or the node is stopping.
+    func backup() async -> Backup? {
+        try? await loop.flatSubmit { [self] () -> EventLoopFuture<Backup?> in
+            guard !isStopped, let image = runtime.image() else { return loop.makeSucceededFuture(nil) }
+            return encoder.encode(image) { Backup(of: $0) }
         }.get()
     }
 
@@ -731,6 +738,7 @@ extension NodeDriver: PeerTransportDelegate {
                 knownNodes.keep(transport.statistics.peers.keys)
             }
         }
+        runtime.renewFolder(at: knownNodes.withLock { $0[peer]?.wantedRenewal ?? 0 })
         return knownNodes.withLock { $0.objection(to: peer) }
     }
 

@@ -1,6 +1,7 @@
 import MillraceBasics
 import MillraceNodeRuntime
 import MillraceRESPFrontend
+import WriteAheadLog
 
 /// What a node knows about the nodes of its cluster, besides what the log says.
 struct KnownNodes: Equatable, Sendable {
@@ -32,6 +33,9 @@ struct KnownNodes: Equatable, Sendable {
     mutating func diskChanged(isNearlyFull: Bool) { own.isDiskNearlyFull = isNearlyFull }
 
     mutating func rulesFileChanged(isRefused: Bool) { own.isRulesFileRefused = isRefused }
+    mutating func folderChanged(to span: FolderSpan) { own.folder = span }
+
+    mutating func wantRenewal(at index: LogIndex) { own.wantedRenewal = max(own.wantedRenewal, index) }
 
     mutating func refused(unsupported: [String], more: UInt8) {
         own.unsupported = unsupported

@@ -7,6 +7,7 @@ import MillraceRESPFrontend
 import MillraceSystemTime
 import NIOCore
 import Synchronization
+import WriteAheadLog
 
 /// What the nodes say about themselves. Any thread may call these.
 extension NodeDriver {
@@ -60,6 +61,12 @@ extension NodeDriver {
         if knownNodes.withLock({ $0.own.unsupported != texts || $0.own.moreUnsupported != more }) {
             announce { $0.refused(unsupported: texts, more: more) }
         }
+    }
+
+    /// Tells the other nodes what this one's data folder has, if that has changed.
+    func publishFolder() {
+        let span: FolderSpan = logStatistics.span
+        if knownNodes.withLock({ $0.own.folder != span }) { announce { $0.folderChanged(to: span) } }
     }
 
     /// Changes this node's own facts, and tells the other nodes.

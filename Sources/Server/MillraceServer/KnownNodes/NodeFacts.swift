@@ -1,6 +1,7 @@
 import MillraceBasics
 import MillraceNodeRuntime
 import MillraceRESPFrontend
+import WriteAheadLog
 
 /// What a node tells the others about itself. It is not in the log, because it may change with each start.
 ///
@@ -12,6 +13,8 @@ import MillraceRESPFrontend
 ///     more         UInt8           how many of those are left out
 ///     digests      counted pairs   an entry's index and the state's checksum, each UInt64
 ///     rulesFile    UInt8           1 if it is invalid or refused
+///     folder       two UInt64      the oldest entry in its data folder, and that of its newest snapshot
+///     renewal      UInt64          the entry at which it asks all nodes to renew their folders
 ///
 /// The fields after `disk` may be missing, and later versions may add fields at the end.
 struct NodeFacts: Equatable, Sendable {
@@ -32,6 +35,9 @@ struct NodeFacts: Equatable, Sendable {
     /// The node's state at the last entries that the leader has named, oldest first.
     var digests: [StateDigest] = []
     var isRulesFileRefused: Bool = false
+    /// Nil if its release does not tell.
+    var folder: FolderSpan?
+    var wantedRenewal: LogIndex = 0
 
     /// Nodes do not finish a digest at the same moment, so the one before is needed too.
     static let maximumDigests: Int = 2
@@ -59,6 +65,8 @@ struct NodeFacts: Equatable, Sendable {
             writer.write(digest.checksum)
         }
         writer.write(isRulesFileRefused)
+        guard let folder else { return writer.bytes }
+        for index in [folder.oldest, folder.snapshot, wantedRenewal] { writer.write(index) }
         return writer.bytes
     }
 }
@@ -86,6 +94,9 @@ extension NodeFacts {
         }
         digests = reported ?? []
         isRulesFileRefused = reported != nil && (try? reader.readBool()) == true
+        guard reported != nil else { return }
+        folder = try? FolderSpan(oldest: reader.read(), snapshot: reader.read())
+        wantedRenewal = (try? reader.read()) ?? 0
     }
 
     /// Whether a text has only the characters of versions and addresses.

@@ -1,11 +1,12 @@
 import Glibc
 
-/// The memory that this process may use: that of the machine, or less if a control group limits it.
+/// The memory that this process may use: that of the machine, or less if a control group or `ulimit` limits it.
 enum AvailableMemory {
     /// In bytes.
     static let bytes: Int = {
         let machine: Int = sysconf(CInt(_SC_PHYS_PAGES)) * sysconf(CInt(_SC_PAGESIZE))
-        return min(machine > 0 ? machine : .max, limitOfControlGroups(reading: SmallFile.text) ?? .max)
+        let group: Int = limitOfControlGroups(reading: SmallFile.text) ?? .max
+        return min(machine > 0 ? machine : .max, group, ProcessLimits.room() ?? .max)
     }()
 
     /// A mounted tree of control groups that can limit memory.

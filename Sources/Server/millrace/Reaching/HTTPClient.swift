@@ -25,7 +25,7 @@ struct HTTPClient {
     private static let timeout: TimeAmount = .seconds(10)
     /// How long one of several nodes has to say whether it is ready.
     private static let choiceTimeout: TimeAmount = .seconds(2)
-    /// The maximum size of an answer, in bytes. Only backups are large.
+    /// The maximum size of an answer, in bytes.
     private static let maximumAnswer: Int = 512 << 20
 
     /// The nodes in `text`. The token comes from `MILLRACE_TOKEN`, and the authority from `MILLRACE_TLS_CA`.
@@ -232,15 +232,26 @@ struct HTTPClient {
     /// Reads a streaming response, and calls `body` with its parts until it returns false.
     func read(_ path: String, silentSeconds: Int64? = nil, _ body: (ByteBufferView) throws -> Bool) async throws {
         // A live view should fail at once if the node is down.
-        try await withNode(silence: silentSeconds.map { .seconds($0) }, waitsForStart: silentSeconds == nil) {
-            node, exchange in
-            try await exchange.run(method: .GET, path: node.prefix + path, headers: headers) { head, parts in
+        try await stream("GET", path, silence: silentSeconds.map { .seconds($0) }, waitsForStart: silentSeconds == nil)
+        {
+            while let part = try await $0.next(), try body(part.readableBytesView) {}
+        }
+    }
+
+    /// Lets `read` take a successful answer as it arrives. `silence` is the longest wait for each part.
+    func stream<Result>(
+        _ method: String, _ path: String, silence: TimeAmount?, waitsForStart: Bool = true,
+        _ read: (inout HTTPExchange.Body) async throws -> Result
+    ) async throws -> Result {
+        try await withNode(silence: silence, waitsForStart: waitsForStart) { node, exchange in
+            try await exchange.run(method: HTTPMethod(rawValue: method), path: node.prefix + path, headers: headers) {
+                head, parts in
                 guard head.status == .ok else {
                     let problem: ByteBuffer = try await parts.collect(upTo: HTTPClient.maximumEvent)
                     throw failure(
                         Answer(node: node, status: Int(head.status.code), body: Data(problem.readableBytesView)))
                 }
-                while let part = try await parts.next(), try body(part.readableBytesView) {}
+                return try await read(&parts)
             }
         }
     }

@@ -4,6 +4,7 @@ import MillraceBasics
 import MillraceClusterState
 import MillraceCommandLineSupport
 import MillraceServer
+import NIOCore
 import Raft
 import WriteAheadLog
 
@@ -26,13 +27,24 @@ struct BackupCommand: AsyncParsableCommand {
     func run() async throws {
         try await withExitCodes {
             if let fromData { return try save(folder: fromData) }
-            try save(await HTTPClient(target.http).get("GET", "/v1/backup"))
+            let output = try BackupFile(file)
+            try await HTTPClient(target.http).stream("GET", "/v1/backup", silence: .minutes(10)) { parts in
+                do {
+                    while let part = try await parts.next() { try output.append(Array(buffer: part)) }
+                } catch let error where !(error is StartFailure) {
+                    throw StartFailure(
+                        .failed,
+                        "the backup was cut short after \(output.bytes) bytes, and nothing was saved: check that the "
+                            + "node runs, and try again")
+                }
+            }
+            try finish(output)
         }
     }
 
-    private func save(_ data: Data) throws {
-        try PrivateFile.write(data, to: file)
-        say("saved \(data.count) bytes in \(file)")
+    private func finish(_ output: BackupFile) throws {
+        try output.finish()
+        say("saved \(output.bytes) bytes in \(file)")
     }
 
     private func save(folder: String) throws {
@@ -49,7 +61,9 @@ struct BackupCommand: AsyncParsableCommand {
         guard let backup else {
             throw StartFailure(.configuration, "'\(folder)' has no data of a cluster: name another node's folder")
         }
-        try save(Data(backup.encoded))
+        let output = try BackupFile(file)
+        for part in backup.parts { try output.append(part) }
+        try finish(output)
         let term: Term = disk.entries.last?.term ?? disk.snapshot?.term ?? 0
         let index: LogIndex = disk.entries.last?.index ?? disk.snapshot?.index ?? 0
         warn(

@@ -38,15 +38,7 @@ struct RestoreCommand: AsyncParsableCommand {
             guard node > 0, member.address.port > 0 else {
                 throw StartFailure(.configuration, "a node's number and its port are at least 1")
             }
-            guard let bytes = FileManager.default.contents(atPath: file) else {
-                throw StartFailure(
-                    .configuration,
-                    "cannot read '\(file)': check the path. For a data folder, run 'millrace backup --from-data' first")
-            }
-            let backup: Backup
-            do { backup = try Backup(decoding: Array(bytes)) } catch {
-                throw StartFailure(.configuration, "\(file): \(error)")
-            }
+            let backup: Backup = try read()
             // A new volume has this folder.
             let names: [String] = (try? FileManager.default.contentsOfDirectory(atPath: data)) ?? []
             guard names.allSatisfy({ $0 == "lost+found" }) else {
@@ -54,15 +46,30 @@ struct RestoreCommand: AsyncParsableCommand {
                     .configuration, "'\(data)' is not empty: name a new folder, so that nothing is lost")
             }
             var random = SystemRandomNumberGenerator()
-            try write(backup.newCluster(random.next() | 1, of: member, disk: random.next() | 1))
+            let beginning: Backup.Beginning
+            do { beginning = try backup.newCluster(random.next() | 1, of: member, disk: random.next() | 1) } catch {
+                throw StartFailure(.configuration, "\(file): \(error)")
+            }
+            try write(beginning.disk)
             say(
                 "made \(data): start the node with 'millrace serve --node \(node) --cluster \(node)=\(member.address) --data "
                     + "\(data)' and your other settings. Then start the others with new folders, and add each with "
                     + "'millrace member add'")
-            guard let time = backup.time else { return }
+            guard let time = beginning.time else { return }
             warn(
                 "the backup was made at \(TimeText.render(time)). Calls and changes after that time are in no bill, "
                     + "even if its row is final")
+        }
+    }
+
+    private func read() throws(StartFailure) -> Backup {
+        guard let bytes = try? Data(contentsOf: URL(filePath: file), options: .mappedIfSafe) else {
+            throw StartFailure(
+                .configuration,
+                "cannot read '\(file)': check the path. For a data folder, run 'millrace backup --from-data' first")
+        }
+        do { return try Backup(decoding: Array(bytes)) } catch {
+            throw StartFailure(.configuration, "\(file): \(error)")
         }
     }
 
