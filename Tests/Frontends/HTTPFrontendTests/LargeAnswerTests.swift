@@ -42,29 +42,33 @@ import Testing
         }
     }
 
+    private final class Pages: Sendable {
+        let counts = Mutex((now: 0, most: 0, all: 0))
+    }
+
     @Test func onlyAFewReadersHoldAPageAtOnce() async throws {
         let poll = LongPoll(for: "pages")
-        let pages = Mutex((now: 0, most: 0, all: 0))
+        let pages = Pages()
         let channel = try await DatagramBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .bind(host: "127.0.0.1", port: 0).get()
-        @Sendable func read() async throws {
+        let read: @Sendable () async throws -> Void = {
             let memory = RequestMemory(budget: BufferBudget(), channel: channel)
             defer { memory.end() }
             try await RequestMemory.$current.withValue(memory) {
                 _ = try await poll.page(within: .zero, client: channel, hasNews: { $0 }) { (_: Bool?) throws(Problem) in
-                    pages.withLock { $0 = ($0.now + 1, max($0.most, $0.now + 1), $0.all + 1) }
+                    pages.counts.withLock { $0 = ($0.now + 1, max($0.most, $0.now + 1), $0.all + 1) }
                     return true
                 }
             }
             // The page is being rendered.
             try await Task.sleep(for: .milliseconds(2))
-            pages.withLock { $0.now -= 1 }
+            pages.counts.withLock { $0.now -= 1 }
         }
         try await withThrowingTaskGroup { group in
             for _ in 0..<100 { group.addTask { try await read() } }
             try await group.waitForAll()
         }
-        #expect(pages.withLock { $0.most <= PageQueue.places && $0.all == 100 })
+        #expect(pages.counts.withLock { $0.most <= PageQueue.places && $0.all == 100 })
         try await channel.close()
     }
 }
