@@ -55,7 +55,7 @@ extension SystemTests {
             }
         }
 
-        @Test func onlyATrustedProxyNamesTheAddressAndTheMethod() throws {
+        @Test func theProxyNamesTheAddressAndTheMethod() throws {
             let fields: String = #""key":{"addressFrom":"A","ipv6Prefix":56},"methods":["POST"],"# + Self.plans
             try withRule(fields) { node throws in
                 for (address, expected): (String, Int) in [
@@ -67,7 +67,7 @@ extension SystemTests {
                 }
             }
             try withRule(fields, "--trusted-proxies", "none") { node throws in
-                #expect(try passed(node, "10.0.0.1", ["A": "10.0.0.1", "X-Forwarded-Method": "GET"]) == 1)
+                #expect(try passed(node, "10.0.0.1", ["A": "192.0.2.1", "X-Forwarded-Method": "GET"]) == 2)
             }
         }
 
@@ -92,7 +92,7 @@ extension SystemTests {
                 #expect(try !key("block", "r", "2001:db8:9:0::/64", "1h").contains("warning"))
                 #expect(try passed(node, "2001:db8:9::5") == 0)
                 for command in ["show", "reset"] {
-                    #expect(try key(command, "r", "typo").contains("check its spelling"))
+                    #expect(try key(command, "r", "typo").contains("misspelt, or no recent call has passed"))
                 }
                 #expect(try passed(node, "192.0.2.1") == 1)
                 #expect(try key("unblock", "r", "192.0.2.1").contains("blocks it again"))

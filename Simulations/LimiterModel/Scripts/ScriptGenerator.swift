@@ -306,7 +306,7 @@ package struct ScriptGenerator {
     }
 
     private static let otherFields: [String] = [
-        "exact: true", "onIsolation: allow", "key: {header: X-Key}", "planFrom: {header: X-Plan}", "concurrency: 2",
+        "exact: true", "onIsolation: allow", "key: {header: X-Tenant}", "planFrom: {header: X-Plan}", "concurrency: 2",
         "methods: [POST]", "countedBy: log",
     ]
 

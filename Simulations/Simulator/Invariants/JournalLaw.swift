@@ -108,7 +108,7 @@ package struct JournalLaw {
             var book: Book = JournalLaw.unknown(at: line.at)
             (book.twins, book.expectsTwin) = (shelf.books[key]?.twins ?? [], true)
             shelves[line.rule]!.books[key] = book
-        case .clock, .restore, nil: startAfresh(at: line.at)
+        case .clock, .restore, .hashed, nil: startAfresh(at: line.at)
         }
     }
 

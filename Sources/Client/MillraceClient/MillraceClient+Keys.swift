@@ -103,7 +103,8 @@ extension MillraceClient {
             default: break
             }
         }
-        let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: Array(key.utf8), action: $0) }
+        let name: [UInt8] = lookup.directory?.name(of: Array(key.utf8), inRule: rule) ?? Array(key.utf8)
+        let items: [KeyRequest.Item] = actions.map { KeyRequest.Item(key: name, action: $0) }
         let request = KeyRequest(rule: rule, items: items, plan: plan)
         if let fault: String = request.fault { throw MillraceClientError(.refused, fault) }
         let span = ClientSpan(request)

@@ -58,6 +58,8 @@ public struct ReplicatedState: ~Copyable {
     public private(set) var maximumKeys = ClusterParameters().initialKeys
     /// The last entry before ``Format/keys``. Versions of rules up to here may have records of their own.
     var lastLegacyEntry = LogIndex.max
+    /// The hashes of ``rulesWithSecretKeys``. It follows from ``rules``.
+    private(set) var secretRules: Set<UInt64> = []
     private let inPlace = InPlace()
 
     public init() {
@@ -146,10 +148,12 @@ public struct ReplicatedState: ~Copyable {
             return [.formed]
         case .rules(let changes, let request, let origin, let condition):
             let (known, housed): (Set<String>, Set<String>) = (restorableRules, format >= .rates ? knownRules : [])
+            let wereSecret: Set<String> = rulesWithSecretKeys
             let effects = apply(changes, request, by: origin, when: condition, at: index)
             guard effects.contains(.rulesChanged) else { return effects }
             accounts.forgetPlans(ofRules: known.subtracting(restorableRules))
             followRules()
+            useFingerprints(inRules: rulesWithSecretKeys.subtracting(wereSecret))
             moveRules(known: housed)
             accounts.noteChange(ofRules: rules.filter { $0.version == index }.map(\.rule.name))
             guard slots.count > 0 else { return effects }
@@ -163,7 +167,8 @@ public struct ReplicatedState: ~Copyable {
             guard format >= .keys else { return [] }
             let watched: [RiskWatches.Touched] = watches.keys(of: batch, in: accounts)
             let outcomes: [AccountOutcome]? = accounts.apply(
-                batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
+                withoutCredentials(batch), at: index, drift: parameters.drift,
+                isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
             restores.follow(accounts.clock.time)
             watches.review(watched, in: accounts)
@@ -206,7 +211,7 @@ public struct ReplicatedState: ~Copyable {
         case .upgrade(let format):
             guard format > self.format else { return [] }  // two leaders have proposed it
             use(format)
-            return [.upgraded(format)]
+            return [.upgraded(format)] + (secretRules.isEmpty ? [] : [.rulesChanged])
         case .budget(let keys):
             if format >= .keys { use(budget: keys) }
             return []
@@ -237,6 +242,7 @@ public struct ReplicatedState: ~Copyable {
     mutating func followRules() {
         guard let genesis else { return }
         accounts.follow(rules, hash: KeyedHash(secret: (genesis.secretHigh, genesis.secretLow)))
+        secretRules = Set(rulesWithSecretKeys.map { accounts.hash(ofRule: $0) })
     }
 
     /// The journal's outbox gets an eighth of the memory for so many keys.
@@ -256,7 +262,10 @@ public struct ReplicatedState: ~Copyable {
         accounts.semantics = Semantics(logFormat: format.rawValue)
         accounts.notePeriods(
             of: history.entries.compactMap(\.before) + (deletedRules.entries.map(\.rule) + rules).map(\.rule))
-        if beginsRows { followRules() }
+        if beginsRows {
+            followRules()
+            useFingerprints(inRules: rulesWithCredentials)
+        }
         if beginsRates {
             moveRules(known: knownRules)
             if !domains.isEmpty { accounts.homes.move(RuleHomes.ownLimits, for: .ownLimit, at: applied) }

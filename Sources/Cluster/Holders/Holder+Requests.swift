@@ -99,11 +99,10 @@ extension Holder {
             // Only nodes have shares.
             decide(waiting, .unavailable(cause, limit: bucket.burst))
         case .share:
-            // Only the rate is shared, by the plan that the request names.
-            let rate =
-                bucket.isAccount ? directory?.rate(of: bucket, key: waiting.request.key, plan: bucket.plan) : bucket
-            let decision = rate.map { shares.decide($0.with(bucket.priority), cost: waiting.request.cost, now: now) }
-            decide(waiting, decision ?? .unavailable(cause, limit: bucket.burst))
+            shares.undecided.append(
+                IsolationShares.Request(
+                    asked: waiting.request, sink: waiting.sink, step: waiting.step,
+                    arrived: waiting.deadline + -requestTimeout, cause: cause))
         case .allow:
             var decision = Decision(outcome: .allowed, limit: bucket.burst)
             decision.isIsolated = true
@@ -111,14 +110,15 @@ extension Holder {
         }
     }
 
-    /// Counts a decision for its rule. Read-only requests and returned tokens do not count as decisions.
+    /// Counts a decision for its rule. Read-only requests and returned tokens do not count as decisions, and
+    /// neither does a permit that fits while another refuses its call.
     private mutating func count(_ outcome: Decision.Outcome, about request: PendingRequest, ofCall: Decision.Outcome) {
         guard request.purpose == .take, request.cost > 0 else { return }
         // The client applies shadow mode to its own requests.
         let isShadow = request.bucket.isShadow || directory?.isShadow(request.bucket) ?? false
         let counted =
             switch outcome {
-            case .allowed where ofCall == .limited: RuleDecisions(limited: 1)
+            case .allowed where ofCall == .limited: RuleDecisions()
             case .allowed where ofCall == .unavailable: RuleDecisions(unavailable: 1)
             case .allowed: RuleDecisions(allowed: 1)
             case .limited: isShadow ? RuleDecisions(shadowed: 1) : RuleDecisions(limited: 1)
@@ -143,7 +143,7 @@ extension Holder {
 
     /// Counts a decision, and adjusts it for the caller. For example, a shadow rule's refusal becomes an admission.
     ///
-    /// A permit that fits counts as what has become of its call.
+    /// In the node's totals, a permit that fits counts as what has become of its call.
     mutating func note(
         _ decision: inout Decision, about request: PendingRequest, ofCall: Decision.Outcome = .allowed, tells: Bool,
         arrived: ClockTime

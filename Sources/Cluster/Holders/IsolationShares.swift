@@ -7,6 +7,16 @@ struct IsolationShares: ~Copyable {
     /// up the promise.
     static let capacity = 65_536
 
+    /// A request that waits until the node has looked its key up in its replica.
+    struct Request {
+        let asked: PendingRequest
+        let sink: Int
+        let step: OpenCall.Step?
+        let arrived: ClockTime
+        let cause: Decision.Cause
+    }
+
+    var undecided: ArraySlice<Request> = []
     private var tats: KeyedTable<Int64>
     /// The number of nodes that share each bucket. It follows the cluster's members.
     var nodes: Int64

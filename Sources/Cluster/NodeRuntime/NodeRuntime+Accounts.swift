@@ -176,6 +176,7 @@ extension NodeRuntime {
         var outcome: AccountOutcome?
         switch consume asked {
         case .request(var request):
+            state.withhold(credentialOf: &request)
             addInheritance(to: &request, now: now)
             outcome = accountBatcher.submit(
                 &request, for: caller, table: state.accounts, context: accountContext, now: now)
@@ -214,6 +215,9 @@ extension NodeRuntime {
         preparePlainLists(now: now)
         let hasReturned: Bool = !plainLists.ready.isEmpty && submitOwnOperations(now: now)
         sendPlainLists(now: now)
+        while let (bucket, key) = holder.nextSharedKey {
+            holder.decideByShare(knowing: look(at: bucket, key: key, now: now), now: now)
+        }
         if holder.hasAccountWork {
             let context: AccountBatcher.Context = accountContext
             holder.serveAccounts(store: store, now: now) {

@@ -50,8 +50,9 @@ extension NodeRuntime {
     }
 
     private mutating func begin(
-        _ request: KeyRequest, number: UInt64, from client: ClientID?, by origin: ChangeOrigin, now: ClockTime
+        _ asked: KeyRequest, number: UInt64, from client: ClientID?, by origin: ChangeOrigin, now: ClockTime
     ) {
+        let request: KeyRequest = state.named(asked)
         let open = KeyRequests.Open(
             request: request, origin: origin, client: client, number: number,
             deadline: now + AccountBatcher.changeTimeout)

@@ -287,6 +287,10 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// `spare` is a new random id, under which the node may keep a slot. Without it, the caller neither leaves a slot
     /// for others nor gets a kept one.
     public mutating func submit(_ request: SlotRequest, number: UInt64, spare: SlotID? = nil, now: ClockTime) {
+        var request: SlotRequest = request
+        if case .take(let id, let rule, let key, let client, let wait) = request, let directory {
+            request = .take(id, rule: rule, key: directory.name(of: key, inRule: rule), client: client, wait: wait)
+        }
         slotDecisions.asked(request, number: number, directory: holder.directory)
         slotBatcher.submit(
             request, number: number, spare: isDraining ? nil : spare, directory: holder.directory, table: state.slots,

@@ -24,6 +24,9 @@ extension Session {
             return refuse(
                 .unknownRules, "ERR no such rule '\(Session.text(name))'; 'millrace rules list' shows all rules")
         }
+        guard !directory.hasOnlySlots(bucket) else {
+            return refuse(.badArguments, "ERR rule '\(Session.text(name))' limits only slots; take one with MR.ENTER")
+        }
         // The reply needs a quota's own figures if its overage has no number.
         bucket.listsLimits =
             bucket.isAccount && directory.policy(of: bucket)?.tiers.contains { $0.overage == Overage.unlimited } == true
@@ -31,7 +34,7 @@ extension Session {
         let mayRepeat: Bool = wishes.id != nil && wishes.cost > 0
         if mayRepeat {
             do { try directory.checkMove(of: bucket, for: .idempotencyKey) } catch {
-                return refuse(.badArguments, "ERR \(error.detail); omit ID, or remove 'countedBy' from the rule")
+                return refuse(.badArguments, "ERR \(error.detail); omit ID, or \(error.changeOfRule)")
             }
         }
         if let plan = wishes.plan.map({ Session.text($0) }) {

@@ -55,6 +55,7 @@ extension RuleFile {
     private static func keyFields(of rule: Rule) -> [(name: String, value: String)] {
         var fields: [(name: String, value: String)] = []
         if case .header(let name) = rule.keySource { fields.append(("header", quoted(name))) }
+        if rule.hasSecretKeys != rule.keySource.isCredential { fields.append(("secret", String(rule.hasSecretKeys))) }
         if let name = rule.visitors.addressField { fields.append(("addressFrom", quoted(name))) }
         let prefix: Int = rule.visitors.ipv6Prefix
         if prefix != VisitorOptions.standard.ipv6Prefix { fields.append(("ipv6Prefix", String(prefix))) }

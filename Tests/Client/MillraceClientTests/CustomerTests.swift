@@ -12,6 +12,23 @@ extension SystemTests {
         }
     }
 
+    @Test func aSecretKeyAndItsFingerprintAreOneCustomer() async throws {
+        let fingerprint: String = "sha256:992621cb15795f3e17e7e637aad64ef2"
+        let rules: [Rule] = [
+            try rule("api", quota: 10, plans: plans(pro: 100)), try rule("slow", 1, per: 3_600 * second, burst: 1),
+        ]
+        try await TestCluster.with(nodes: 1, rules.map(\.withSecretKeys)) { cluster in
+            try await withClient(of: cluster) { client in
+                try await client.setPlan("api", key: "sk_live_1", to: "pro")
+                #expect(try await client.tryAcquire("api", key: "sk_live_1", cost: 60).isAllowed)
+                #expect(try await client.tryAcquire("api", key: "sk_live_1", cost: 30, idempotencyKey: "a").isAllowed)
+                #expect(try await client.peek("api", key: fingerprint).remaining == 10)
+                #expect(try await client.tryAcquire("slow", key: "sk_live_1").isAllowed)
+                #expect(try await !client.tryAcquire("slow", key: fingerprint).isAllowed)
+            }
+        }
+    }
+
     @Test func aPlanEndsByItself() async throws {
         try await withCustomers { client in
             let tomorrow = Int(Date().timeIntervalSince1970) + 86_400

@@ -33,6 +33,31 @@ import Testing
         #expect(cluster.problems().isEmpty, "\(cluster.problems())")
     }
 
+    @Test func aShareFollowsStoredPlansAndBlocks() throws {
+        let plans: [Plan] = [
+            try Plan(name: "big", limit: limit(1, per: 60 * second, burst: 15)),
+            try Plan(name: "vip", isUnlimited: true),
+        ]
+        let plain = try Rule(name: "plain", limit: limit(1, per: 60 * second, burst: 6), onIsolation: .share)
+        let planned = try Rule(name: "r", limit: plain.limit, onIsolation: .share).with(quotas: [], plans: plans)
+        let cluster = cluster(seed: 64, [plain, planned])
+        let cases: [(rule: String, action: KeyRequest.Action, passes: Int)] = [
+            ("r", .plan(nil), 2), ("r", .plan("big"), 5), ("r", .plan("vip"), 8), ("r", .block(3_600 * second), 0),
+            ("plain", .block(3_600 * second), 0),
+        ]
+        let keys: [String] = cases.enumerated().map { cluster.key("k\($0)-", rule: $1.rule, ownedBy: 1) }
+        for (key, one) in zip(keys, cases) {
+            _ = cluster.answer(to: KeyRequest(rule: one.rule, key: Array(key.utf8), action: one.action), at: 0)
+        }
+        cluster.partition([[0], [1, 2]])
+        cluster.run(for: 3 * second)
+        for (key, one) in zip(keys, cases) {
+            let decisions: [Decision] = (0..<8).compactMap { _ in cluster.decide(0, rule: one.rule, key: key) }
+            #expect(decisions.count(where: \.isAllowed) == one.passes, "\(one)")
+            #expect(decisions.count { $0.outcome == .limited } == 8 - one.passes, "\(one)")
+        }
+    }
+
     /// After its clock has jumped, a node drops all allowances. It asks the owners for new brackets even if it has
     /// nothing to report.
     @Test func aNodeThatDistrustsItsClockRecovers() throws {

@@ -54,13 +54,13 @@ struct RefusalTests {
         #expect(try ClientCodec.decode(ClientCodec.encode(told)[...]) == told)
     }
 
-    @Test func aPermitThatFitsIsRefusedWithItsCall() throws {
+    @Test func onlyTheRuleThatRefusesCountsARefusal() throws {
         let script = Script([try monthly(100), try monthly(1, named: "s")])
         let outcomes: [Decision.Outcome] = (0..<3).map { _ in
             script.decide(Call(taking: [script.permit(1), script.permit(1, rule: "s")]), at: 0).outcome
         }
         #expect(outcomes == [.allowed, .limited, .limited])
         let counted: [RuleDecisions] = script.cluster.nodes[0].process!.runtime.decisionsByRule.map(\.decisions)
-        #expect(counted == [RuleDecisions(allowed: 1, limited: 2), RuleDecisions(allowed: 1, limited: 2)])
+        #expect(counted == [RuleDecisions(allowed: 1), RuleDecisions(allowed: 1, limited: 2)])
     }
 }

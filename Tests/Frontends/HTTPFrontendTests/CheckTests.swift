@@ -28,6 +28,23 @@ import Testing
         bench.handler.submitted.map { String(decoding: $0.key, as: UTF8.self) }
     }
 
+    @Test func aCredentialBecomesItsFingerprintAndNoVisitorCanPresentThat() async throws {
+        let fingerprint: String = "sha256:992621cb15795f3e17e7e637aad64ef2"
+        try await run { (bench) async throws in
+            let rule: String = #"{"quota":"1/day","key":{"header":"X-Api-Key"}}"#
+            #expect(try await bench.call("PUT", "/v1/rules/paid", rule).status == 200)
+            for (key, status) in [("sk_live_1", 200), (fingerprint, 200), ("sk_live_1", 429)] {
+                #expect(try await bench.call("GET", "/v1/check/paid", headers: ["X-Api-Key: " + key]).status == status)
+            }
+            for key in ["sk_live_1", fingerprint] {
+                #expect(try await bench.acquire(#"{"rule":"paid","key":"\#(key)"}"#).status == 429)
+            }
+            let large: Answer = try await bench.acquire(#"{"rule":"paid","key":"sk_live_1","cost":2}"#)
+            #expect(large.status == 422 && large.body.contains("cost-above-quota"), "\(large)")
+            #expect(keys(bench).contains(fingerprint) && keys(bench).allSatisfy { $0.hasPrefix("sha256:") })
+        }
+    }
+
     @Test(arguments: [("check", 429), ("auth-request", 403)])
     func aVisitorIsLimitedWhateverItsRequestIs(path: String, refusal: Int) async throws {
         let foreign = [Self.visitor, "Host: shop.example", "Origin: https://other.example", "Authorization: Basic x"]

@@ -99,4 +99,17 @@ import Testing
             #expect(bench.handler.home(ofRule: "kept") == nil && bench.handler.home(ofRule: "api") == nil)
         }
     }
+
+    @Test func noCallMovesARuleThatWouldMissItsRateInTheLog() async throws {
+        try await Bench.run { (bench) async throws in
+            let permit: String = #"{"rule":"tight","key":"k"}"#
+            for (burst, status) in [(5, 400), (20, 200)] {
+                let rule: String = #"{"rate":"1000/s","burst":\#(burst)}"#
+                #expect(try await bench.call("PUT", "/v1/rules/tight", rule).status == 200)
+                let answer = try await bench.call("POST", "/v1/acquire", permit, headers: id)
+                #expect(answer.status == status && answer.body.contains("raise the burst to 20") == (status == 400))
+                #expect((bench.handler.home(ofRule: "tight") == nil) == (status == 400))
+            }
+        }
+    }
 }

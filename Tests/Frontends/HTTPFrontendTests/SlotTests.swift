@@ -45,6 +45,19 @@ import Testing
         }
     }
 
+    @Test func aCallForTokensIsAnErrorThatNamesSlots() async throws {
+        try await run { bench in
+            let permit: String = #"{"rule":"render","key":"gpu"}"#
+            for (path, body, status) in [
+                ("acquire", permit, 400), ("reserve", permit, 400), ("charge", permit, 400),
+                ("acquire", #"{"permits":[\#(permit)]}"#, 400), ("check/render", "", 500),
+            ] {
+                let answer: Answer = try await bench.call("POST", "/v1/" + path, body)
+                #expect(answer.status == status && answer.body.contains("/v1/slots"), "\(answer)")
+            }
+        }
+    }
+
     @Test("A caller waits until somebody has finished")
     func waiting() async throws {
         try await run { bench in

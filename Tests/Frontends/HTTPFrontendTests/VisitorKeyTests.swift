@@ -37,12 +37,13 @@ struct VisitorKeyTests {
         #expect(try key(.address, values.map { ("x-forwarded-FOR", $0) }) == expected)
     }
 
-    @Test func onlyTrustedProxiesAndOnlyOneFieldTellTheAddress() throws {
+    @Test func anyProxyAndOnlyOneFieldTellTheAddress() throws {
         let forwarded = [("X-Forwarded-For", "192.0.2.7")]
-        #expect(try key(.address, forwarded, from: "11.0.0.0") == "11.0.0.0")
+        #expect(try key(.address, forwarded, from: "11.0.0.0") == "192.0.2.7")
         #expect(try key(.address, forwarded, from: "10.255.255.255") == "192.0.2.7")
         #expect(try key(.address, forwarded, from: "::ffff:10.0.0.1") == "192.0.2.7")
-        #expect(try key(.address, forwarded, trusting: "none") == "127.0.0.1")
+        #expect(try key(.address, forwarded, trusting: "none") == "192.0.2.7")
+        #expect(try key(.address, [("X-Forwarded-For", "192.0.2.7, 11.0.0.1")], from: "11.0.0.0") == "11.0.0.1")
         #expect(try key(.address, [("X-Real-IP", "192.0.2.7"), ("Forwarded", "for=192.0.2.7")]) == "127.0.0.1")
     }
 

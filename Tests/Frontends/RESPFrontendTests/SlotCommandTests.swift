@@ -105,6 +105,7 @@ import Testing
         "Bad commands get an error that says what to do",
         arguments: [
             ("MR.ENTER nothing k", "give the rule a field 'concurrency'"), ("MR.ENTER render ''", "use 1 to"),
+            ("MR.ACQUIRE render k", "take one with MR.ENTER"),
             ("MR.ENTER render k WAIT", "only CLIENT name and WAIT"), ("MR.ENTER render k SOON 1", "only CLIENT name"),
             ("MR.ENTER render k WAIT -1", "0 or more"), ("MR.ENTER render k WAIT x", "integer"),
             ("MR.ENTER render k CLIENT \(String(repeating: "c", count: 257))", "the maximum is 256"),

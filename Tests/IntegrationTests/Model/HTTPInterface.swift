@@ -84,7 +84,8 @@ final class HTTPInterface: ModelInterface {
                 default: []
                 }
             return answer
-        case (422, _) where problem == "cost-above-burst" || problem == "actual-above-reserved":
+        case (422, _)
+        where problem == "cost-above-burst" || problem == "cost-above-quota" || problem == "actual-above-reserved":
             return Model.Answer(.neverPasses)
         case (400, _) where problem == "actual-of-wrong-length": return Model.Answer(.invalid)
         case (404, _), (422, _): return Model.Answer(.invalid)

@@ -35,6 +35,15 @@ final class SettingsFileTests {
         (#expect(throws: StartFailure.self) { try body() })?.description ?? ""
     }
 
+    @Test(arguments: ["token", "resp-password"])
+    func aCredentialClosesThePeersPortToo(setting: String) throws {
+        let open: String = "node: 1\ncluster: 1=192.0.2.1:7101\ndata: unused\ninsecure: true\n"
+        try start(open).options.validate()
+        #expect(
+            failure { try start(open + "\(setting): a-long-enough-password\n").options.validate() }.contains(
+                "--secret-file"))
+    }
+
     @Test func otherSpellings() throws {
         let lines: String = "log-level: INFO\nudp: True\ninsecure: off\nhttp: http://127.0.0.1:8081/\nstop-delay: 0\n"
         for text in [base + lines, "\u{FEFF}---\n" + (base + lines).replacing("\n", with: "\r\n") + "---\n"] {

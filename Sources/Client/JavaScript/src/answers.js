@@ -7,7 +7,7 @@ import { InvalidCall } from "./errors.js";
  * The problems that are refusals without a retry time. A cost above the key's limits is one of them, since a correct
  * program meets it whenever a customer asks for more than the plan has.
  */
-const REFUSALS = ["cost-above-burst", "charge-too-large", "no-free-slot"];
+const REFUSALS = ["cost-above-burst", "cost-above-quota", "charge-too-large", "no-free-slot"];
 
 const FIELDS = [
   "RateLimit",

@@ -9,7 +9,7 @@ from ._errors import InvalidCall, MillraceError
 from ._exchange import Answer
 from ._undo import Invocation, Undo
 
-_REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "charge-too-large", "no-free-slot")
+_REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "cost-above-quota", "charge-too-large", "no-free-slot")
 _LIMIT_FIELDS = (
     "RateLimit-Policy",
     "RateLimit",

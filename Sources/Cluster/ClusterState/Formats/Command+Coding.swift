@@ -12,7 +12,7 @@ extension Command {
         switch self {
         case .genesis, .upgrade: .fixedMembers
         case .rules(_, _, _, .ifHarmless): .rows
-        case .rules(let changes, _, _, _) where changes.contains(where: \.hasOverage): .rows
+        case .rules(let changes, _, _, _) where changes.contains(where: \.needsRows): .rows
         default: .oldestServed
         }
     }
@@ -339,5 +339,7 @@ extension ByteReader {
 }
 
 extension RuleChange {
-    fileprivate var hasOverage: Bool { if case .put(let rule) = self { rule.hasOverage } else { false } }
+    fileprivate var needsRows: Bool {
+        if case .put(let rule) = self { rule.hasOverage || rule.hasSecretKeys } else { false }
+    }
 }

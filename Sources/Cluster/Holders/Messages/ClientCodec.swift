@@ -211,7 +211,10 @@ public enum ClientCodec {
                 id: try reader.read(), secretHigh: try reader.read(), secretLow: try reader.read(),
                 rho: try reader.read()), version: try reader.read(), part: try reader.read(), parts: try reader.read(),
             rules: try reader.readEach(limit: RuleDirectory.maximumRules, bytesEach: 16) {
-                (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule in try reader.readVersionedRule()
+                (reader: inout ByteReader) throws(DecodingFailure) -> VersionedRule in
+                var read: VersionedRule = try reader.readVersionedRule()
+                if read.rule.keySource != .address { read.rule = read.rule.withSecretKeys }
+                return read
             })
     }
 }

@@ -78,7 +78,7 @@ extension NodeRuntime {
     ///
     /// The key is written as in the list of busy keys, where `\xff` stands for one byte.
     public mutating func key(_ key: String, ofRule rule: String, now: ClockTime) -> HotKey? {
-        let (name, bytes) = (Array(rule.utf8), KeyText.key(of: key))
+        let (name, bytes) = (Array(rule.utf8), directory?.name(of: KeyText.key(of: key), inRule: rule) ?? [])
         guard var bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
         if bucket.isAccount, !bucket.isInLog {
             bucket =
@@ -138,7 +138,7 @@ extension NodeRuntime {
     }
 
     /// A key's account in this node's replica, at the time that its own wall clock shows.
-    private func look(at bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> AccountAnswer {
+    func look(at bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> AccountAnswer {
         guard let id = directory?.account(of: bucket, key: key).id else { return AccountAnswer() }
         var clock: ClusterClock = state.accounts.clock
         clock.time = max(clock.time, min(Period.latestTime, (wallClock(at: now) ?? 0) + min(0, clock.offset)))

@@ -93,6 +93,18 @@ package struct Journal: Sendable {
         add(line, of: nil)
     }
 
+    /// Renames the keys in these rules' waiting lines, and tells the reader to do the same with those that it has.
+    mutating func useFingerprints(inRules rules: Set<String>, at now: Moment) {
+        let known: [String] = rules.filter { periods[$0] != nil }.sorted()
+        guard !known.isEmpty else { return }
+        outbox.rewrite { line in
+            guard rules.contains(line.rule), let key = line.key.map({ KeyFingerprint.name(of: $0) }) else { return nil }
+            line.key = key
+            return now.account(of: key.span.bytes, rule: now.hash(ofRule: line.rule)).high | 1
+        }
+        for rule in known { addBreak(.hashed, of: rule, at: now.time) }
+    }
+
     // MARK: Breaks
 
     var owesBreaks: Bool { owesRestore || wanted != nil }

@@ -49,6 +49,27 @@ struct Outbox: Sendable {
     /// Takes a key's name, ids and labels off its waiting lines.
     mutating func erase(mark: UInt64) { if count > gone { erased[mark] = count } }
 
+    /// Changes the waiting lines. `change` returns a line's new mark; nil leaves the line as it is.
+    mutating func rewrite(_ change: (inout JournalLine) -> UInt64?) {
+        let old: Outbox = self
+        (chunks, count, bytes, erased) = ([], gone, 0, [:])
+        while count < old.count, case let page = old.lines(after: count, top: .max).bytes {
+            var offset: Int = 0
+            while offset < page.count {
+                let (size, mark): (Int, UInt64) = JournalLine.header(at: offset, of: page)
+                let raw: ArraySlice<UInt8> = page[offset..<offset + size]
+                var reader = ByteReader(slice: raw)
+                var line: JournalLine = try! JournalLine(from: &reader)
+                if let new = change(&line) {
+                    append(line, mark: mark == 0 ? 0 : new)
+                } else {
+                    append { $0.write(raw: raw) }
+                }
+                offset += size
+            }
+        }
+    }
+
     /// Lets the lines up to this number go.
     mutating func free(through last: UInt64) {
         while let first = chunks.first?.last, first <= last {

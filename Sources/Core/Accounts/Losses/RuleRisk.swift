@@ -17,7 +17,9 @@ package struct RuleRisk: Sendable {
     /// Nil if the change is harmless, whatever the keys have.
     package init?(from before: Rule, to after: Rule?) {
         guard before != after else { return nil }
-        (self.before, self.after, next) = (before, after, after.map { AccountPolicy($0) })
+        // Callers no longer reach what is stored under fingerprints.
+        let strandsKeys: Bool = before.hasSecretKeys && after?.hasSecretKeys == false
+        (self.before, self.after, next) = (before, after, strandsKeys ? nil : after.map { AccountPolicy($0) })
         let old = AccountPolicy(before)
         for (period, span) in zip(old.periods, old.spans) where before.bills(period, under: old) {
             guard let shortest = keptSpan(of: period, ofVisitor: before.billsVisitors) else {

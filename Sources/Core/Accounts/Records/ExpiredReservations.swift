@@ -48,6 +48,14 @@ struct ExpiredReservations: Sendable {
         }
     }
 
+    /// Follows keys to other accounts.
+    mutating func rename(_ change: (inout Entry) -> Void) {
+        for var entry in table.all.map(\.value) {
+            change(&entry)
+            table.replace(entry.reserved.id, with: entry, keys: entry.reserved.parts.map(\.account))
+        }
+    }
+
     /// Follows a step of the clock.
     mutating func moveTimes(_ moved: (Int64) -> Int64) {
         table.updateAll { entry in

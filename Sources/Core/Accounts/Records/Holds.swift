@@ -124,6 +124,15 @@ package struct Holds: Sendable {
         }
     }
 
+    /// Follows keys to other accounts.
+    mutating func rename(_ change: (inout Reserved) -> Void) {
+        for var reserved in open.all.map(\.value) {
+            change(&reserved)
+            open.replace(reserved.id, with: reserved, keys: reserved.parts.map(\.account))
+        }
+        tallyAll()
+    }
+
     /// Follows a step of the clock.
     mutating func moveTimes(_ moved: (Int64) -> Int64) {
         open.updateAll { reserved in

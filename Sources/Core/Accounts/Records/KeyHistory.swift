@@ -106,6 +106,16 @@ struct KeyHistory: Sendable {
         }
     }
 
+    /// A key of which it has only the beginning gets the fingerprint of that.
+    mutating func useFingerprints(inRules rules: Set<String>) {
+        for i in lists.indices {
+            for (at, change) in lists[i].changes.enumerated() where rules.contains(change.rule) && !change.key.isEmpty {
+                let key: [UInt8] = KeyFingerprint.name(of: change.key)
+                (lists[i].changes[at].key, lists[i].marks[at]) = (key, NameMark(key, rule: change.rule))
+            }
+        }
+    }
+
     // MARK: Snapshots
 
     func encode(into writer: inout ByteWriter) {

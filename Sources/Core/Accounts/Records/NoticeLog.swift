@@ -69,6 +69,15 @@ struct NoticeLog: Sendable {
         compact()
     }
 
+    mutating func useFingerprints(inRules rules: Set<String>) {
+        for place in entries.indices {
+            guard let notice = entries[place].notice, rules.contains(notice.rule) else { continue }
+            let key: [UInt8] = KeyFingerprint.name(of: notice.key)
+            (entries[place].notice!.key, marks[place]) = (key, NameMark(key, rule: notice.rule))
+            keyBytes += key.count - notice.key.count
+        }
+    }
+
     /// Notes that the notices go to a new cluster. The old one may give others the same numbers.
     mutating func beginCluster() { lastRestored = count }
 

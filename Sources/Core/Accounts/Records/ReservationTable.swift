@@ -122,6 +122,13 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         for place in open.values.indices { change(&open.values[place].value) }
     }
 
+    /// Replaces a value whose permits may have other keys. It keeps its places.
+    mutating func replace(_ id: UInt64, with value: Value, keys: [BucketID]) {
+        var entry: Entry = take(id)!
+        (entry.value, entry.keys) = (value, keys)
+        _ = insert(entry, as: id)
+    }
+
     /// In the order of their ids.
     var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }
 

@@ -231,6 +231,28 @@ package struct Account: Sendable {
         return new
     }
 
+    /// The same key under another name, and what is left under the old one.
+    package func renamed(to key: KeyBytes, id newID: BucketID) -> (new: Account, old: Account) {
+        func moved(_ counter: BucketID) -> BucketID { CounterTerms.id(counter, movedFrom: id, to: newID) }
+        var new = Account(
+            id: newID, setting: setting, name: name, plan: plan, planEnd: planEnd, terms: terms, zone: zone,
+            block: block,
+            bucket: bucket, loans: loans, waitingCalls: waitingCalls, kept: kept, splits: splits, erasedAt: erasedAt,
+            resets: resets?.map { Reset(of: $0.counter.map(moved), at: $0.time) }, awaitsNotice: awaitsNotice,
+            tallies: tallies.map {
+                Tally(
+                    id: moved($0.id), counter: $0.counter, ownBill: $0.ownBill, sharedBill: $0.sharedBill,
+                    slide: $0.slide,
+                    told: $0.told
+                ).allChanged
+            })
+        new.name?.key = key
+        new.changedParts = .max
+        var old: Account = erased(at: 0)
+        (old.erasedAt, old.awaitsNotice) = (nil, false)
+        return (new, old)
+    }
+
     // MARK: For the store
 
     package func forEachChangedPart(_ body: (Part) -> Void) {

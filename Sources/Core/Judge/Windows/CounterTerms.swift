@@ -37,6 +37,11 @@ package struct CounterTerms {
         return BucketID(high: account.high ^ kind, low: account.low ^ kind << 6)
     }
 
+    /// The same counter in another account.
+    package static func id(_ counter: BucketID, movedFrom old: BucketID, to new: BucketID) -> BucketID {
+        BucketID(high: counter.high ^ old.high ^ new.high, low: counter.low ^ old.low ^ new.low)
+    }
+
     /// The counter of a rule's period.
     package init(_ period: Period, quota: Quota?, of account: BucketID, limit: LimitNumber) {
         (id, self.account) = (CounterTerms.id(of: period, in: account), account)

@@ -82,6 +82,14 @@ public struct KeyRequest: Hashable, Sendable {
         self.query = query
     }
 
+    /// The same request under a rule with secret keys.
+    package var withFingerprints: KeyRequest {
+        var request: KeyRequest = self
+        request.items = items.map { Item(key: KeyFingerprint.name(of: $0.key), action: $0.action) }
+        if let key = query?.key { request.query!.key = KeyFingerprint.name(of: key) }
+        return request
+    }
+
     /// Whether it changes nothing.
     public var isReadOnly: Bool { items.allSatisfy { $0.action == .show } }
 

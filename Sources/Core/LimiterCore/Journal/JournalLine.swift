@@ -20,6 +20,8 @@ public struct JournalLine: Hashable, Sendable {
         case restore
         /// A key's new window has begun in the same second as the one before it.
         case window
+        /// The rule's keys have become fingerprints, also in the lines that still wait.
+        case hashed
     }
 
     /// What has changed, and what the key has afterwards.

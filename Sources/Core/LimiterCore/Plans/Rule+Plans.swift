@@ -13,6 +13,9 @@ extension Rule {
     /// Whether it limits tokens, and not only the requests in progress.
     public var limitsTokens: Bool { limitsRate || hasAccounts }
 
+    /// Whether it limits the tokens of any key. If not, a call for tokens is a mistake.
+    package var takesTokens: Bool { limitsTokens || !overrides.isEmpty }
+
     /// Whether it or one of its plans allows overage.
     package var hasOverage: Bool { overage != nil || plans.contains { $0.overage != nil } }
 

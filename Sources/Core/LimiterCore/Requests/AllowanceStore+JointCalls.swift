@@ -96,11 +96,6 @@ extension AllowanceStore {
             Decision(outcome: .allowed, limit: $0.bucket.burst, remaining: $0.bucket.burst)
         }
         decisions[i] = decision
-        // The other permits are refused with their call.
-        for k in joint.permits.indices where k != i {
-            let bucket: RequestedBucket = joint.permits[k].bucket
-            withTable(for: bucket.id) { $0.decisions.noteLimited(bucket.ruleIndex, bucket.ruleHash, isShadowed: false) }
-        }
         tell(decision, about: permit.bucket, key: permit.key, cost: permit.cost, at: now)
         return (decision, JointAnswer(decisions, refusing: [i]))
     }

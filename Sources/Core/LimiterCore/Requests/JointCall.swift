@@ -12,7 +12,7 @@ public final class JointCall: Sendable {
         public var need: Need
 
         public init(bucket: RequestedBucket, key: [UInt8], cost: Int64, need: Need = .required) {
-            (self.bucket, self.key, self.cost, self.need) = (bucket, key, cost, need)
+            (self.bucket, self.key, self.cost, self.need) = (bucket, bucket.name(of: key), cost, need)
         }
     }
 

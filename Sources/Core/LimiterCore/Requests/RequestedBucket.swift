@@ -28,6 +28,8 @@ public struct RequestedBucket: Sendable {
     package internal(set) var replacesRule: Bool = false
     /// Whether its caller needs no ``Decision/account``. With ``listsLimits``, that is only so if all its cost passes.
     package var isBrief: Bool = false
+    /// Whether its key is counted by a ``KeyFingerprint``.
+    var hasSecretKey: Bool = false
     /// The keyed hash of the rule's name, which finds the rule when its place has changed; 0 if the key belongs to no
     /// rule.
     package internal(set) var ruleHash: UInt64 = 0

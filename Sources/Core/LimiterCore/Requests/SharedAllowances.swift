@@ -10,7 +10,7 @@ public struct PendingRequest: Sendable {
     /// The same as an array, which may have to be allocated.
     public var key: [UInt8] {
         get { keyBytes.array }
-        set { keyBytes = KeyBytes(newValue) }
+        set { keyBytes = KeyBytes(bucket.name(of: newValue)) }
     }
     /// The number of tokens; 0 for a read-only request.
     public var cost: Int64
@@ -48,7 +48,7 @@ public struct PendingRequest: Sendable {
 
     init(bucket: RequestedBucket, key: KeyBytes, cost: Int64, purpose: Purpose, maximumWait: Int64, number: UInt64) {
         self.bucket = bucket
-        keyBytes = key
+        keyBytes = bucket.hasSecretKey ? KeyFingerprint.name(of: key) : key
         self.cost = cost
         self.purpose = purpose
         self.maximumWait = maximumWait

@@ -21,7 +21,7 @@ public struct WatchedRequest: Sendable {
         arrived: ClockTime
     ) {
         self.bucket = bucket
-        self.key = key
+        self.key = bucket.name(of: key)
         self.cost = cost
         self.purpose = purpose
         maximumWait = bucket.maximumWait

@@ -20,10 +20,29 @@ extension Rule {
     /// Whether the log counts it from the start. A trial or a shadow rule never blocks, but may be enforced later.
     public var needsLog: Bool { countedBy == .log || !periods.isEmpty || blockFor != nil }
 
+    /// About the time of two commits, in nanoseconds.
+    package static let shortestFillInLog: Int64 = 20_000_000
+
+    /// A rate that the log may not reach, because calls that cannot wait get at most one burst for each commit.
+    package var shortBurst: Limit? {
+        let limits: [Limit] = [limit] + plans.compactMap(\.limit) + overrides.map(\.limit)
+        return onLimit == .reject ? limits.first { $0 != .unlimited && $0.tolerance < Rule.shortestFillInLog } : nil
+    }
+
+    /// Whether calls that would move it to the log are refused. One stray call must not halve a rate for good.
+    var staysWithOwners: Bool { countedBy == .owners || !needsLog && !shadow && shortBurst != nil }
+
     /// The same rule with another ``countedBy``.
     public func counted(by home: CountedBy) -> Rule {
         var rule: Rule = self
         rule.countedBy = home
         return rule
+    }
+}
+
+extension Limit {
+    /// The smallest burst with which the log reaches this rate.
+    package var leastBurstInLog: Int64 {
+        Int64(clamping: (Int128(tokens) * Int128(Rule.shortestFillInLog) + Int128(period) - 1) / Int128(period))
     }
 }

@@ -1,4 +1,5 @@
-/// Why a call is an error: it would move a rule to the log, and that rule says `countedBy: owners`.
+/// Why a call is an error: it would move a rule to the log, and that rule says `countedBy: owners`, or
+/// would not reach its rate there.
 package struct ForbiddenMove: Error, Equatable, CustomStringConvertible {
     /// What the call needs the log for.
     package enum Need: String {
@@ -10,8 +11,19 @@ package struct ForbiddenMove: Error, Equatable, CustomStringConvertible {
 
     package let rule: String
     package let need: Need
+    /// The rate that the log would not reach; nil if the rule says `countedBy: owners`.
+    package var shortBurst: Limit?
 
-    package var detail: String { "rule '\(rule)' says countedBy: owners, but \(need.rawValue) needs the log" }
+    package var detail: String {
+        guard let shortBurst else { return "rule '\(rule)' says countedBy: owners, but \(need.rawValue) needs the log" }
+        return
+            "\(need.rawValue) needs the log, where rule '\(rule)' would not reach its rate with a burst of \(shortBurst.burst)"
+    }
+
+    /// What would let the call pass.
+    package var changeOfRule: String {
+        shortBurst.map { "raise the burst to \($0.leastBurstInLog)" } ?? "remove 'countedBy' from the rule"
+    }
 
     package var remedy: String {
         let other: String =
@@ -21,7 +33,7 @@ package struct ForbiddenMove: Error, Equatable, CustomStringConvertible {
             case .severalPermits: "ask for this rule in a call of its own"
             case .ownLimit: "omit the limit"
             }
-        return "\(other), or remove 'countedBy' from the rule"
+        return "\(other), or \(changeOfRule)"
     }
 
     package var description: String { "\(detail): \(remedy)" }
@@ -30,8 +42,8 @@ package struct ForbiddenMove: Error, Equatable, CustomStringConvertible {
 extension RuleDirectory {
     /// Throws if a bucket's rule must stay with its owners.
     package func checkMove(of bucket: RequestedBucket, for need: ForbiddenMove.Need) throws(ForbiddenMove) {
-        guard staysWithOwners(bucket), let rule = ruleName(of: bucket) else { return }
-        throw ForbiddenMove(rule: rule, need: need)
+        guard staysWithOwners(bucket), ruleName(of: bucket) != nil, let rule = rule(of: bucket) else { return }
+        throw ForbiddenMove(rule: rule.name, need: need, shortBurst: rule.countedBy == .owners ? nil : rule.shortBurst)
     }
 
     /// Throws if a call would move a rule that must stay with its owners.
@@ -51,8 +63,8 @@ extension RuleDirectory {
         }
     }
 
-    /// Whether a bucket's rule says `countedBy: owners`, and had not moved before it did.
+    /// Whether no call may move a bucket's rule, which has not moved yet.
     package func staysWithOwners(_ bucket: RequestedBucket) -> Bool {
-        !bucket.isInLog && policy(of: bucket)?.staysWithOwners == true
+        !bucket.isInLog && place(of: bucket).map { compiled[$0].staysWithOwners } == true
     }
 }

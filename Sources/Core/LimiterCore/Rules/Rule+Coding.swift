@@ -35,7 +35,7 @@ extension ByteWriter {
         write(rule.limit)
         write(rule.maximumWait)
         write(rule.onIsolation.rawValue | (rule.bookkeeping == .standard ? 0 : 0x80))
-        write(UInt8(rule.exact ? 1 : 0) | (rule.hasOverage ? 2 : 0))
+        write(UInt8(rule.exact ? 1 : 0) | (rule.hasOverage ? 2 : 0) | (rule.hasSecretKeys ? 4 : 0))
         let parts: UInt8 =
             (rule.keySource == .address ? 0 : 0x80) | (rule.hasAccounts ? 0x40 : 0)
             | (rule.visitors == .standard ? 0 : 0x20) | (rule.rememberIdsFor == IdempotencyKey.defaultLife ? 0 : 0x10)
@@ -142,7 +142,7 @@ extension ByteReader {
         guard let isolation = OnIsolation(rawValue: onIsolation & 0x7F) else {
             throw DecodingFailure("rule '\(name)' has an unknown onIsolation")
         }
-        let more: Int64 = try readVarying(upTo: 3)
+        let more: Int64 = try readVarying(upTo: 7)
         let (exact, flags, reserve) = (more & 1 != 0, try read(UInt8.self), try read(UInt8.self))
         let kind = flags & 0x03
         guard kind <= 2, let countedBy = CountedBy(rawValue: flags >> 2 & 0x03) else {
@@ -160,7 +160,7 @@ extension ByteReader {
         let bookkeeping: Bookkeeping = onIsolation & 0x80 != 0 ? try Bookkeeping(from: &self) : .standard
         let overages: [Int64?] = try readOverages(count: 1 + accounts.plans.count, arePresent: more & 2 != 0)
         do {
-            return try Rule(
+            let rule: Rule = try Rule(
                 name: name, limit: limit, onLimit: wait == 0 ? .reject : .delay(wait), onIsolation: isolation,
                 exact: exact, shadow: kind != 0
             ).reserving(percentForCritical: Int(reserve & 0x7F)).overriding(overrides).limiting(to: concurrency)
@@ -172,6 +172,7 @@ extension ByteReader {
                     overage: overages[0], blockFor: accounts.blockFor,
                     planHeader: accounts.planHeader
                 ).keeping(bookkeeping)
+            return more & 4 != 0 ? rule.withSecretKeys : rule
         } catch {
             throw DecodingFailure("\(error)")
         }

@@ -50,6 +50,8 @@ public struct Rule: Hashable, Sendable {
     public private(set) var tries: String?
     /// Where the key comes from when a reverse proxy asks. All other callers name the key.
     public private(set) var keySource: KeySource = .address
+    /// Whether its keys are credentials, so that only their fingerprints are stored and shown.
+    public private(set) var hasSecretKeys: Bool = false
     /// How the visitors of a reverse proxy are counted.
     public private(set) var visitors: VisitorOptions = .standard
     /// Limits for individual keys, sorted by key.
@@ -168,6 +170,13 @@ public struct Rule: Hashable, Sendable {
         return try changed { ($0.keySource, $0.visitors) = (source, visitors) }
     }
 
+    /// The same rule with ``hasSecretKeys``. Give it its overrides first, which then name fingerprints.
+    public var withSecretKeys: Rule {
+        var rule: Rule = self
+        (rule.hasSecretKeys, rule.overrides) = (true, overrides.withFingerprints)
+        return rule
+    }
+
     /// Returns a changed copy. Throws if its parts contradict each other.
     func changed(_ change: (inout Rule) -> Void) throws(RuleError) -> Rule {
         var rule = self
@@ -225,9 +234,12 @@ public struct Rule: Hashable, Sendable {
     }
 
     /// The rule as embedded clients get it. They serve no proxies, and each answer tells them of its overage.
+    ///
+    /// A header field stands for ``hasSecretKeys``, since all versions of the client can read that.
     var forClients: Rule {
         var rule = self
-        (rule.keySource, rule.visitors) = (.address, .standard)
+        (rule.keySource, rule.visitors) = (hasSecretKeys ? .header("Authorization") : .address, .standard)
+        rule.hasSecretKeys = false
         if hasOverage { (rule.overage, rule.plans) = (nil, plans.map { try! $0.with(overage: nil) }) }
         return rule
     }

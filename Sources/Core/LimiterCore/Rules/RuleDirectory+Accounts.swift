@@ -15,6 +15,12 @@ extension RuleDirectory {
     /// The rule of a bucket, in its version in force; nil if the caller supplied the limit, or if the rule is gone.
     public func rule(of bucket: RequestedBucket) -> Rule? { place(of: bucket).map { rules[$0].rule } }
 
+    /// Whether a bucket's rule limits only slots.
+    @inline(__always)
+    package func hasOnlySlots(_ bucket: borrowing RequestedBucket) -> Bool {
+        place(of: copy bucket).map { !compiled[$0].takesTokens } ?? false
+    }
+
     package func policy(of bucket: RequestedBucket) -> AccountPolicy? { place(of: bucket).map { policies[$0] } }
 
     /// Whether the log counts the rates of a bucket's rule by now.

@@ -21,6 +21,7 @@ extension RuleDirectory {
             return (range, id) == (reported.range, reported.id) ? reported : nil
         }
         let place: Int? = rules.place(ofRule: String(decoding: rule, as: UTF8.self))
+        if let place, compiled[place].hasSecretKeys, key.withUnsafeBytes(KeyFingerprint.replaces) { return nil }
         if let place, let known = known(reported, ofRule: place, key: key) { return known }
         let seed: UInt64 = hash.seed(ofRule: rule.span.bytes)
         func isReported(_ variant: UInt64) -> Bool {

@@ -14,6 +14,9 @@ public final class RuleDirectory: Sendable {
         var version: UInt64
         var hasOverrides: Bool
         var isInLog: Bool
+        var hasSecretKeys: Bool
+        var takesTokens: Bool
+        var staysWithOwners: Bool
         /// The index of this rule's trial rule; -1 if there is none.
         var trial: Int32 = -1
         /// The index of its account in ``templates``, which its plans' rates follow; -1 if it has no accounts.
@@ -89,7 +92,9 @@ public final class RuleDirectory: Sendable {
                     nameHash: RuleDirectory.nameHash(name.span.bytes), seed: seed,
                     nameStart: Int32(names.count), nameCount: Int32(name.count),
                     prefix: hash.prefix(ofRule: seed), version: versioned.version, hasOverrides: !byKey.isEmpty,
-                    isInLog: versioned.isInLog))
+                    isInLog: versioned.isInLog, hasSecretKeys: self.rules.hasSecretKeys(versioned.rule),
+                    takesTokens: versioned.rule.takesTokens,
+                    staysWithOwners: versioned.rule.staysWithOwners))
             if versioned.rule.hasAccounts {
                 compiled[i].account = Int32(templates.count)
                 templates.append(RuleDirectory.account(of: versioned.rule, policies[i], like: templates[i]))
@@ -154,13 +159,14 @@ public final class RuleDirectory: Sendable {
         return bucket
     }
 
-    /// Marks the templates whose requests are reported to watchers.
+    /// Marks the templates whose requests are reported to watchers, and those with secret keys.
     private static func watch(_ templates: [RequestedBucket], _ rules: [Compiled], isRecorded: Bool)
         -> [RequestedBucket]
     {
         templates.map { template in
             var template = template
             template.isWatched = isRecorded || rules[Int(template.ruleIndex)].trial >= 0
+            template.hasSecretKey = rules[Int(template.ruleIndex)].hasSecretKeys
             return template
         }
     }
@@ -203,7 +209,14 @@ public final class RuleDirectory: Sendable {
     @usableFromInline
     func locate(rule name: RawSpan, key: RawSpan) -> Location {
         guard let index = index(ofRule: name) else { return (-1, RangeID(0), .none) }
-        return locate(ruleIndex: index, key: key)
+        return compiled[index].hasSecretKeys
+            ? locate(ruleIndex: index, secret: key) : locate(ruleIndex: index, key: key)
+    }
+
+    @inline(never)
+    private func locate(ruleIndex index: Int, secret: RawSpan) -> Location {
+        let name: [UInt8] = KeyFingerprint.name(of: secret.withUnsafeBytes { [UInt8]($0) })
+        return locate(ruleIndex: index, key: name.span.bytes)
     }
 
     /// Up to this many rules are compared one by one.

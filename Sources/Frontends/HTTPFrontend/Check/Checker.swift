@@ -18,7 +18,6 @@ final class Checker: Sendable {
     private let access: PortAccess
     private let proxies: TrustedProxies
     private let logger: Logger
-    private let hasWarned = Atomic(false)
     private let hasWarnedOfPlan = Atomic(false)
     private let hasWarnedOfAddress = Atomic(false)
     private let hasWarnedOfMethod = Atomic(false)
@@ -50,7 +49,10 @@ final class Checker: Sendable {
             fields: request.fields, peer: peer, proxies: proxies, options: directory.rules[place].rule.visitors)
         warn(aboutProxy: peer, of: visitor)
         guard visitor.isCounted else { return nil }
-        let key = directory.shortened(visitor.key(from: source))
+        guard directory.rules[place].rule.takesTokens else {
+            throw .onlySlots(request.rule, status: .internalServerError)
+        }
+        let key = directory.shortened(visitor.key(from: source, isSecret: directory.rules[place].rule.hasSecretKeys))
         guard var bucket = directory.bucket(rule: request.rule.utf8.span.bytes, key: key.span.bytes) else {
             throw unknown
         }
@@ -125,11 +127,5 @@ final class Checker: Sendable {
                 "a proxy does not send \(Visitor.methodField), so all methods count: let it set that field",
                 metadata: ["address": "\(peer?.ipAddress ?? "")"])
         }
-        guard visitor.hasUntrustedProxy, !hasWarned.exchange(true, ordering: .relaxed) else { return }
-        logger.warning(
-            """
-            ignoring X-Forwarded-For from an untrusted address, so all its visitors share that address: if it is your \
-            proxy, add it to --trusted-proxies
-            """, metadata: ["address": "\(peer?.ipAddress ?? "")"])
     }
 }

@@ -3,7 +3,7 @@ import MillraceLimiterCore
 import MillraceWire
 import NIOCore
 
-/// The networks of the reverse proxies whose `X-Forwarded-For` a node believes.
+/// The networks of the proxies in front of the one that asks. A node passes over their addresses in `X-Forwarded-For`.
 public struct TrustedProxies: Equatable, Sendable, CustomStringConvertible {
     private let networks: [AddressRange]
 

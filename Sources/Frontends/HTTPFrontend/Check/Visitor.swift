@@ -4,14 +4,14 @@ import NIOCore
 import NIOHTTP1
 
 /// Whom a reverse proxy asks about. It finds the visitor's key, and treats all header fields as the visitor's work.
+///
+/// Whoever asks is a proxy, wherever it runs. It could name any key in another call, so doubting it protects nothing.
 struct Visitor {
     private let fields: HTTPHeaders
     private let options: VisitorOptions
-    /// Whether the connection comes from a trusted proxy. If not, its own address counts as the visitor's.
-    private let isProxied: Bool
     /// Nil if the system does not tell it, as for a connection that has been reset.
     private(set) var address: CountedAddress?
-    /// The field in which a trusted proxy should have named an address, and has not.
+    /// The field in which the proxy should have named an address, and has not.
     private(set) var faultyField: String?
 
     static let forwardedField: String = "X-Forwarded-For"
@@ -23,19 +23,19 @@ struct Visitor {
     private static let addressPrefix = "address:"
 
     init(fields: HTTPHeaders, peer: SocketAddress?, proxies: TrustedProxies, options: VisitorOptions = .standard) {
-        (self.fields, self.options, isProxied) = (fields, options, peer.map(proxies.contains) ?? false)
+        (self.fields, self.options) = (fields, options)
         var named: SocketAddress?
-        if isProxied, let field = options.addressField {
+        if let field = options.addressField {
             named = readAddress(from: field, behind: proxies)
             if named == nil { faultyField = field }
         }
-        if isProxied, named == nil { named = readAddress(from: Visitor.forwardedField, behind: proxies) }
+        if named == nil { named = readAddress(from: Visitor.forwardedField, behind: proxies) }
         address = (named ?? peer)?.bits.map(CountedAddress.init)
     }
 
-    /// Whether the rule counts this request. It does unless a trusted proxy names a method that the rule omits.
+    /// Whether the rule counts this request. It does unless the proxy names a method that the rule omits.
     var isCounted: Bool {
-        options.methods.isEmpty || !isProxied || lacksMethod
+        options.methods.isEmpty || lacksMethod
             || fields[Visitor.methodField].contains { options.counts(method: $0.utf8) }
     }
 
@@ -57,12 +57,15 @@ struct Visitor {
     }
 
     /// The key, of any length.
-    func key(from source: KeySource) -> [UInt8] {
+    func key(from source: KeySource, isSecret: Bool = false) -> [UInt8] {
         guard case .header(let name) = source else { return Array(countedAddress.utf8) }
         // Some proxies join repeated fields with commas. What a visitor appends must not give it a new key.
         let first = (fields.first(name: name) ?? "").utf8.prefix { $0 != UInt8(ascii: ",") }.trimmed
         guard !first.isEmpty else { return Array((Visitor.addressPrefix + countedAddress).utf8) }
-        if first.starts(with: Visitor.addressPrefix.utf8) { return Array("header:".utf8) + first }
+        // Whoever has seen a fingerprint in a bill must not be counted as its owner.
+        if first.starts(with: Visitor.addressPrefix.utf8) || isSecret && KeyFingerprint.isFingerprint(first) {
+            return Array("header:".utf8) + first
+        }
         return name.lowercased() == "authorization" ? Visitor.credentials(first) : Array(first)
     }
 
@@ -89,12 +92,6 @@ struct Visitor {
             return .ambiguous
         }
         return .named(String(decoding: first.prefix(Rule.maximumNameLength + 1).map(\.lowercased), as: UTF8.self))
-    }
-
-    /// Whether the sender of the request is a proxy that the node does not trust, or pretends to be one.
-    var hasUntrustedProxy: Bool {
-        !isProxied
-            && [Visitor.forwardedField, options.addressField].contains { $0.map(fields.contains(name:)) ?? false }
     }
 
     private var countedAddress: String { address?.key(ipv6Prefix: options.ipv6Prefix) ?? "unknown" }

@@ -178,6 +178,7 @@ struct Acquirer: Sendable {
             let name = request.rule.string(in: bytes)
             throw .unknownRule(name, near: Acquirer.near(name, in: directory))
         }
+        if directory.hasOnlySlots(bucket), !findsOnlyRepeats { throw .onlySlots(request.rule.string(in: bytes)) }
         bucket.isForRepeats = findsOnlyRepeats
         if let plan = request.plan {
             let name: String = plan.string(in: bytes)

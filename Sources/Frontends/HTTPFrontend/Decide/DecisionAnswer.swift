@@ -64,7 +64,7 @@ struct DecisionAnswer {
         let withOverage: String = overage > 0 ? " plus \(overage) of overage" : ""
         return .neverPasses(
             "the cost for this key is above the \(small?.limit ?? decision.limit) tokens that \(who) gets at a time"
-                + withCredits + withOverage, raise: "the key's limits")
+                + withCredits + withOverage, raise: "the key's limits", isQuota: small?.kind == .quota)
     }
 
     /// The response to a request. A refusal is a problem (RFC 9457) if the request accepts that.

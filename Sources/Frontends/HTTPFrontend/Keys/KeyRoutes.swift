@@ -48,6 +48,7 @@ struct KeyRoutes: Sendable {
         case .done(let state?), .replayed(let state?):
             var status = KeyStatus(state)
             status.noteKeptTerms(after: actions)
+            if request.isReadOnly { status.key = await fingerprint(of: target.key, inRule: rule) }
             status.visitorKey = await visitorKey(meantBy: target.key, inRule: rule)
             return AdminRoutes.ok(encoding: status).marked(replayed: answer.isReplayed)
         case _ where request.isReadOnly:
@@ -102,14 +103,25 @@ struct KeyRoutes: Sendable {
         }
         let (rule, top) = try AdminRoutes.ruleAndTop(query.filter { $0.name != "key" })
         if let rule { try caller.needToListKeys(ofRule: rule) }
-        let key: [UInt8]? = query.last { $0.name == "key" }.map {
-            Array(KeyText.key(of: $0.value).prefix(PastKeyChange.maximumKeyBytes))
+        let names: [[UInt8]]? = query.last { $0.name == "key" }.map {
+            let key: [UInt8] = KeyText.key(of: $0.value)
+            return [Array(key.prefix(PastKeyChange.maximumKeyBytes)), KeyFingerprint.name(of: key)]
         }
         let isCurrent: Bool = await control.catchUp()
         let changes: [PastKeyChange] = await control.keyChanges().filter {
-            (rule == nil || $0.rule == rule) && (key == nil || $0.key == key) && caller.seesKeyChanges(ofRule: $0.rule)
+            (rule == nil || $0.rule == rule) && names?.contains($0.key) != false
+                && caller.seesKeyChanges(ofRule: $0.rule)
         }
         return AdminRoutes.ok(encoding: KeyHistory(changes, top: top, stale: isCurrent ? nil : true))
+    }
+
+    /// Nil unless the rule counts this key under another name.
+    private func fingerprint(of key: [UInt8], inRule name: String) async -> String? {
+        let rules: [VersionedRule] = await control.rules()
+        guard let place = rules.place(ofRule: name), rules.hasSecretKeys(rules[place].rule),
+            case let fingerprint = KeyFingerprint.name(of: key), fingerprint != key
+        else { return nil }
+        return KeyText.text(of: fingerprint)
     }
 
     private func visitorKey(meantBy key: [UInt8], inRule name: String) async -> String? {

@@ -42,7 +42,7 @@ public final class HTTPServer: Service {
         public var hasLegacyHeaders = true
         /// The DNS names under which the page is shown, besides ``host`` and `localhost`.
         public var names: [String] = []
-        /// The reverse proxies that may tell `/v1/check` a visitor's address.
+        /// The proxies whose addresses in `X-Forwarded-For` are passed over.
         public var trustedProxies = TrustedProxies.loopback
         /// Whether the node can decide. While it cannot, a 503 ends its connection: behind one address for several
         /// nodes, only a new connection can reach another node.

@@ -103,10 +103,18 @@ struct Problem: Error, Equatable {
     }
 
     /// `raise` names the limit that is too low.
-    static func neverPasses(_ detail: String, raise: String) -> Problem {
+    static func neverPasses(_ detail: String, raise: String, isQuota: Bool = false) -> Problem {
         Problem(
-            status: .unprocessableContent, name: "cost-above-burst", title: "The request can never pass",
+            status: .unprocessableContent, name: isQuota ? "cost-above-quota" : "cost-above-burst",
+            title: "The request can never pass",
             detail: detail, remedy: "ask for less at a time, or raise \(raise)")
+    }
+
+    static func onlySlots(_ rule: String, status: HTTPResponse.Status = .badRequest) -> Problem {
+        Problem(
+            status: status, name: "only-slots", title: "The rule limits no tokens",
+            detail: "rule '\(rule)' has only 'concurrency', which limits slots",
+            remedy: "take a slot with POST /v1/slots, or give the rule a rate or a quota")
     }
 
     static let reusedKey = Problem(

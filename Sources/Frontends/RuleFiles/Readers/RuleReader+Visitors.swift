@@ -2,7 +2,7 @@ import MillraceLimiterCore
 
 /// Reads the parts of a rule that concern reverse proxies: `key` and `methods`.
 extension RuleReader {
-    private static let keyFields: [String] = ["header", "addressFrom", "ipv6Prefix"]
+    private static let keyFields: [String] = ["header", "addressFrom", "ipv6Prefix", "secret"]
     private static let usualMethods: [String] = [
         "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE", "QUERY",
     ]
@@ -16,12 +16,12 @@ extension RuleReader {
         let names: [String] = node.entries.map(\.key)
         let unknown: String? = names.first { !RuleReader.keyFields.contains($0) }
         guard !names.isEmpty, unknown == nil, Set(names).count == names.count,
-            node.entries.allSatisfy({ $0.key == "ipv6Prefix" || text($0.value) != nil })
+            node.entries.allSatisfy({ $0.key == "ipv6Prefix" || $0.key == "secret" || text($0.value) != nil })
         else {
             report(
                 node.position,
                 "\(path): field 'key': found \(node.summary); expected address or {header: X-Api-Key}, "
-                    + "{addressFrom: X-Real-IP} or {ipv6Prefix: 56}"
+                    + "{secret: true}, {addressFrom: X-Real-IP} or {ipv6Prefix: 56}"
                     + (unknown.map { hint($0, among: RuleReader.keyFields) } ?? ""))
             return nil
         }
@@ -33,6 +33,12 @@ extension RuleReader {
                     + "use 'key: address'")
         }
         return .header(name)
+    }
+
+    /// Unless `key` says it, the name of the header field decides.
+    mutating func hasSecretKeys(_ node: Document?, from source: KeySource?, path: String) -> Bool? {
+        guard let secret = node?["secret"] else { return source?.isCredential }
+        return flag(secret, path: path, name: "key.secret")
     }
 
     mutating func visitorOptions(_ fields: [String: Document], of rule: Document, path: String) -> VisitorOptions? {

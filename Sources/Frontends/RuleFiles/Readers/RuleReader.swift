@@ -110,11 +110,12 @@ package struct RuleReader {
         let concurrency = concurrency(fields, path: path)
         let tries = fields["tries"].map { triedName($0, path: path) }
         let keySource = keySource(fields["key"], path: path)
+        let isSecret: Bool? = hasSecretKeys(fields["key"], from: keySource, path: path)
         let visitors: VisitorOptions? = visitorOptions(fields, of: node, path: path)
         let countedBy: CountedBy? = countedBy(fields["countedBy"], beside: accounts, path: path)
         let bookkeeping: Bookkeeping? = bookkeeping(fields, beside: accounts, path: path)
         guard let name, let limit, let onLimit, let onIsolation, let exact, let shadow, let reserve, let overrides,
-            let concurrency, let keySource, let visitors, let accounts, let countedBy, let bookkeeping,
+            let concurrency, let keySource, let isSecret, let visitors, let accounts, let countedBy, let bookkeeping,
             tries != .some(nil)
         else {
             return nil
@@ -132,7 +133,7 @@ package struct RuleReader {
                 planHeader: accounts.planHeader
             ).rememberingIds(for: accounts.rememberIdsFor).counted(by: countedBy).keeping(bookkeeping)
             if rule.needsLog, let warning = rule.shortBurstWarning { warn(node.position, warning) }
-            return rule
+            return isSecret ? rule.withSecretKeys : rule
         } catch {
             report(node.position, error.description)
             return nil

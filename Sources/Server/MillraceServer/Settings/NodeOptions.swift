@@ -26,7 +26,7 @@ public struct NodeOptions: Sendable {
     public var http: Address?
     /// The DNS names under which operators open the page.
     public var httpNames: [String] = []
-    /// The reverse proxies whose `X-Forwarded-For` is believed.
+    /// The proxies whose addresses in `X-Forwarded-For` are passed over.
     public var trustedProxies: TrustedProxies = .loopback
     public var resp: Address?
     /// Where Redis clients reach this node, as Sentinel answers say; nil to derive it from ``resp``.
@@ -191,6 +191,13 @@ public struct NodeOptions: Sendable {
 
     /// Traffic that leaves this machine must be encrypted, and callers must authenticate.
     private func checkPorts() throws(StartFailure) {
+        try checkPortsOfCallers()
+        try checkPeersPort()
+    }
+
+    private var hasCredentials: Bool { token != nil || respPassword != nil || tokensFile != nil }
+
+    private func checkPortsOfCallers() throws(StartFailure) {
         guard !isInsecure else { return }
         let ports: [(name: String, address: Address?, flag: String, password: String)] = [
             ("HTTP", http, "--http", "--token"), ("RESP", resp, "--resp", "--resp-password"),
@@ -205,21 +212,28 @@ public struct NodeOptions: Sendable {
                         + "address for \(flag), add a certificate with --tls-cert and --tls-key, or add --insecure if you "
                         + "trust the network")
             }
-            if token == nil, respPassword == nil, tokensFile == nil {
+            if !hasCredentials {
                 throw StartFailure(
                     .configuration,
                     "\(name) would serve anybody who reaches \(address): add --tokens or \(password), choose a loopback address for "
                         + "\(flag), or add --insecure if you trust the network")
             }
         }
+    }
+
+    /// Whoever poses as a node can do all that a credential guards, so `--insecure` then leaves this port closed.
+    private func checkPeersPort() throws(StartFailure) {
+        guard !isInsecure || hasCredentials else { return }
         var others = [address, listen ?? address] + members.map(\.address)
         if case .addresses(let seeds)? = source { others += seeds }
         if secrets.isEmpty, tls?.authority == nil, let open = others.first(where: { !$0.isLoopback }) {
             throw StartFailure(
                 .configuration,
                 "the nodes would talk over \(open) in the clear, and accept anyone as a node: make a secret with "
-                    + "'millrace secret new' and give it to all nodes with --secret-file, or add --insecure if you trust the "
-                    + "network between them")
+                    + "'millrace secret new' and give it to all nodes with --secret-file"
+                    + (hasCredentials
+                        ? ". Without it, anyone could bypass the access tokens and passwords"
+                        : ", or add --insecure if you trust the network between them"))
         }
     }
 }

@@ -55,10 +55,15 @@ extension HTTPClient {
             return
         }
         var unlisted: [[UInt8]: Int] = Dictionary(uniqueKeysWithValues: rows.indices.map { (rows[$0].key, $0) })
+        // Under a rule with secret keys, the list has fingerprints.
+        lazy var byFingerprint: [[UInt8]: [UInt8]] = Dictionary(rows.map { (KeyFingerprint.name(of: $0.key), $0.key) })
+        { $1 }
         try await readPages("/v1/rules/\(rule)/keys?blocked=false", progress: CommandProgress("keys")) { page in
             let keys: [KeyStatus] = try JSONDecoder().decode(KeyList.self, from: page).keys ?? []
             for status in keys {
-                if let i = unlisted.removeValue(forKey: KeyText.key(of: status.key ?? "")) { take(rows[i], status) }
+                var key: [UInt8] = KeyText.key(of: status.key ?? "")
+                if unlisted[key] == nil, KeyFingerprint.isFingerprint(key) { key = byFingerprint[key] ?? key }
+                if let i = unlisted.removeValue(forKey: key) { take(rows[i], status) }
             }
             return keys.count
         }

@@ -127,7 +127,7 @@ struct KeyCommand: AsyncParsableCommand {
         }
 
         func show(_ status: KeyStatus?, result: String?) {
-            say(KeyStatusText.name(of: key, in: rule) + (result.map { ": " + $0 } ?? ""))
+            say(KeyStatusText.name(of: status?.key ?? key, in: rule) + (result.map { ": " + $0 } ?? ""))
             if let status { say(KeyStatusText.lines(status, now: Date()).joined(separator: "\n")) }
         }
 
@@ -266,7 +266,9 @@ struct KeyCommand: AsyncParsableCommand {
             let key: [UInt8] = KeyText.key(of: subject.key)
             for rule in await RulesCommand.readableRules(at: subject.target) ?? []
             where [rule.name, rule.tries].contains(subject.rule)
-                && rule.overrides.contains(where: { $0.key.utf8.elementsEqual(key) })
+                && rule.overrides.contains(where: {
+                    $0.key.utf8.elementsEqual(rule.hasSecretKeys ? KeyFingerprint.name(of: key) : key)
+                })
             {
                 warn("the rule '\(rule.name)' still names the key: remove its override, and erase the key again")
             }

@@ -6,7 +6,8 @@ import MillraceTerminalOutput
 enum KeyStatusText {
     static func name(of key: String, in rule: String) -> String { "'\(key.visible)' in \(rule.visible)" }
 
-    static let blank: String = "no usage, plan or block is stored for this key: check its spelling"
+    static let blank: String =
+        "no usage, plan or block is stored for this key: it is misspelt, or no recent call has passed"
     static let replayed: String = "done before under this id: nothing has changed"
 
     static func lines(_ status: KeyStatus, now here: Date) -> [String] {

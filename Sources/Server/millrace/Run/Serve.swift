@@ -58,7 +58,7 @@ struct Serve: AsyncParsableCommand {
 
     @Option(
         help: ArgumentHelp(
-            "The reverse proxies whose X-Forwarded-For tells a visitor's address; by default loopback.",
+            "Proxies in front of the one that asks, which are no visitors; by default loopback.",
             valueName: "cidr,…|none"))
     var trustedProxies: String?
 

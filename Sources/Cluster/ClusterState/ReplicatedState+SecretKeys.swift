@@ -1,0 +1,74 @@
+import MillraceAccounts
+package import MillraceJudge
+package import MillraceLimiterCore
+
+// Under a rule with secret keys, the state has only fingerprints. Requests get theirs when they are made. What was
+// stored or proposed before the rule became secret is dealt with here.
+
+extension ReplicatedState {
+    /// The rules in force that count by fingerprints.
+    var rulesWithSecretKeys: Set<String> { Set(rules.filter { rules.hasSecretKeys($0.rule) }.map(\.rule.name)) }
+
+    /// The rules whose keys come from a header field with credentials, also deleted ones and trials.
+    var rulesWithCredentials: Set<String> {
+        let all: [Rule] = rules.map(\.rule) + deletedRules.entries.map(\.rule.rule)
+        let own: Set<String> = Set(all.filter(\.keySource.isCredential).map(\.name))
+        return own.union(all.filter { $0.tries.map(own.contains) == true }.map(\.name))
+    }
+
+    /// Makes all versions of these rules secret, so that no rollback strands their keys, and renames the keys.
+    mutating func useFingerprints(inRules names: Set<String>) {
+        guard !names.isEmpty else { return }
+        func secret(_ rule: Rule) -> Rule {
+            names.contains(rule.name) && (rule.tries == nil || rule.keySource.isCredential) ? rule.withSecretKeys : rule
+        }
+        func secret(_ versioned: VersionedRule) -> VersionedRule {
+            guard names.contains(versioned.rule.name) else { return versioned }
+            var new: VersionedRule = versioned
+            new.rule = secret(new.rule)
+            for i in new.previous.indices { new.previous[i].overrides = new.previous[i].overrides.withFingerprints }
+            return new
+        }
+        rules = rules.map(secret)
+        deletedRules = DeletedRules(deletedRules.entries.map { .init(rule: secret($0.rule), refilled: $0.refilled) })
+        history = RuleHistory(
+            history.entries.map { entry in
+                var new: RuleHistory.Entry = entry
+                new.before = entry.before.map(secret)
+                return new
+            }, forgotten: history.forgotten)
+        followRules()
+        accounts.useFingerprints(inRules: names)
+    }
+
+    /// The same request, with fingerprints if its rule has secret keys, or had when it was deleted.
+    package func named(_ request: KeyRequest) -> KeyRequest {
+        let rule: VersionedRule? =
+            rules.place(ofRule: request.rule).map { rules[$0] } ?? deletedRule(named: request.rule)
+        return rule.map { rules.hasSecretKeys($0.rule) } == true ? request.withFingerprints : request
+    }
+
+    /// Takes a credential out of a request that was made under earlier rules. Its caller must then ask again.
+    package func withhold(credentialOf request: inout AccountRequest) {
+        guard !secretRules.isEmpty, let rule = request.limits.rule, secretRules.contains(rule),
+            request.key?.withBytes(KeyFingerprint.replaces) == true
+        else { return }
+        // No rule has this hash.
+        (request.limits, request.key) = (.rule(~rule, plan: .none), nil)
+    }
+
+    /// The same for a batch that was on its way when a rule became secret.
+    func withoutCredentials(_ batch: AccountBatch) -> AccountBatch {
+        guard !secretRules.isEmpty else { return batch }
+        var clean: AccountBatch = batch
+        for (i, operation) in batch.operations.enumerated() {
+            if case .change(let request, let origin) = operation {
+                clean.operations[i] = .change(named(request), by: origin)
+            }
+            guard case .request(var request) = operation, request.key != nil else { continue }
+            withhold(credentialOf: &request)
+            if request.key == nil { clean.operations[i] = .request(request) }
+        }
+        return clean
+    }
+}
