@@ -29,8 +29,19 @@ extension Model {
         /// With nil, a new window begins unless the plan ends with its window.
         case until(End?, then: String?, newWindow: Bool? = nil)
         case refund(Int)
+        /// Puts back a lost call of this moment under the key's plan, with the credits that it has `paid`.
+        case replay(Int, paid: Int)
         /// Several fields of one request, which acts whole or not at all.
         case all([Change])
+
+        /// Whether it names the key's plan or one of its terms.
+        var namesTerms: Bool {
+            switch self {
+            case .plan, .block, .startDay, .timeZone, .quota, .cap, .until: true
+            case .look, .reset, .newWindow, .erase, .grant, .credit, .setCredits, .used, .refund, .replay: false
+            case .all(let changes): changes.contains(where: \.namesTerms)
+            }
+        }
 
         /// Whether the answer has the key's state.
         var showsKey: Bool { if case .refund = self { false } else { self != .erase } }
@@ -177,7 +188,8 @@ extension Model {
     /// A reservation that has ended with 0 for every permit is cancelled, whatever has ended it.
     package enum Ending: String, Sendable { case cancelled, committed, expired }
 
-    /// A line of the journal by which a call with an idempotency key, or its undo, has changed a key's usage.
+    /// A line of the journal by which a call with an idempotency key, or its undo, has changed a key's usage, or has
+    /// named its terms.
     package struct Line: Comparable, Sendable {
         var key: String
         var kind: String

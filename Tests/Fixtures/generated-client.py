@@ -131,6 +131,11 @@ def journal(call: Calls, models: ModuleType) -> None:
     assert [line.kind for line in page.lines] == ["break", "reserve", "undo"]
     assert (page.lines[1].labels["model"], page.lines[1].used_after) == ("large", 80)
     assert call("acknowledgeJournal", body=models.Acknowledgement(through=page.next_)).waiting == 0
+    assert call("addReader", "files").name == "files"
+    assert [reader.name for reader in call("listReaders").readers] == ["default", "files"]
+    assert call("removeReader", "files").name == "files"
+    lost = models.Replay(rule="llm", key="ann", lines=[models.LostLine(window=page.lines[1].window, tokens=5)])
+    assert call("replayLines", body=lost, idempotency_key="repair").replayed == 1
 
 
 def slots(call: Calls, models: ModuleType) -> None:

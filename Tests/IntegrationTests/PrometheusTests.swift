@@ -105,7 +105,7 @@ extension SystemTests {
                 let expected = try Self.alerts().subtracting([
                     "MillraceDiskNearlyFull", "MillraceCertificateExpiresSoon", "MillraceRulesFileNotInForce",
                     "MillraceMixedVersions", "MillraceClusterClockAhead", "MillraceClusterClockOff",
-                    "MillraceNoRoomForIds", "MillraceJournalBehind", "MillraceReplicasDiffer",
+                    "MillraceNoRoomForIds", "MillraceJournalBehind", "MillraceJournalFull", "MillraceReplicasDiffer",
                 ])
                 var fired: Set<String> = []
                 func wait(for alerts: Set<String>, _ provoke: () throws -> Void) throws {

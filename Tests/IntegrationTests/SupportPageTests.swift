@@ -57,10 +57,12 @@ extension SystemTests {
                     let rule: String = #"{"quota":"99/month","journal":"month","plans":{"trial":{}}}"#
                     try desk.send("PUT /v1/rules/chat", rule)
                     try desk.send("POST /v1/reserve", #"{"rule":"chat","key":"ann","cost":30,"ttlMs":3600000}"#)
-                    try browser.wait(for: "its reader is 2 lines and", in: "#journal")
+                    try browser.wait(for: "it has 2 lines, and no reader", in: "#journal")
+                    try desk.send("PUT /v1/journal/readers/default", "")
+                    try browser.wait(for: "the reader default is 2 lines and", in: "#journal")
                     let next = try desk.node.get("/v1/journal").json["next"] as? String
                     try desk.send("POST /v1/journal/acknowledge", #"{"through":"\#(next ?? "")"}"#)
-                    try browser.wait(for: "its reader has all lines", in: "#journal")
+                    try browser.wait(for: "no line waits", in: "#journal")
 
                     try browser.type("ann\n", into: "#follow-key")
                     try browser.wait(for: "30 of the used tokens only reserved", in: "#follow-note")

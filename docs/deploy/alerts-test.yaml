@@ -139,17 +139,35 @@ tests:
               runbook: runbook.md#millracenoroomforkeys
   - interval: 15s
     input_series:
-      - {series: 'millrace_journal_outbox_used_ratio{job="millrace", instance="a"}', values: '0 0.49 0.5x20'}
-      - {series: 'millrace_journal_outbox_used_ratio{job="millrace", instance="b"}', values: '0 0.49 0.5x20'}
+      - {series: 'millrace_journal_outbox_used_ratio{job="busy", instance="a"}', values: '0 0.49 0.5x5 1x20'}
+      - {series: 'millrace_journal_refuses_when_full{job="busy", instance="a"}', values: '1x30'}
+      - {series: 'millrace_journal_seconds_left{job="busy", instance="a"}', values: '300x30'}
+      - {series: 'millrace_journal_outbox_used_ratio{job="quiet", instance="b"}', values: '0.01x30'}
+      - {series: 'millrace_journal_seconds_left{job="quiet", instance="b"}', values: '7200x30'}
+      - {series: 'millrace_journal_oldest_age_seconds{job="quiet", instance="b"}', values: '570+15x30'}
+      - {series: 'millrace_journal_reader_age_seconds{job="quiet", instance="b", reader="db"}', values: '570+15x30'}
+      - {series: 'millrace_journal_reader_age_seconds{job="quiet", instance="b", reader="files"}', values: '0x30'}
     alert_rule_test:
       - {eval_time: 15s, alertname: MillraceJournalBehind, exp_alerts: []}
+      - {eval_time: 1m, alertname: MillraceJournalFull, exp_alerts: []}
       - eval_time: 1m
         alertname: MillraceJournalBehind
         exp_alerts:
-          - exp_labels: {job: millrace, severity: warning}
+          - exp_labels: {job: busy, severity: warning}
             exp_annotations:
-              summary: "the journal's outbox is 50% full"
+              summary: "the journal has no reader, and the outbox is full in 5m 0s"
               runbook: runbook.md#millracejournalbehind
+          - exp_labels: {job: quiet, reader: db, severity: warning}
+            exp_annotations:
+              summary: "the reader db is behind, and the outbox is full in 2h 0m 0s"
+              runbook: runbook.md#millracejournalbehind
+      - eval_time: 3m
+        alertname: MillraceJournalFull
+        exp_alerts:
+          - exp_labels: {job: busy, severity: critical}
+            exp_annotations:
+              summary: "the journal's outbox is full, so calls are refused or lines are dropped"
+              runbook: runbook.md#millracejournalfull
   - interval: 15s
     input_series:
       - {series: 'millrace_idempotency_keys_shortened_life_seconds{instance="a"}', values: '0 0 600x20'}

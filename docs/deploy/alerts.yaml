@@ -119,11 +119,31 @@ groups:
           summary: "{{ $labels.instance }} is short of memory for idempotency keys"
           runbook: runbook.md#millracenoroomforids
       - alert: MillraceJournalBehind
-        expr: max by (job) (millrace_journal_outbox_used_ratio) >= 0.5
+        # The second branch is for a journal without a reader.
+        expr: >-
+          (
+            topk by (job) (1, max by (job, reader) (millrace_journal_reader_age_seconds)) * 0
+              + on (job) group_left min by (job) (millrace_journal_seconds_left)
+            or on (job) min by (job) (millrace_journal_seconds_left)
+          ) and on (job) (
+            max by (job) (millrace_journal_outbox_used_ratio) >= 0.5
+            or max by (job) (millrace_journal_oldest_age_seconds) >= 600
+              and min by (job) (millrace_journal_seconds_left) < 86400
+          )
         labels: {severity: warning}
         annotations:
-          summary: "the journal's outbox is {{ $value | humanizePercentage }} full"
+          summary: >-
+            {{ with $labels.reader }}the reader {{ . }} is behind{{ else }}the journal has no reader{{ end }},
+            and the outbox is full in {{ $value | humanizeDuration }}
           runbook: runbook.md#millracejournalbehind
+      - alert: MillraceJournalFull
+        expr: >-
+          max by (job) (millrace_journal_outbox_used_ratio * millrace_journal_refuses_when_full) >= 1
+          or max by (job) (increase(millrace_journal_dropped_lines_total[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "the journal's outbox is full, so calls are refused or lines are dropped"
+          runbook: runbook.md#millracejournalfull
       - alert: MillraceWideClocks
         expr: millrace_clock_bracket_seconds > 0.1
         for: 5m

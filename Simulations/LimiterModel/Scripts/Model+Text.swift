@@ -119,7 +119,8 @@ extension Model.Change {
             #""until":"\#(end.text)","then":\#(json(then))"# + (newWindow.map { #","thenNewWindow":\#($0)"# } ?? "")
         case .newWindow: #""newWindow":true"#
         case .all(let changes): changes.map(\.fields).joined(separator: ",")
-        case .look, .reset, .grant, .credit, .refund, .erase: preconditionFailure("\(self) has a route of its own")
+        case .look, .reset, .grant, .credit, .refund, .erase, .replay:
+            preconditionFailure("\(self) has a route of its own")
         }
     }
 }
@@ -171,6 +172,9 @@ extension Model.Call: CustomStringConvertible {
             case .grant(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens)}"#
             case .credit(let tokens): #"POST \#(path)/grant\#(query) {"tokens":\#(tokens),"lasting":true}"#
             case .refund(let cost): "POST /v1/refund {\(Model.Permit(rule, key, cost: cost, plan: plan).fields)}"
+            case .replay(let tokens, let paid):
+                #"POST /v1/journal/replay {"rule":"\#(rule)","key":"\#(key)","lines":[{"window":NOW,"at":NOW,"#
+                    + #""tokens":\#(tokens),"credits":\#(-paid)}]}"#
             default: "PUT \(path)\(query) {\(change.fields)}"
             }
         }

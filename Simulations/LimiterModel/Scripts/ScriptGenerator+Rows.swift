@@ -25,6 +25,8 @@ extension ScriptGenerator {
             steps += some([
                 (80, stream), (50, .once(id: id, call, attempt: "first")), (15, .charge(permit)),
                 (20, .progress(id: ending, used: [2])), (60, changeOfMonth(changeInMonth())),
+                (15, .once(id: "terms\(lastReservation)", changeOfMonth(pick([.plan("a"), .plan("gone"), .cap(5)])))),
+                (15, changeOfMonth(.replay(pick([4, 20]), paid: pick([0, 0, 4])))),
                 (20, .undo(id: id, call, attempt: "first")), (60, .commit(id: ending, actual: pick([0, 1, 4]))),
                 (40, changeOfMonth(.look)),
             ])

@@ -50,6 +50,12 @@ extension Model {
             return paid
         }
 
+        /// Counts a lost call under the present plan. Credits have `paid` for some of it, whatever the quota has left.
+        mutating func replay(_ tokens: Int, paid: Int, isFree: Bool) {
+            count(tokens - paid, isFree: isFree)
+            rows[rows.count - 1].fromCredits += paid
+        }
+
         /// Takes tokens off their plan's row, or with nil, off the latest plans. Returns the credits among them.
         ///
         /// The last tokens go first: the overage, then the credits that these tokens have `paid`, and then the overage

@@ -81,8 +81,16 @@ extension Model {
         return answer
     }
 
-    /// A call with an id has one line for each key and plan whose usage in its journal's period it has changed.
+    /// A call with an id has one line for each key and plan whose usage in its journal's period it has changed. A
+    /// change that names a key's terms has one, too, and so has a reset that ends a block.
     mutating func noteLines(of call: Call, labels: [String: String], since before: Model) {
+        if case .key(let rule, let key, _, let change) = call.plain, rules[rule]?.journalPeriod != nil,
+            case let name = Name(rule: rule, key: key),
+            change.namesTerms || change == .reset && before[name].blockedUntil > now
+        {
+            let line = Line(key: key, kind: "terms", id: call.idempotencyKey!, labels: [:], tokens: 0)
+            self[name].lines = (self[name].lines + [line]).sorted()
+        }
         let kind: String? =
             switch call.plain {
             case .acquire: "call"

@@ -67,10 +67,23 @@ extension Model {
             arm(name, replaced: [period.counter])
         case .newWindow where hasWindows: beginWindows(of: name, limits)
         case .refund(let tokens) where hasWindows: answer.settled = Settled(returned: refund(tokens, to: name, limits))
+        case .replay(let tokens, let paid) where rule.journalPeriod != nil: replay(tokens, paid: paid, to: name)
         case .reset: reset(name, rule, limits)
         default: return false
         }
         return true
+    }
+
+    /// Counts a lost call in all windows. No limit refuses it, the rate stays as it is, and no balance falls below 0.
+    private mutating func replay(_ tokens: Int, paid asked: Int, to name: Name) {
+        let (limits, paid): (Limits, Int) = (usualLimits(of: name)!, min(asked, self[name].credits))
+        let payer: Period.Counter? = limits.longest?.counter ?? rules[name.rule]!.journalPeriod
+        self[name].credits -= paid
+        for (period, quota) in limits.periods where !period.slides {
+            var window: Window = window(of: name, period, tokens: quota, under: limits)
+            window.bill.replay(tokens, paid: period.counter == payer ? paid : 0, isFree: limits.quotas.isEmpty)
+            self[name].windows[period.counter] = window
+        }
     }
 
     /// A new plan replaces a planned end.

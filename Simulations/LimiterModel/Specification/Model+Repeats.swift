@@ -65,7 +65,7 @@ extension Model {
             trial.reservations[trial.lastTurn]?.hasID = true
             first.number = trial.lastTurn
         }
-        trial.noteLines(of: whole, labels: whole.labels, since: self)
+        if hasActed || !call.permits.isEmpty { trial.noteLines(of: whole, labels: whole.labels, since: self) }
         self = trial
         // Late attempts of the cancelled job have no part in the new one.
         for earlier in former where hasActed && tombstone(of: earlier, under: id, in: names) == nil {

@@ -36,7 +36,7 @@ package struct JournalLaw {
     private var shelves: [String: Shelf] = [:]
     /// The rules that have had no calls before their next journal starts.
     package var newRules: Set<String> = []
-    /// All lines with figures, apart from those of keys that were erased since.
+    /// All lines with figures or terms, apart from those of keys that were erased since.
     package private(set) var lines: [JournalLine] = []
     /// The place behind the last line that it has seen.
     package private(set) var cursor: JournalPage.Cursor?
@@ -73,7 +73,10 @@ package struct JournalLaw {
             shelves[line.rule]?.books[key] = .empty
             lines.removeAll { $0.rule == line.rule && $0.key == key }
         } else if line.isErased {
-            if line.key != nil || line.note != nil { return "is erased, but keeps its names" }
+            if line.key != nil || line.note != nil || line.terms != nil { return "is erased, but keeps its names" }
+        } else if line.kind == .terms {
+            if line.key == nil || line.terms == nil || line.figures != nil { return "lacks its key or its terms" }
+            lines.append(line)
         } else {
             guard let key = line.key, let figures = line.figures else { return "lacks its key or its figures" }
             guard let shelf = shelves[line.rule] else { return hasMissedLines ? nil : "is of a rule without a journal" }

@@ -52,7 +52,7 @@ final class KeyChanges: Invariant {
             }
         // ``QuotaCounts`` judges what a grant adds, and the model the terms of keys.
         case .grant, .show, .credit, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .newWindow, .refund,
-            .thenNewWindow, .thenSameWindow, .cap, .erase:
+            .thenNewWindow, .thenSameWindow, .cap, .erase, .replay:
             break
         }
     }

@@ -145,7 +145,7 @@ final class BareLog {
     func acknowledgeJournal(through cursor: JournalPage.Cursor) -> JournalAnswer {
         apply(batchOf: [.acknowledge(through: cursor.count)])
         guard case .page(let page) = journal(after: nil, top: JournalPage.maximumTop) else { return .foreignCursor }
-        return .acknowledged(waiting: UInt64(page.count))
+        return .acknowledged(waiting: UInt64(page.count), outboxUsed: page.outboxUsed)
     }
 
     // MARK: Entries

@@ -48,15 +48,16 @@ final class JournalReader {
             guard page.count == 0 else { continue }
             guard let last = law.cursor, last != first else { return nil }
             let answer: JournalAnswer = run.acknowledgeJournal(through: last, at: node)
-            return answer == .acknowledged(waiting: 0) ? nil : "acknowledging the last line gets \(answer)"
+            return answer == .acknowledged(waiting: 0, outboxUsed: 0)
+                ? nil : "acknowledging the last line gets \(answer)"
         }
     }
 }
 
 extension Model.Line {
     fileprivate init?(_ line: JournalLine) {
-        guard let note = line.noteText, let tokens = line.figures?.tokens, tokens != 0,
-            Model.Line.kinds.contains("\(line.kind)")
+        guard let note = line.noteText, case let tokens = line.figures?.tokens ?? 0,
+            line.kind == .terms || tokens != 0 && Model.Line.kinds.contains("\(line.kind)")
         else { return nil }
         self.init(
             key: String(decoding: line.key!, as: UTF8.self), kind: "\(line.kind)", id: note.id, labels: note.labels,

@@ -34,7 +34,9 @@ extension ScriptRun {
             reader.note(call)
             return change([.delete(rule)], at: node)
         case .key(let rule, let key, let plan, let change):
-            let items: [KeyRequest.Item] = change.actions.map { KeyRequest.Item(key: Array(key.utf8), action: $0) }
+            let items: [KeyRequest.Item] = change.actions(at: now).map {
+                KeyRequest.Item(key: Array(key.utf8), action: $0)
+            }
             var request = KeyRequest(rule: rule, items: items, plan: plan)
             if case .once(let id, _, _) = call {
                 (request.idempotencyKey, request.note) = (IdempotencyKey(id), call.note)

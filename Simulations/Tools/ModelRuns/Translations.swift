@@ -5,7 +5,8 @@ import MillraceRuleFiles
 // The model's changes as the product's, and the product's answers as the model's.
 
 extension Model.Change {
-    var actions: [KeyRequest.Action] {
+    /// `now` is in seconds since 1970.
+    func actions(at now: Double) -> [KeyRequest.Action] {
         switch self {
         case .look: [.show]
         case .reset: [.reset]
@@ -22,15 +23,24 @@ extension Model.Change {
         case .used(let tokens, let period): [.used(Int64(tokens), per: period.map(Period.init))]
         case .until(nil, _, _): [.until(nil, then: nil)]
         case .until(let end, let then, let newWindow?):
-            Model.Change.until(end, then: then).actions + [newWindow ? .thenNewWindow : .thenSameWindow]
+            Model.Change.until(end, then: then).actions(at: now) + [newWindow ? .thenNewWindow : .thenSameWindow]
         case .until(.after(let seconds), let then, _): [.until(.after(Int64(seconds * 1e9)), then: then)]
         case .until(.windowEnd, let then, _): [.until(.windowEnd, then: then)]
         case .until(.longAgo, let then, _): [.until(.at(1_577_836_800 * ModelRun.second), then: then)]
         case .newWindow: [.newWindow]
         case .refund(let tokens): [.refund(Int64(tokens))]
         case .erase: [.erase]
-        case .all(let changes): changes.flatMap(\.actions)
+        case .replay(let tokens, let paid): [.replay(LostLine(tokens, paid: paid, at: now))]
+        case .all(let changes): changes.flatMap { $0.actions(at: now) }
         }
+    }
+}
+
+extension LostLine {
+    /// Its times are a little ahead, so that they mean the moment at which the log takes it.
+    fileprivate init(_ count: Int, paid: Int, at now: Double) {
+        self.init(window: Int64(now * 1e9) + LostLine.greatestLead / 2)
+        (at, tokens, credits) = (window, Int64(count), Int64(-paid))
     }
 }
 

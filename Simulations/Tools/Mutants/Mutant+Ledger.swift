@@ -67,7 +67,7 @@ extension Mutant {
             "quotas.acknowledgement-frees-a-line-too-many",
             "An acknowledgement also frees the next line, which the reader may not have.",
             .statements(
-                "outbox.free(through: last)", become: "outbox.free(through: min(last + 1, outbox.count))",
-                in: journal)),
+                "places[name] = max(last, place(of: name))", become: "places[name] = max(last + 1, place(of: name))",
+                in: "Sources/Core/Accounts/Journal/JournalReaders.swift")),
     ]
 }

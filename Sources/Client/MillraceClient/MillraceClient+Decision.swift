@@ -28,8 +28,17 @@ extension MillraceClient {
             case isolated
             /// No answer came in time. The tokens may have been spent. With an idempotency key, they come back.
             case timeout
-            /// Too many requests are waiting, in this process or at the node, or an idempotency key finds no room.
+            /// Too many requests are waiting, in this process or at the node, or the cluster has a
+            /// ``MillraceClient/Decision/shortage``.
             case overloaded
+        }
+
+        /// What the cluster has no room for. It has counted nothing, and a quick repeat would get the same answer.
+        public enum Shortage: Sendable, Equatable {
+            /// The rule has a journal, whose outbox is full because a reader is behind.
+            case journal
+            /// The memory for idempotency keys is full.
+            case idempotencyKeys
         }
 
         /// The limit that has refused a request.
@@ -86,10 +95,16 @@ extension MillraceClient {
             case .unavailable:
                 switch core.cause {
                 case .timeout: .unavailable(.timeout)
-                case .overloaded: .unavailable(.overloaded)
+                case .overloaded, .journalFull, .idsFull: .unavailable(.overloaded)
                 case .isolated, .starting, .notUpgraded, .none: .unavailable(.isolated)
                 }
             }
+        }
+
+        /// Nil unless that is why the outcome is ``Outcome/unavailable(_:)``.
+        public var shortage: Shortage? {
+            guard core.outcome == .unavailable else { return nil }
+            return core.cause == .journalFull ? .journal : core.cause == .idsFull ? .idempotencyKeys : nil
         }
 
         /// Whether the tokens were spent.
@@ -173,6 +188,10 @@ extension MillraceClient {
             case .limited where retryAfter == nil: "limited by '\(rule)': the cost is above the key's limit"
             case .limited where isBlocked: "blocked by '\(rule)', retry after \(retryAfter ?? .zero)"
             case .limited: "limited by '\(rule)', retry after \(retryAfter ?? .zero)"
+            case .unavailable where shortage == .journal:
+                "'\(rule)' takes no calls: \(MillraceLimiterCore.Shortage.journal.text)"
+            case .unavailable where shortage == .idempotencyKeys:
+                "'\(rule)' takes no calls: \(MillraceLimiterCore.Shortage.ids.text)"
             case .unavailable(let reason): "'\(rule)' could not be checked: \(reason)"
             }
         }

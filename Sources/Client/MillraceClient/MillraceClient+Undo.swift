@@ -98,6 +98,8 @@ extension MillraceClient.UndoResult {
         case nil where answer.decision.isConflict: throw MillraceClientError.reusedKey
         case nil where answer.decision.cause == .overloaded:
             throw MillraceClientError(.notAvailable, "too many calls are waiting for the cluster: repeat the undo")
+        case nil where answer.decision.cause == .idsFull:
+            throw MillraceClientError(.notAvailable, "\(Shortage.ids.text). Then repeat the undo")
         case nil: self = .pending
         }
     }

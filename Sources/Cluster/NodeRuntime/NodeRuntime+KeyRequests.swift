@@ -56,6 +56,9 @@ extension NodeRuntime {
         let open = KeyRequests.Open(
             request: request, origin: origin, client: client, number: number,
             deadline: now + AccountBatcher.changeTimeout)
+        if client != nil, request.items.contains(where: \.action.isReplay) {
+            return tell(.refused("only an operator can replay lines: use POST /v1/journal/replay"), about: open)
+        }
         if let refusal = refusal(of: request) { return tell(refusal, about: open) }
         let own: UInt64 = keyRequests.nextNumber
         keyRequests.nextNumber += 1

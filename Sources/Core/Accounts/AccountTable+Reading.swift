@@ -102,7 +102,7 @@ extension AccountTable {
         var fitted: KeyRequest = request
         // That is what a planned end does by itself there.
         fitted.items.removeAll { $0.action == .thenSameWindow }
-        return fitted.items.contains { if case .cap = $0.action { true } else { false } } ? nil : fitted
+        return fitted.items.contains { if case .cap = $0.action { true } else { $0.action.isReplay } } ? nil : fitted
     }
 
     /// Whether the log's format can end a reservation without remembering the id of its commit.

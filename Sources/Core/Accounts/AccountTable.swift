@@ -42,6 +42,7 @@ package struct AccountTable: ~Copyable {
             // Earlier snapshots have no loans, so replicas may know different ones.
             if old.lacksCalls != newValue.lacksCalls { books.store.loans = OpenLoans() }
             history.follow(newValue)
+            books.journal.lacksReaders = newValue.lacksReaders
             guard old.keepsOneWindow != newValue.keepsOneWindow else { return }
             retention = Retention()
             precedents.forget(in: &books.store.keys)
@@ -194,7 +195,11 @@ package struct AccountTable: ~Copyable {
         _ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed, drift: DriftBound,
         isAnswered: Bool
     ) -> AccountOutcome {
-        assert(followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer, "a wrong precedent")
+        // An earlier permit of the same call may have filled the outbox.
+        assert(
+            books.journal.room != .forAll
+                || followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer,
+            "a wrong precedent")
         books.checking(request.account, rule: request.limits.rule) { followed.admit(request, &$0, &calls) }
         return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
     }
@@ -283,7 +288,8 @@ package struct AccountTable: ~Copyable {
             if let obstacle = books.holds.obstacle(to: used, of: id) { return .notEnded(obstacle) }
             return .progressed(books.holds.noteProgress(used, of: id))
         case .undo(let undo): return UndoStep(undo, at: books.now).apply(&books, &calls)
-        case .acknowledge(let last): return .journal(books.journal.acknowledge(through: last))
+        case .acknowledge(let last, let reader): return .journal(books.journal.acknowledge(through: last, by: reader))
+        case .changeJournal(let change): return .journal(books.journal.apply(change))
         case .giveUp(let turn): return .ended(ReturnStep.giveUp(turn, &books, &calls))
         case .putBack(let returned): ReturnStep.endLoan(returned, &books)
         case .drains(let account, let interval, let unit):

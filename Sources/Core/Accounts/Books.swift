@@ -34,6 +34,7 @@ struct Books: Sendable {
         if let rule {
             (setting.rule, setting.policy, setting.home) = (rule, rules.policies[rule], rules.homes[rule])
             (setting.override, setting.outlivesErasure) = (rules.overrides[id], holds.outlivesErasure(of: id))
+            if setting.policy?.journal != nil { setting.journalRoom = journal.room }
             if !rules.pastPeriods.former.isEmpty { setting.formerPeriods = rules.pastPeriods.former[rule] ?? [] }
         }
         if !rules.homes.moving.isEmpty { setting.awaitedOwnLimits = rules.homes[RuleHomes.ownLimits]?.awaited ?? 0 }

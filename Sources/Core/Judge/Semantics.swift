@@ -64,6 +64,9 @@ package struct Semantics: Equatable, Sendable {
     /// A refused call shows in snapshots: the bills that it would have written are shared, and its buckets are written.
     package var leavesTracesOfRefusals: Bool = false
 
+    /// A call whose idempotency key finds no memory is answered `overloaded`.
+    package var callsFullIDsOverload: Bool = false
+
     // MARK: Tokens that come back
 
     /// Tokens come back although the clock was set back since they were counted.
@@ -100,6 +103,10 @@ package struct Semantics: Equatable, Sendable {
     package var erasesInPart: Bool = false
     /// Gifts share a list with other changes, and those of a large request are in none.
     package var forgetsGifts: Bool = false
+
+    /// The journal has one reader without a name, and a full outbox drops lines. No line has a key's terms, and none can
+    /// be replayed.
+    package var lacksReaders: Bool = false
 
     // MARK: Bytes
 

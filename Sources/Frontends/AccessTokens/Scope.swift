@@ -11,7 +11,7 @@ public enum Scope: Hashable, Sendable, CustomStringConvertible {
     /// `keys:PREFIX`: show, change, refund and erase the keys of the rules whose names begin with the prefix, and read
     /// their usage and notices. An empty prefix means all rules.
     case keys(prefix: String)
-    /// `journal`: read the journal of all rules, and acknowledge its lines.
+    /// `journal`: read the journal of all rules, acknowledge its lines, and add and remove its readers.
     case journal
     /// `admin`: everything.
     case admin

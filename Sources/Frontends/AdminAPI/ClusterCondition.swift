@@ -23,8 +23,6 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
 
     /// Above this part of the budget for keys, there is a warning. The alert for Prometheus has the same threshold.
     static let nearlyUsed: Double = 0.75
-    /// From this part of the journal's outbox on, there is a warning, and an alert.
-    static let halfFull: Double = 0.5
 
     /// What a node without a log says.
     private static let emptyFolder: String = "the data folder is empty"
@@ -187,11 +185,7 @@ public struct ClusterCondition: Codable, Equatable, Sendable {
                 "Idempotency keys are forgotten after only \(minutes) minutes, so a later repeat counts again. "
                     + "Give the nodes more memory for keys, or lower 'rememberIdsFor'.")
         }
-        if let journal = status.journal, journal.outboxUsed >= halfFull {
-            problems.append(
-                "The journal's outbox is \(Int((100 * min(1, journal.outboxUsed)).rounded())) % full, and a full one drops its "
-                    + "oldest lines. Start the reader that acknowledges them, such as 'millrace-archive copy'.")
-        }
+        if let problem = status.journal?.problem { problems.append(problem) }
         return problems + (memoryProblem(of: status.members).map { [$0] } ?? [])
     }
 

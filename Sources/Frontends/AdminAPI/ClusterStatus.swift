@@ -41,23 +41,6 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
         }
     }
 
-    /// How far the journal's reader is behind.
-    public struct Journal: Codable, Equatable, Sendable {
-        /// The lines that nobody has acknowledged.
-        public var waitingLines: Int
-        /// The age of the oldest of them; 0 if there is none.
-        public var oldestAgeSeconds: Int64
-        /// The part of the outbox that they fill, rounded down to hundredths.
-        public var outboxUsed: Double
-        /// How many lines have ever gone unacknowledged, because the outbox was full.
-        public var droppedLines: UInt64
-
-        public init(waitingLines: Int, oldestAgeSeconds: Int64, outboxUsed: Double, droppedLines: UInt64) {
-            (self.waitingLines, self.oldestAgeSeconds) = (waitingLines, oldestAgeSeconds)
-            (self.outboxUsed, self.droppedLines) = (outboxUsed, droppedLines)
-        }
-    }
-
     /// What the nodes have found when they last compared their states.
     public struct Comparison: Codable, Equatable, Sendable {
         /// The entry of the log after which they did.
@@ -97,7 +80,7 @@ public struct ClusterStatus: Codable, Equatable, Sendable {
     /// True while calls with new idempotency keys find no room, or soon will.
     public var idsNearlyFull: Bool?
     /// Nil unless a rule has a journal, or lines still wait.
-    public var journal: Journal?
+    public var journal: JournalStatus?
     /// The health of the whole cluster; nil while the node is stopping.
     public var condition: ClusterCondition?
 

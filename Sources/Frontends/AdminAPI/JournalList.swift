@@ -6,8 +6,10 @@ package struct JournalList: Codable, Equatable, Sendable {
     package var next: String
     /// True if the cluster has dropped lines that the caller has not read; otherwise nil.
     package var missed: Bool?
+    /// See ``JournalStatus/outboxUsed``.
+    package var outboxUsed: Double?
 
-    /// One change of a key's usage or credits, an erasure, or a break.
+    /// One change of a key's usage, credits or terms, an erasure, or a break.
     ///
     /// In `key`, `id` and `labels`, `\xff` stands for one byte.
     package struct Line: Codable, Equatable, Sendable {

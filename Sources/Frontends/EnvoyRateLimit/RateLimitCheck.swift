@@ -171,10 +171,11 @@ extension CallFailure {
             case .isolated, .none: "this node cannot reach the owner of a key: ask another node"
             case .timeout: "the owner of a key did not answer in time, and the tokens may have been spent: try again"
             case .overloaded: "too many requests are waiting at this node: try again later, or at another node"
+            case .journalFull: Shortage.journal.text
+            case .idsFull: Shortage.ids.text
             case .notUpgraded: "some nodes run an older version, which cannot do this: upgrade all nodes"
             case .starting: "this node does not know the rules yet: wait until it is ready, or ask another node"
             }
-        // A flood of new keys fills the queue.
-        self.init(.unavailable, reason, isCausedByVisitor: cause == .overloaded)
+        self.init(.unavailable, reason, isCausedByVisitor: cause.isShortage)
     }
 }

@@ -117,6 +117,8 @@ struct GubernatorCheck: Sendable {
         case .isolated: "this node cannot reach the owner of the key"
         case .timeout, .none: "the cluster did not answer in time, and the tokens may have been spent"
         case .overloaded: "too many requests are waiting at this node"
+        case .journalFull: Shortage.journal.text
+        case .idsFull: Shortage.ids.text
         case .starting: "this node is starting"
         case .notUpgraded: "some nodes run an older version, which cannot do this: upgrade all nodes"
         }

@@ -12,7 +12,9 @@ extension Decision.Cause {
                 + "retry with backoff"
         case .overloaded:
             "CLUSTERDOWN too many requests are waiting at this node; retry with backoff, or spread the clients "
-                + "over the nodes. With an ID, the memory for ids may be full: raise key-memory"
+                + "over the nodes"
+        case .journalFull: "CLUSTERDOWN " + Shortage.journal.text
+        case .idsFull: "CLUSTERDOWN " + Shortage.ids.text
         case .notUpgraded:
             "CLUSTERDOWN some nodes run an older version, which cannot do this; upgrade all nodes"
         case .starting:
@@ -35,7 +37,7 @@ extension Decision.Cause {
         switch self {
         case .isolated, .notUpgraded, .none: .isolated
         case .timeout: .timedOut
-        case .overloaded: .overloaded
+        case .overloaded, .journalFull, .idsFull: .overloaded
         case .starting: .starting
         }
     }

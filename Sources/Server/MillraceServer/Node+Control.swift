@@ -46,10 +46,10 @@ extension Node: NodeControl {
         }
     }
 
-    public func journal(from start: ReaderStart, top: Int) async -> JournalAnswer {
+    public func journal(from start: ReaderStart, top: Int, for reader: String) async -> JournalAnswer {
         let answer: JournalAnswer? = try? await driver.withRuntime { runtime, _ in
             switch start {
-            case .oldest: runtime.journal(after: nil, top: top)
+            case .oldest: runtime.journal(after: nil, top: top, for: reader)
             case .now: runtime.journal(after: runtime.endOfJournal, top: top)
             case .after(let cursor): runtime.journal(after: cursor, top: top)
             }
@@ -57,8 +57,14 @@ extension Node: NodeControl {
         return answer ?? .unavailable(.timeout)
     }
 
-    public func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer {
-        await driver.acknowledgeJournal(through: cursor)
+    public func changeJournal(_ change: JournalChange) async -> JournalAnswer { await driver.changeJournal(change) }
+
+    public func journalFigures() async -> JournalFigures? {
+        try? await driver.withRuntime { runtime, _ in runtime.journalFigures }
+    }
+
+    public func acknowledgeJournal(through cursor: JournalPage.Cursor, by reader: String) async -> JournalAnswer {
+        await driver.acknowledgeJournal(through: cursor, by: reader)
     }
 
     public func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? {
@@ -91,11 +97,7 @@ extension Node: NodeControl {
                 entry: found.entry, equal: found.equal.map { Int($0.rawValue) },
                 different: found.different.map { Int($0.rawValue) })
         }
-        if journal.isInUse || journal.waiting > 0 {
-            status.journal = ClusterStatus.Journal(
-                waitingLines: Int(clamping: journal.waiting), oldestAgeSeconds: journal.oldestAge / 1_000_000_000,
-                outboxUsed: (100 * min(1, journal.used)).rounded(.down) / 100, droppedLines: journal.dropped)
-        }
+        if journal.isInUse || journal.waiting > 0 { status.journal = JournalStatus(journal) }
         var abstaining: [Int] = []
         for member in memberList(view, connected: Set(connected)).members {
             let id = NodeID(UInt32(member.id))

@@ -51,11 +51,11 @@ struct ClientCorrectionTests {
             last.attempt == attempt && last.idempotencyKey == IdempotencyKey("a") && last.note?.contents.id == [0x61])
     }
 
-    @Test(arguments: [Decision.Cause.timeout, .isolated, .overloaded])
+    @Test(arguments: [Decision.Cause.timeout, .isolated, .overloaded, .journalFull, .idsFull])
     func anUnavailableCallIsUndoneIfTheNodeHasTakenIt(cause: Decision.Cause) throws {
         try acquire()
         try reply(.unavailable(cause, limit: 10))
-        #expect(kinds == (cause == .overloaded ? [.acquire] : [.acquire, .undo]))
+        #expect(kinds == ([.timeout, .isolated].contains(cause) ? [.acquire, .undo] : [.acquire]))
     }
 
     @Test func aCallThatWasNeverSentOrHasPassedInIsolationIsNotUndone() throws {

@@ -17,6 +17,7 @@ struct JournalLaw {
 
     mutating func read(_ entry: JournalPage.Entry) {
         let line: JournalLine = entry.line
+        guard line.kind != .terms else { return }
         guard let figures = line.figures else {
             if line.reason == .window, let key = line.key { unclear.insert(Key(rule: line.rule, name: key)) }
             let isUntouched = { (key: Key) in

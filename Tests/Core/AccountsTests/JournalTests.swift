@@ -82,6 +82,26 @@ struct JournalTests {
         #expect(log.ledger.bytes.firstRange(of: name.utf8) == nil)
     }
 
+    @Test func aRequestThatNamesTermsHasOneLineWithThoseAsTheyAreAfterwards() {
+        var end = PlanEnd(until: date(15, 1), then: "trial")
+        log.edit(.plan("pro"), .until(.at(end.until), then: "trial"), .thenSameWindow, .credit(5))
+        log.edit(.plan("pro"), .quotas([quota(7)]), .cap(0), .startDay(3), .timeZone(nil))
+        log.edit(.plan("pro"), .until(.at(end.until), then: "trial"))
+        log.edit(.reset)
+        log.edit(.block(hour))
+        let until: Int64? = log.state?.blockedUntil
+        log.edit(.reset)
+        var expected: [[JournalLine.Terms.Term]] = [
+            [.plan("pro"), .end(end)], [.plan("pro"), .quotas([quota(7)]), .cap(0), .startDay(3), .timeZone(nil)],
+        ]
+        end.beginsWindow = true
+        expected += [[.plan("pro"), .end(end)], [.blockedUntil(until)], [.blockedUntil(nil)]]
+        #expect(until != nil && log.journal().entries.compactMap(\.line.terms?.all) == expected)
+        log.edit(.erase)
+        #expect(log.journal().entries.filter { $0.line.kind == .terms && $0.line.isErased }.count == 5)
+        #expect(log.journal().entries.allSatisfy { $0.line.terms == nil })
+    }
+
     @Test func breaksSayWhereSumsAreNotPromised() {
         log.follow([rule(quota(100), quota(9, .calendar(.day))).journaling(.calendar(.day))])
         log.wait(second / 10)
@@ -114,16 +134,22 @@ struct JournalTests {
         log.follow([rule(quota(1_000_000)).journaling()])
         log.apply((0..<3_000).map { _ in .request(log.permit(1)) })
         let first: JournalPage = log.journal(top: 1_501)
-        #expect(log.apply([.acknowledge(through: first.next.count)]) == [.journal(.acknowledged(waiting: 1_500))])
+        log.apply([.acknowledge(through: first.next.count)])
         let rest: JournalPage = log.journal(after: first.next)
-        #expect(rest == log.journal() && !rest.missed && log.journal(after: first.entries[0].cursor).missed)
+        #expect(
+            rest.count == 1_500 && rest == log.journal() && !rest.missed
+                && log.journal(after: first.entries[0].cursor).missed)
         #expect((first.entries + rest.entries).compactMap(\.line.figures?.usedAfter) == Array(1...3_000))
         #expect(log.apply([.acknowledge(through: 3_002)]) == [.journal(.foreignCursor)])
         #expect(log.ledger.table.journal.page(after: log.notices().next, top: 1, in: 1) == .foreignCursor)
     }
 
-    @Test func aFullOutboxDropsItsOldestLinesAndRefusesNoCall() {
+    @Test(arguments: [14, 15])
+    func aFullOutboxDropsItsOldestLinesIfItsOperatorOrItsFormatSaysSo(format: Int) {
         var ledger = Ledger(rule(quota(1_000)).journaling())
+        ledger.use(format: format)
+        let answer: JournalAnswer = format == 14 ? .unavailable(.notUpgraded) : .changed
+        #expect(ledger.apply(.changeJournal(.whenFull(.drop))) == .journal(answer))
         ledger.table.journal.capacity = 2_000
         for _ in 0..<100 { #expect(ledger.take(1).admitted == 1) }
         let figures: JournalFigures = ledger.table.journal.figures(at: newYear)

@@ -134,7 +134,9 @@ struct Ledger: ~Copyable {
     /// Goes on from a snapshot, by default from its own.
     mutating func restart(from snapshot: [UInt8]? = nil) throws {
         var reader = ByteReader(snapshot ?? bytes)
+        let capacity: Int = table.journal.capacity
         table = AccountTable()
+        table.journal.capacity = capacity
         if let format { table.semantics = Semantics(logFormat: UInt8(format)) }
         try table.read(from: &reader)
         try reader.finish()

@@ -320,7 +320,7 @@ struct RandomLog: ~Copyable {
             actions += [.newWindow, .credit(-20), .until(end, then: end == nil ? nil : random.pick([nil, "pro"]))]
             alone += [.refund(5), .refund(60), .refund(500), .erase]
         }
-        if format >= 15 { actions += [.cap(nil), .cap(30), .plan("free")] }
+        if format >= 15 { actions += [.cap(nil), .cap(30), .plan("free")] + (0..<4).map { _ in .replay(lostLine()) } }
         let chosen: [KeyRequest.Action] =
             one(in: 3)
             ? [random.pick(alone)] : (0..<random.pick([1, 1, 1, 2, 3, 18])).map { _ in random.pick(actions) }
@@ -329,6 +329,15 @@ struct RandomLog: ~Copyable {
             plan: one(in: 8) ? "pro" : nil)
         if format >= 12, one(in: 5) { request.idempotencyKey = IdempotencyKey("\(random.below(25))") }
         return .change(request, by: .unknown)
+    }
+
+    private mutating func lostLine() -> LostLine {
+        var line = LostLine(window: ledger.table.clock.time - random.pick([0, 0, 1, 2, 3, 9]) * period.length / 2)
+        line.window = max(0, line.window)
+        (line.tokens, line.credits) = (random.pick([0, 7, 90, 300, -7, -90]), random.pick([0, 0, -7, -90, 7]))
+        line.row = random.pick([.ofPresentPlan, .ofPlan(nil), .ofPlan("pro"), .ofPlan("lean"), .ofPlan("free")])
+        line.at = one(in: 2) ? line.window : nil
+        return line
     }
 
     // MARK: Hashing

@@ -43,6 +43,9 @@ final class RateLog {
 
     func use(format: Int) { forEachReplica { $0.use(format: format) } }
 
+    /// Gives the journal's outbox this size in bytes. Snapshots do not have it.
+    func limitOutbox(to bytes: Int) { forEachReplica { $0.table.journal.capacity = bytes } }
+
     func wait(_ time: Int64) { forEachReplica { $0.wait(time) } }
 
     /// Sets the wall clocks ahead or back, while no real time passes.

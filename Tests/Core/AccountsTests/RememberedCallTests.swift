@@ -55,7 +55,7 @@ struct RememberedCallTests {
             }
         }
         let used = ledger.look()[0].used
-        #expect(refusals == [.replayed, .overloaded] && used == 1)
+        #expect(refusals == [.replayed, .idsFull] && used == 1)
     }
 
     /// Counts 3 tokens under the id "a", with a turn in a minute. Returns what its first caller and a repeat give up.

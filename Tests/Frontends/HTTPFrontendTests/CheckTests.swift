@@ -108,6 +108,7 @@ import Testing
         try await run { (bench) async throws in
             for (cause, path, status) in [
                 (Decision.Cause.overloaded, "check/api", 429), (.overloaded, "auth-request/api", 403),
+                (.journalFull, "check/api", 429), (.journalFull, "check/shadow", 503),
                 (.overloaded, "check/shadow", 503), (.isolated, "check/api", 503), (.timeout, "auth-request/api", 503),
             ] {
                 bench.handler.fail(cause)

@@ -60,7 +60,7 @@ import Testing
             #""rule":"llm","by":"user:\"x\"","window":"2027-01-01T00:00:00Z","tokens":-3,"usedAfter":7,"credits":2,"#,
             #""creditsAfter":480,"erased":true},{"cursor":"\#(cursors[1])","number":9,"#,
             #""at":"2027-01-14T09:30:01.000000Z","kind":"break","reason":"restore"}],"#,
-            #""next":"\#(cursors[1])","missed":true}"#,
+            #""next":"\#(cursors[1])","outboxUsed":0.0,"missed":true}"#,
         ]
         let page = JournalPage([call, restore], next: cursors[1], missed: true)
         #expect(String(buffer: JournalJSON.text(of: page)) == parts.joined())
@@ -76,6 +76,92 @@ import Testing
         let plans: [Nullable<String>?] = try JSONDecoder().decode(JournalList.self, from: text).lines.map(\.plan)
         let expected: [Nullable<String>?] = [Nullable(wrappedValue: "pro"), Nullable(wrappedValue: nil), nil]
         #expect(plans == expected)
+    }
+
+    @Test func aLineOfTermsHasTheFieldsOfAKey() {
+        var line = JournalLine(.terms, at: 0, rule: "llm")
+        let lists: [[JournalLine.Terms.Term]] = [
+            [
+                .plan("pro"), .end(PlanEnd(until: 1_000_000_000, then: nil)), .cap(0), .startDay(5), .timeZone("UTC"),
+                .quotas([try! Quota(tokens: 7, per: .calendar(.month))]), .blockedUntil(2_000_000_000),
+            ],
+            [.plan(nil), .end(nil), .cap(nil), .startDay(nil), .timeZone(nil), .quotas([]), .blockedUntil(nil)],
+        ]
+        let expected: [String] = [
+            #"{"plan":"pro","until":"1970-01-01T00:00:01Z","then":null,"thenNewWindow":false,"cap":0,"startDay":5,"#
+                + #""timeZone":"UTC","quota":["7/month"],"blockedUntil":"1970-01-01T00:00:02Z"}"#,
+            #"{"plan":null,"until":null,"cap":null,"startDay":null,"timeZone":null,"quota":null,"blockedUntil":null}"#,
+        ]
+        for (terms, json) in zip(lists, expected) {
+            line.terms = JournalLine.Terms(terms)
+            let text = String(buffer: JournalJSON.text(of: JournalPage([line], next: .init(cluster: 1, count: 1))))
+            #expect(text.contains(#""kind":"terms","rule":"llm","terms":\#(json)}"#), "\(text)")
+        }
+    }
+
+    @Test func eachReaderGetsAllLines() async throws {
+        try await Till.run { (till) async throws in
+            func status() async throws -> JournalStatus {
+                let answer: Answer = try await till.bench.call("GET", "/v1/journal/readers")
+                return try JSONDecoder().decode(JournalStatus.self, from: Data(answer.body.utf8))
+            }
+            try await till.post("acquire", Till.call(1))
+            #expect(try await till.bench.call("PUT", "/v1/journal/readers/db:1").body == #"{"name":"db:1"}"#)
+            try await till.post("journal/acknowledge", #"{"through":"\#(till.journal().next)","reader":"files"}"#)
+            #expect(try await till.journal("reader=files").lines.isEmpty)
+            #expect(try await till.journal("reader=db:1").lines.count == 2)
+            #expect(try await status().readers?.map { "\($0.name) \($0.waiting)" } == ["db:1 2", "files 0"])
+            #expect(try await status().whenFull == "refuse")
+            for _ in 0..<2 { #expect(try await till.bench.call("DELETE", "/v1/journal/readers/db:1").status == 200) }
+            for (choice, code) in [("drop", 200), ("wait", 422)] {
+                let body: String = #"{"whenFull":"\#(choice)"}"#
+                #expect(try await till.bench.call("PUT", "/v1/journal/settings", body).status == code)
+            }
+            let last: JournalStatus = try await status()
+            #expect(last.waitingLines == 0 && last.secondsLeft == nil && last.whenFull == "drop")
+            for name in ["a%20b", "%22", String(repeating: "n", count: 65)] {
+                #expect(try await till.bench.call("PUT", "/v1/journal/readers/" + name).status == 400)
+            }
+        }
+    }
+
+    @Test(arguments: [(Decision.Cause.journalFull, "journal-full"), (.idsFull, "ids-full")])
+    func aShortageIsNamed(cause: Decision.Cause, type: String) async throws {
+        try await Till.run { (till) async throws in
+            till.bench.handler.fail(cause)
+            for path in ["acquire", "reserve", "charge"] {
+                let answer: Answer = try await till.post(path, Till.call(1), id: "a")
+                #expect(answer.status == 503 && answer.body.contains("urn:millrace:problem:" + type), "\(answer)")
+            }
+        }
+    }
+
+    @Test func aReplayHasTheTextsOfLines() async throws {
+        func body(_ line: String) -> String { #"{"rule":"sold","key":"a\\x00","lines":[\#(line)]}"# }
+        let window: String = #""window":"1970-01-01T00:00:07Z""#
+        try await Till.run { (till) async throws in
+            let full: String =
+                #"{\#(window),"at":"1970-01-01T00:00:08.5Z","plan":null,"tokens":-3,"credits":2,"id":"\"j\\xff\"","#
+                + #""labels":{"n":"v"}}"#
+            #expect(
+                try await till.post("journal/replay", body(full + ",{\(window)}"), id: "r").body == #"{"replayed":2}"#)
+            var line = LostLine(window: 7_000_000_000)
+            (line.at, line.row, line.tokens, line.credits) = (8_500_000_000, .ofPlan(nil), -3, 2)
+            line.note = try CallNote(id: [34, 34, 106, 255, 34, 34], labels: [([110], [118])])
+            let expected: [KeyRequest.Item] = [line, LostLine(window: line.window)].map {
+                KeyRequest.Item(key: [97, 0], action: .replay($0))
+            }
+            #expect(till.bench.control.state.withLock { $0.keyRequests.last?.0.items } == expected)
+            #expect(try await till.post("journal/replay", body("{\(window)}")).status == 400)
+            for wrong in [
+                "", #"{"tokens":1}"#, #"{"window":"soon"}"#, #"{"window":"1969-01-01"}"#, #"{\#(window),"id":""}"#,
+                #"{\#(window),"labels":{"n":"v"}}"#, #"{\#(window),"tokens":-9000000000000000000}"#,
+                Array(repeating: "{\(window)}", count: 1_001).joined(separator: ","),
+            ] {
+                let status: Int = try await till.post("journal/replay", body(wrong), id: "r").status
+                #expect(status == 400 || status == 422, "\(wrong.prefix(80))")
+            }
+        }
     }
 
     @Test func aLongAnswerEndsEarlyWithTheCursorOfItsLastLine() throws {
@@ -133,7 +219,7 @@ import Testing
             #expect(try await till.journal("after=now").next == rest.next)
             for _ in 0..<2 {
                 let answer: Answer = try await till.post("journal/acknowledge", #"{"through":"\#(first.next)"}"#)
-                #expect(answer.body == #"{"waiting":2}"#)
+                #expect(answer.body == #"{"waiting":2,"outboxUsed":0.0}"#)
             }
             #expect(try await till.journal() == rest)
             #expect(try await till.journal("after=" + first.lines[0].cursor).missed == true)

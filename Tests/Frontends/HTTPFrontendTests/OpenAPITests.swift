@@ -81,6 +81,7 @@ import Testing
             ("Rule/properties/notifyAt/maxItems", Bookkeeping.maximumShares),
             ("Rule/properties/notifyAtCredits/maxItems", Bookkeeping.maximumShares),
             ("Labels/maxProperties", CallNote.maximumLabels),
+            ("Replay/properties/lines/maxItems", LostLine.maximumCount),
             ("Notice/properties/percent/maximum", Bookkeeping.percentages.upperBound),
             ("RuleFile/properties/rules/maxItems", RuleDirectory.maximumRules),
         ]

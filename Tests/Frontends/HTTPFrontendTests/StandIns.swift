@@ -253,18 +253,21 @@ final class ScriptedControl: NodeControl {
         }
     }
 
-    func journal(from start: ReaderStart, top: Int) async -> JournalAnswer {
+    func journal(from start: ReaderStart, top: Int, for reader: String) async -> JournalAnswer {
         state.withLock { $0.looksForLines += 1 }
         switch start {
-        case .oldest: return runtime.journal(after: nil, top: top)
-        case .now: return runtime.journal(after: runtime.endOfJournal, top: top)
-        case .after(let cursor): return runtime.journal(after: cursor, top: top)
+        case .oldest: return runtime.journal(after: nil, top: top, for: reader)
+        case .now: return runtime.journal(after: runtime.endOfJournal, top: top, for: reader)
+        case .after(let cursor): return runtime.journal(after: cursor, top: top, for: reader)
         }
     }
 
-    func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer {
-        runtime.acknowledgeJournal(through: cursor)
+    func acknowledgeJournal(through cursor: JournalPage.Cursor, by reader: String) async -> JournalAnswer {
+        runtime.acknowledgeJournal(through: cursor, by: reader)
     }
+
+    func changeJournal(_ change: JournalChange) async -> JournalAnswer { runtime.changeJournal(change) }
+    func journalFigures() async -> JournalFigures? { runtime.journalFigures }
 
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int? { nil }
     func plannedEnds(ofRule rule: String) async -> [String?: Int]? { nil }

@@ -219,6 +219,7 @@ import Testing
         (Decision.Cause.isolated, "-CLUSTERDOWN this node cannot reach the owner of this key", RESPCounter.isolated),
         (.timeout, "-CLUSTERDOWN the owner of this key did not answer", .timedOut),
         (.overloaded, "-CLUSTERDOWN too many requests are waiting", .overloaded),
+        (.journalFull, "-CLUSTERDOWN the journal's outbox is full", .overloaded),
         (.starting, "-CLUSTERDOWN this node does not know the rules yet", .starting),
     ])
     func requestsWithoutADecisionGetAnError(cause: Decision.Cause, message: String, counter: RESPCounter) throws {

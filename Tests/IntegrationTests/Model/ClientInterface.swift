@@ -106,7 +106,7 @@ final class ClientInterface: ModelInterface {
             case .erase:
                 try await client.deleteKey(rule, key: key)
                 return Model.Answer(.ok)
-            case .setCredits, .startDay, .timeZone, .quota, .used, .all:
+            case .setCredits, .startDay, .timeZone, .quota, .used, .replay, .all:
                 preconditionFailure("the client has no call for \(call)")
             }
             return Model.Answer(.ok, state: Model.State(try await client.keyState(rule, key: key, plan: plan)))

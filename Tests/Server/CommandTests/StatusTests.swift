@@ -47,6 +47,24 @@ import Testing
         #expect(condition(status).state == .degraded && condition(status).problems[0].contains("outbox is 50 % full"))
     }
 
+    @Test func aReaderThatIsAwayIsNamedLongBeforeCallsAreRefused() throws {
+        var status: ClusterStatus = status(of: 3)
+        var journal = JournalStatus(waitingLines: 900, oldestAgeSeconds: 600, outboxUsed: 0.01, droppedLines: 0)
+        (journal.whenFull, journal.secondsLeft) = ("refuse", 86_400)
+        journal.readers = [
+            .init(name: "db", waiting: 900, oldestAgeMs: 600_000), .init(name: "files", waiting: 0, oldestAgeMs: 0),
+        ]
+        status.journal = journal
+        #expect(condition(status).state == .healthy)
+        status.journal?.secondsLeft = 60_000
+        let problem: String = try #require(condition(status).problems.first)
+        #expect(problem.contains("full in 16 hours. Then new calls") && problem.contains("'db' is 10 minutes behind"))
+        let rows: [[Substring]] = JournalCommand.Readers.text(journal).split(separator: "\n").map {
+            $0.split(separator: " ")
+        }
+        #expect(rows[1] == ["db", "900", "10", "minutes"])
+    }
+
     @Test func aNodeWithAnotherStateTurnsHealthRedAndIsNamedWithItsRepair() {
         var status: ClusterStatus = status(of: 3)
         (status.logFormat, status.comparison) = (14, .init(entry: 70, equal: [1, 2, 3], different: []))

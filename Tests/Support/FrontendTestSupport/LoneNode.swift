@@ -62,9 +62,9 @@ struct LoneNode: ~Copyable {
         return keyAnswers.removeLast()
     }
 
-    mutating func acknowledgeJournal(through cursor: JournalPage.Cursor) -> JournalAnswer {
-        act { $0.acknowledgeJournal(through: cursor, number: 1, now: $1) }
-        tick(until: "the lines are acknowledged") { !$0.journalAnswers.isEmpty }
+    mutating func askJournal(_ ask: (inout NodeRuntime<SharedAllowances>, ClockTime) -> Void) -> JournalAnswer {
+        act(ask)
+        tick(until: "the journal has answered") { !$0.journalAnswers.isEmpty }
         return journalAnswers.removeLast()
     }
 

@@ -57,12 +57,18 @@ package final class TestRuntime: PendingRequestHandler {
 
     package var endOfJournal: JournalPage.Cursor? { withNode { $0.runtime.endOfJournal } }
 
-    package func journal(after cursor: JournalPage.Cursor?, top: Int) -> JournalAnswer {
-        withNode { $0.runtime.journal(after: cursor, top: top) }
+    package func journal(after cursor: JournalPage.Cursor?, top: Int, for reader: String) -> JournalAnswer {
+        withNode { $0.runtime.journal(after: cursor, top: top, for: reader) }
     }
 
-    package func acknowledgeJournal(through cursor: JournalPage.Cursor) -> JournalAnswer {
-        withNode { $0.acknowledgeJournal(through: cursor) }
+    package var journalFigures: JournalFigures { withNode { $0.runtime.journalFigures } }
+
+    package func acknowledgeJournal(through cursor: JournalPage.Cursor, by reader: String) -> JournalAnswer {
+        withNode { $0.askJournal { $0.acknowledgeJournal(through: cursor, by: reader, number: 1, now: $1) } }
+    }
+
+    package func changeJournal(_ change: JournalChange) -> JournalAnswer {
+        withNode { $0.askJournal { $0.changeJournal(change, number: 1, now: $1) } }
     }
 
     func withNode<Result: Sendable>(_ body: (inout LoneNode) -> Result) -> Result {

@@ -330,6 +330,8 @@ extension AccountAnswer.Refusal {
         case .timeout: .timeout
         case .overloaded: .overloaded
         case .notUpgraded: .notUpgraded
+        case .journalFull: .journalFull
+        case .idsFull: .idsFull
         }
     }
 }

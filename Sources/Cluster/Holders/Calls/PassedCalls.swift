@@ -140,7 +140,7 @@ struct PassedCalls {
         // With an idempotency key, a turn stays for the repeat.
         if decision.turnNumber != 0, call.caller == nil, call.call.idempotencyKey == nil { lateTurns.append(number) }
         let isUndecided: Bool = decision.outcome == .unavailable
-        if isUndecided, decision.cause != .overloaded, decision.cause != .notUpgraded { call.isInDoubt = true }
+        if isUndecided, !decision.cause.isShortage, decision.cause != .notUpgraded { call.isInDoubt = true }
         answer(&call, decision, joint, now: now)
         if call.isCorrection, !call.isConfirmed(by: decision, joint) { keep(call, as: number) }
         if joint.earlierEnd == .expired, let remedy = call.remedy?.rest(after: joint.billed) {

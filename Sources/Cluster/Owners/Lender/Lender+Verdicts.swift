@@ -41,7 +41,7 @@ extension Lender {
             verdict.refusalTat = AxisTime(ns: max(0, decision.finiteWait) - request.time + request.tolerance)
         case .unavailable:
             switch decision.cause {
-            case .overloaded: verdict.outcome = .overloaded
+            case .overloaded, .journalFull, .idsFull: verdict.outcome = .overloaded
             case .timeout: verdict.outcome = .timeout
             case .isolated, .starting, .notUpgraded, .none: verdict.outcome = .cutOff
             }

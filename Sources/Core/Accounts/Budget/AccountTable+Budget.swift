@@ -123,7 +123,7 @@ extension KeyRequest.Action {
             .until(nil, _), .thenNewWindow, .thenSameWindow, .cap(nil), .credit(..<0), .refund, .erase:
             0
         case .until, .plan, .block, .credit, .setCredits, .startDay, .timeZone, .quotas, .cap: 1
-        case .grant, .used, .newWindow: 2
+        case .grant, .used, .newWindow, .replay: 2
         }
     }
 }

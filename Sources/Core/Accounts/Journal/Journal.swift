@@ -1,8 +1,9 @@
 import MillraceBasics
+import MillraceJudge
 package import MillraceLimiterCore
 
-/// Every change of a bill or of a balance under the rules that say `journal`, until one reader has acknowledged it
-/// (docs/internals/log.md, "The journal").
+/// Every change of a bill or of a balance under the rules that say `journal`, until all readers have acknowledged
+/// it (docs/internals/log.md, "The journal").
 package struct Journal: Sendable {
     /// Why a key is saved. Its lines say that.
     struct Cause {
@@ -11,19 +12,22 @@ package struct Journal: Sendable {
         var by: String = ""
         /// The part of the new usage that was lent.
         var lent: Int64 = 0
-        /// When a reservation that ends was counted. Its end has a line even if nothing changes.
+        /// When a reservation that ends was counted, or a line that is replayed. Each has a line even if nothing changes.
         var counted: Int64?
-        /// The plan that has counted that reservation.
+        /// The plan that has counted it.
         var plan: PlanID?
 
         init(_ kind: JournalLine.Kind, note: CallNote? = nil) { (self.kind, self.note) = (kind, note) }
     }
 
     private var outbox = Outbox()
-    /// The size of the outbox in bytes. Beyond it, the oldest lines go.
+    /// The size at which the outbox is full, in bytes.
     package var capacity: Int = Journal.maximumBytes
-    /// The last line that the reader has acknowledged, and how many have gone before it did.
-    private var acknowledged: UInt64 = 0
+    /// See ``Semantics/lacksReaders``.
+    var lacksReaders: Bool = false
+    private var whenFull: JournalChange.WhenFull = .refuse
+    private var readers = JournalReaders()
+    /// How many lines have gone before all readers have acknowledged them.
     private var dropped: UInt64 = 0
     /// The rules that have ever had a journal, each with the ``Period/counter`` of its last break; 0 after `stopped`.
     private var periods: [String: UInt64] = [:]
@@ -37,6 +41,26 @@ package struct Journal: Sendable {
     private static let maximumAncestors: Int = 64
     /// Beyond so many rules, those without a journal are forgotten.
     private static let maximumRules: Int = 4 * RuleDirectory.maximumRules
+    /// A burst of lines says nothing of the next hour, so their rate is taken over at least a minute.
+    private static let shortestSample: Int64 = 60_000_000_000
+
+    // MARK: Room
+
+    private var dropsLines: Bool { lacksReaders || whenFull == .drop }
+    private var used: Double { Double(outbox.bytes) / Double(max(1, capacity)) }
+
+    /// All replicas have the same lines and the same capacity, so each can tell this by itself.
+    var room: JournalRoom {
+        if outbox.bytes < capacity || dropsLines { return .forAll }
+        return outbox.bytes < capacity + capacity / 2 ? .forChargesAndChanges : .none
+    }
+
+    private mutating func dropExcess() {
+        while outbox.bytes > capacity, dropsLines {
+            outbox.free(through: outbox.gone + 1)
+            dropped += 1
+        }
+    }
 
     // MARK: Lines
 
@@ -78,13 +102,10 @@ package struct Journal: Sendable {
     /// `account` is nil if an erasure must leave the line alone.
     mutating func add(_ line: JournalLine, of account: BucketID?) {
         outbox.append(line, mark: account.map { $0.high | 1 } ?? 0)
-        while outbox.bytes > capacity {
-            outbox.free(through: outbox.gone + 1)
-            dropped += 1
-        }
+        dropExcess()
     }
 
-    /// Blanks a key's waiting lines, and tells the reader to do the same with those that it has.
+    /// Blanks a key's waiting lines, and tells the readers to do the same with those that they have.
     mutating func erase(_ key: [UInt8], _ account: BucketID, ofRule rule: String, by author: String, at time: Int64) {
         guard periods[rule] != nil else { return }
         outbox.erase(mark: account.high | 1)
@@ -140,7 +161,7 @@ package struct Journal: Sendable {
         add(line, of: nil)
     }
 
-    // MARK: The reader
+    // MARK: Readers
 
     /// The place behind the last line.
     package func end(in cluster: UInt64) -> JournalPage.Cursor { Journal.cursor(outbox.count, in: cluster) }
@@ -156,33 +177,70 @@ package struct Journal: Sendable {
         return ancestors.last { cursor.cluster == ~$0.cluster }.map { min($0.count, cursor.count) }
     }
 
-    /// Up to `top` lines after a cursor, or else from the oldest one that is not acknowledged.
-    package func page(after cursor: JournalPage.Cursor?, top: Int, in cluster: UInt64) -> JournalAnswer {
-        guard let last = cursor == nil ? acknowledged : number(before: cursor!, in: cluster) else {
+    /// Up to `top` lines after a cursor, or else from the oldest one that the reader has not acknowledged.
+    package func page(
+        after cursor: JournalPage.Cursor?, top: Int, for reader: String = JournalChange.defaultReader,
+        in cluster: UInt64
+    ) -> JournalAnswer {
+        guard let last = cursor == nil ? readers.place(of: reader) : number(before: cursor!, in: cluster) else {
             return .foreignCursor
         }
         let start: UInt64 = max(last, outbox.gone)
         let (bytes, count): ([UInt8], Int) = outbox.lines(after: start, top: min(top, JournalPage.maximumTop))
-        return .page(
-            JournalPage(
-                bytes: bytes, count: count, next: Journal.cursor(start + UInt64(count), in: cluster),
-                missed: last < outbox.gone))
+        var page = JournalPage(
+            bytes: bytes, count: count, next: Journal.cursor(start + UInt64(count), in: cluster),
+            missed: last < outbox.gone)
+        page.outboxUsed = used
+        return .page(page)
     }
 
-    mutating func acknowledge(through last: UInt64) -> JournalAnswer {
+    mutating func acknowledge(through last: UInt64, by reader: String) -> JournalAnswer {
         guard last <= outbox.count else { return .foreignCursor }
-        outbox.free(through: last)
-        acknowledged = max(acknowledged, last)
-        return .acknowledged(waiting: outbox.count - outbox.gone)
+        if lacksReaders {
+            readers.passed = max(readers.passed, last)
+        } else if !readers.move(reader, to: last) {
+            return .tooManyReaders
+        }
+        outbox.free(through: readers.passed)
+        return .acknowledged(waiting: waiting(after: readers.place(of: reader)), outboxUsed: used)
     }
+
+    /// Whether the log's format has an operation. Nodes of the release before could not read it otherwise.
+    package func takes(_ operation: AccountOperation) -> Bool {
+        if case .acknowledge(_, JournalChange.defaultReader) = operation { true } else { !lacksReaders }
+    }
+
+    mutating func apply(_ change: JournalChange) -> JournalAnswer {
+        guard !lacksReaders else { return .unavailable(.notUpgraded) }
+        switch change {
+        case .addReader(let name): guard readers.move(name, to: 0) else { return .tooManyReaders }
+        case .removeReader(let name): readers.remove(name)
+        case .whenFull(let choice): whenFull = choice
+        }
+        outbox.free(through: readers.passed)
+        dropExcess()
+        return .changed
+    }
+
+    private func waiting(after last: UInt64) -> UInt64 { outbox.count - min(outbox.count, max(last, outbox.gone)) }
 
     package func figures(at time: Int64) -> JournalFigures {
+        func age(since then: Int64?) -> Int64 { then.map { max(0, (Amount(time) - $0).value) } ?? 0 }
         var figures = JournalFigures()
+        figures.whenFull = dropsLines ? .drop : .refuse
+        figures.readers = readers.places.sorted { $0.key < $1.key }.map { name, last in
+            .init(name: name, waiting: waiting(after: last), oldestAge: age(since: outbox.time(after: last)))
+        }
         // A restore writes its break even if no rule has ever had a journal.
         guard !(wanted ?? periods).isEmpty else { return figures }
         (figures.isInUse, figures.lines, figures.dropped) = (isInUse, outbox.count, dropped)
-        (figures.waiting, figures.used) = (outbox.count - outbox.gone, Double(outbox.bytes) / Double(max(1, capacity)))
-        figures.oldestAge = outbox.oldest.map { max(0, (Amount(time) - $0).value) } ?? 0
+        (figures.waiting, figures.used, figures.oldestAge) = (
+            waiting(after: 0), used, age(since: outbox.time(after: 0))
+        )
+        figures.timeLeft = outbox.newest(bytes: capacity / 16).map { bytes, since in
+            let sample = Int128(max(Journal.shortestSample, age(since: since)))
+            return Int64(clamping: sample * Int128(max(0, capacity - outbox.bytes)) / Int128(max(1, bytes)))
+        }
         return figures
     }
 
@@ -191,7 +249,7 @@ package struct Journal: Sendable {
     var expectedBytes: Int { outbox.bytes }
 
     func encode(into writer: inout ByteWriter) {
-        for number in [acknowledged, dropped] { writer.write(number) }
+        for number in [readers.passed, dropped] { writer.write(number) }
         writer.write(each: periods.sorted { $0.key < $1.key }) { writer, rule in
             writer.write(rule.key)
             writer.write(rule.value)
@@ -199,10 +257,13 @@ package struct Journal: Sendable {
         writer.write(each: ancestors) { for number in [$1.cluster, $1.count] { $0.write(number) } }
         writer.write(owesRestore)
         outbox.encode(into: &writer)
+        guard !lacksReaders else { return }
+        writer.write(whenFull == .drop)
+        readers.encodePlaces(into: &writer)
     }
 
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
-        (acknowledged, dropped) = try (reader.read(), UInt64(max(0, reader.read(Int64.self))))
+        (readers.passed, dropped) = try (reader.read(), UInt64(max(0, reader.read(Int64.self))))
         for _ in 0..<(try reader.readCount(bytesEach: 13)) {
             let name: String = try reader.readString(limit: Rule.maximumNameLength)
             periods[name] = try reader.read(UInt64.self)
@@ -212,5 +273,8 @@ package struct Journal: Sendable {
         }
         owesRestore = try reader.readBool()
         try outbox.read(from: &reader)
+        guard !lacksReaders else { return }
+        whenFull = try reader.readBool() ? .drop : .refuse
+        try readers.readPlaces(from: &reader)
     }
 }

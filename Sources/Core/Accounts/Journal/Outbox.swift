@@ -1,7 +1,7 @@
 import MillraceBasics
 import MillraceLimiterCore
 
-/// The lines of the journal that wait for their reader, as bytes. They are numbered from 1.
+/// The lines of the journal that wait for their readers, as bytes. They are numbered from 1.
 ///
 /// Files beside the log would need a sync before each compaction, and have gaps after an installed snapshot. As a part
 /// of the state, the lines are the same at all nodes, and usually few.
@@ -29,10 +29,17 @@ struct Outbox: Sendable {
     /// A page ends with the chunk that takes it beyond this size.
     private static let pageBytes: Int = 4 << 20
 
-    /// The time of the oldest line.
-    var oldest: Int64? {
-        guard var reader = chunks.first.map({ ByteReader(slice: $0.lines.bytes[$0.start...]) }) else { return nil }
-        return try! JournalLine(from: &reader).at
+    /// The time of the first line that it has after this number.
+    func time(after last: UInt64) -> Int64? {
+        var reader = ByteReader(lines(after: max(last, gone), top: 1).bytes)
+        return reader.remaining == 0 ? nil : try! JournalLine(from: &reader).at
+    }
+
+    /// The size of about the newest `bytes` of lines, and the time of the first of them.
+    func newest(bytes: Int) -> (bytes: Int, since: Int64)? {
+        let recent: ArraySlice<Chunk> = chunks.suffix(2 + bytes / Outbox.chunkBytes)
+        guard var reader = recent.first.map({ ByteReader(slice: $0.lines.bytes[$0.start...]) }) else { return nil }
+        return (recent.reduce(0) { $0 + $1.lines.count - $1.start }, try! JournalLine(from: &reader).at)
     }
 
     /// `mark` stands for the line's key; it is 0 if no erasure concerns the line.

@@ -114,9 +114,13 @@ extension ByteWriter {
         case .undo(let undo):
             write(UInt8(21))
             undo.encode(into: &self)
-        case .acknowledge(let last):
-            write(UInt8(22))
+        case .acknowledge(let last, let reader):
+            write(UInt8(reader == JournalChange.defaultReader ? 22 : 24))
             write(last)
+            if reader != JournalChange.defaultReader { write(reader) }
+        case .changeJournal(let change):
+            write(UInt8(25))
+            change.encode(into: &self)
         case .drains(let account, let interval, let unit):
             write(UInt8(7))
             write(account)
@@ -235,6 +239,8 @@ extension ByteReader {
         case 20: return .progress(reservation: try read(), used: try ActualCosts(from: &self, isList: try readBool()))
         case 21: return .undo(try Undo(from: &self))
         case 22: return .acknowledge(through: try read())
+        case 24: return try .acknowledge(through: read(), reader: readString(limit: JournalChange.maximumNameLength))
+        case 25: return .changeJournal(try JournalChange(from: &self))
         case let kind where kind == 6 || kind == 16:
             return .end(
                 reservation: try read(), actual: try ActualCosts(from: &self, isList: kind == 16),

@@ -13,8 +13,9 @@ public enum AccountOperation: Hashable, Sendable {
     /// Notes what was used of a reservation so far.
     case progress(reservation: UInt64, used: ActualCosts)
     indirect case undo(Undo)
-    /// Frees the lines of the journal up to this number.
-    case acknowledge(through: UInt64)
+    /// A reader of the journal has the lines up to this number.
+    case acknowledge(through: UInt64, reader: String = JournalChange.defaultReader)
+    case changeJournal(JournalChange)
     /// Undoes a call that waits for its turn, once none of its callers does.
     indirect case giveUp(GivenUpTurn)
     /// Lets the ids of requests before this second of steady time go, because memory is short.
@@ -76,7 +77,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .giveUp(let turn): turn.account
         case .undo(let undo): undo.keys[0].account
         case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .progress, .acknowledge:
+            .forgetNotices, .progress, .acknowledge, .changeJournal:
             nil
         }
     }
@@ -89,7 +90,7 @@ public enum AccountOperation: Hashable, Sendable {
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
         case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
-            .forgetNotices, .giveUp, .progress, .undo, .acknowledge:
+            .forgetNotices, .giveUp, .progress, .undo, .acknowledge, .changeJournal:
             return nil
         }
         return switch limits {

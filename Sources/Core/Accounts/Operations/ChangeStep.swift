@@ -43,10 +43,14 @@ struct ChangeStep {
         for (item, id) in changed where item.action == .newWindow && ending.insert(id).inserted {
             books.update(id, rule: rule) { Bookkeeper(at: $1).update(&$0, as: Customer(key: KeyBytes(item.key))) }
         }
+        let wasBlocked: Bool = request.items[0].action == .reset && books.load(accounts[0], rule: rule).block != nil
         var records: [KeyChanges.Record] = []
         for (item, id) in changed {
             if item.action == .newWindow { ending.remove(id) }
             records += apply(item, to: id, updatesBills: item.action != .erase && !ending.contains(id), &books)
+        }
+        if policy.journal != nil, !books.now.semantics.lacksReaders {
+            addLinesOfTerms(wasBlocked: wasBlocked, &books)
         }
         for (_, id) in changed where policy.bookkeeping.hasNotices { books.notify(id) }
         let returned: Int64 = if case .refund(let tokens)? = records.first?.item.action { tokens } else { 0 }
@@ -58,7 +62,23 @@ struct ChangeStep {
         return (answer(returning: returned, isReplayed: false), records)
     }
 
+    /// Writes one line for each key whose plan or terms the request has named.
+    private func addLinesOfTerms(wasBlocked: Bool, _ books: inout Books) {
+        let places: [BucketID: [Int]] = Dictionary(grouping: accounts.indices) { accounts[$0] }
+        for (i, id) in accounts.enumerated() where places[id]![0] == i {
+            var line = JournalLine(.terms, at: books.now.time, rule: request.rule)
+            (line.key, line.note, line.by) = (request.items[i].key, request.note, author)
+            line.terms = JournalLine.Terms(
+                namedBy: places[id]!.map { request.items[$0].action }, of: books.load(id, rule: rule),
+                wasBlocked: wasBlocked)
+            if line.terms != nil { books.journal.add(line, of: id) }
+        }
+    }
+
     private func refusal(_ books: Books) -> KeyAnswer? {
+        if policy.journal != nil, books.journal.room == .none, !request.isReadOnly {
+            return .unavailable(Shortage.journal.text)
+        }
         let check = KeyChangeCheck(of: request, under: policy, zones: books.store.details.zones, at: books.now)
         if let reason = check.refusal(loading: { books.load(accounts[$0], rule: rule) }) { return .refused(reason) }
         guard case .refund = request.items[0].action,
@@ -77,6 +97,10 @@ struct ChangeStep {
         switch item.action {
         case .refund, .credit, .setCredits: books.noteHolds(of: &account)
         case .used: account.holds = books.holds.held(in: account)
+        case .replay(let line):
+            account.holds = books.holds.held(in: account)
+            (cause.note, cause.counted) = (line.note, min(line.window, books.now.time))
+            cause.plan = account.plan(of: line, at: books.now.time)
         case .plan, .until, .erase: books.skippedEnds.forget(id)
         default: break
         }
@@ -106,7 +130,7 @@ extension KeyRequest.Action {
     /// Whether it is worth money each time. Its id is then remembered for a week, since such repeats may come late.
     fileprivate var isLikeGrant: Bool {
         switch self {
-        case .grant, .credit, .refund, .newWindow: true
+        case .grant, .credit, .refund, .newWindow, .replay: true
         case .show, .reset, .block, .plan, .setCredits, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
             .thenSameWindow, .cap, .erase:
             false
@@ -118,6 +142,7 @@ extension KeyRequest.Action {
         case .credit, .setCredits: .credits
         case .refund: .refund
         case .erase: .erase
+        case .replay: .replay
         case .show, .reset, .block, .plan, .grant, .startDay, .timeZone, .quotas, .used, .until, .thenNewWindow,
             .thenSameWindow, .cap, .newWindow:
             .set

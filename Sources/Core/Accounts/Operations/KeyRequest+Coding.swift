@@ -86,6 +86,9 @@ extension ByteWriter {
             write(UInt8(19))
             write(varying: tokens)
         case .erase: write(UInt8(20))
+        case .replay(let line):
+            write(UInt8(25))
+            line.encode(into: &self)
         }
     }
 
@@ -196,6 +199,7 @@ extension ByteReader {
         case 22: return KeyRequest.Item(key: key, action: .thenNewWindow)
         case 23: return KeyRequest.Item(key: key, action: .thenSameWindow)
         case 24: return KeyRequest.Item(key: key, action: .cap(try readNumberOrNil().map { $0 - 1 }))
+        case 25: return KeyRequest.Item(key: key, action: .replay(try LostLine(from: &self)))
         case let kind: throw DecodingFailure("an unknown change \(kind) of a key")
         }
     }

@@ -60,6 +60,7 @@ struct LateCommitStep {
         if account.setting.home?.awaited == 0, account.setting.awaitedOwnLimits == 0 {
             permit.request.terms = CallTerms(range: RangeID(0))
         }
+        account.ignoreFullJournal()
         let examiner = Examiner(at: now, drift: drift)
         var ruling = Ruling()
         examiner.examine(permit, of: account, into: &ruling)

@@ -27,7 +27,7 @@ struct UndoStep {
         // Only an undo that finds its call is worth a tombstone while the memory for ids is full.
         guard
             undo.asAcquire.use != .refuse || invocations.contains(where: { calls.ids.entry($0.call, at: clock) != nil })
-        else { return .answer(AccountAnswer(.overloaded)) }
+        else { return .answer(AccountAnswer(books.now.semantics.lackOfIDs)) }
         // A key that has only a rate has nothing on a bill, and so cannot say that the call is off it.
         let billed: [Int] = invocations.indices.filter {
             calls.ids.claim(invocations[$0].call, at: clock)?.claim.receipt.tokens ?? 0 > 0

@@ -49,7 +49,8 @@ package struct AccountBatcher: Sendable {
             case .request, .lockOut, .reserve, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
                 .forgetNotices:
                 true
-            case .change, .setClock, .readClock, .acknowledge: now - since > AccountBatcher.changeTimeout
+            case .change, .setClock, .readClock, .acknowledge, .changeJournal:
+                now - since > AccountBatcher.changeTimeout
             case .putBack, .giveUp, .drains: false
             }
         }
@@ -407,7 +408,7 @@ package struct AccountBatcher: Sendable {
             refusedKeys += UInt64(request.count)
             limitWithoutRoom = BudgetedLimit(request.limits)
         }
-        if refusal == .overloaded, request.id?.use == .refuse { refusedIDs += 1 }
+        if refusal == .idsFull || refusal == .overloaded, request.id?.use == .refuse { refusedIDs += 1 }
     }
 }
 

@@ -42,7 +42,7 @@ struct CallMemory: Sendable {
         if let first, first.result != RememberedCalls.Entry.givenUp {
             return .known(first.ending(of: call) != nil ? .replayed : .conflict, firstResult: first.result)
         }
-        guard call.use != .refuse else { return .known(.overloaded, firstResult: 0) }
+        guard call.use != .refuse else { return .known(now.semantics.lackOfIDs, firstResult: 0) }
         guard first != nil else { return .new }
         return .givenUp(
             keptIn: counters().filter { entry(of: call.key, in: $0, at: now)?.fingerprint == call.fingerprint })
@@ -184,4 +184,9 @@ struct CallMemory: Sendable {
         try ids.read(from: &reader)
         try turns.read(from: &reader)
     }
+}
+
+extension Semantics {
+    /// The answer to a call whose idempotency key finds no memory.
+    var lackOfIDs: AccountAnswer.Refusal { callsFullIDsOverload ? .overloaded : .idsFull }
 }

@@ -115,13 +115,6 @@ extension ByteWriter {
         write(plain: terms.quotas)
         write(varying: terms.credits)
     }
-
-    mutating func write(plain quotas: [Quota]) {
-        write(each: quotas) { writer, quota in
-            writer.write(varying: quota.tokens)
-            writer.write(plain: quota.period)
-        }
-    }
 }
 
 extension ByteReader {
@@ -141,14 +134,5 @@ extension ByteReader {
         if try readBool() { terms.timeZone = try readZone() }
         (terms.quotas, terms.credits) = (try readPlainQuotas(), try readVarying(upTo: Quota.maximumTokens))
         return terms
-    }
-
-    mutating func readPlainQuotas() throws(DecodingFailure) -> [Quota] {
-        try readEach(limit: Quota.maximumPeriods, bytesEach: 2) {
-            (reader: inout ByteReader) throws(DecodingFailure) -> Quota in
-            let (tokens, period) = (try reader.readVarying(), try reader.readPlainPeriod())
-            guard let quota = try? Quota(tokens: tokens, per: period) else { throw DecodingFailure("an invalid quota") }
-            return quota
-        }
     }
 }

@@ -86,6 +86,7 @@ struct Precedents {
         guard case .rule = request.limits, known.count > 0 else { return nil }
         let cell: CustomerCell? = books.store.keys.customers.cells[request.account]
         guard let usual = usualCase(of: request, in: cell, books, at: clock.time), let precedent = known[usual],
+            precedent.policy.journal == nil || books.journal.room == .forAll,
             let before = cell ?? newCell(for: request, rule: usual.rule, by: precedent, books, at: clock),
             let after = precedent.cell(before, after: request.cost, by: request.terms!.priority, at: clock)
         else { return nil }

@@ -8,7 +8,7 @@ public struct CallID: Hashable, Sendable, BitwiseCopyable {
         case check
         /// It remembers the key if the operation passes.
         case record
-        /// It answers `overloaded`. The proposing node has found no memory for the key.
+        /// It answers `idsFull`. The proposing node has found no memory for the key.
         case refuse
     }
 

@@ -44,6 +44,10 @@ package struct Examiner {
         let quotas = QuotaSurvey(of: ruling.windows, for: request, at: now)
         describe(quotas, of: account, in: &ruling)
         guard findRate(of: request, account, into: &ruling), isNew(permit, ruling: &ruling) else { return }
+        guard hasRoomForLine(of: request, account) || ruling.windows.isEmpty else {
+            // A shadow rule must not keep the other permits of its call from passing.
+            return ruling.stop(.journalFull, as: request.terms?.need == .optional ? .noRoom : .undecided)
+        }
 
         // A holder would admit the next requests by itself, since the answer shows no limit.
         if ruling.rate == nil, ruling.answer.blockedUntil == 0, !ruling.windows.isEmpty, ruling.windows[0].terms.isFree
@@ -52,7 +56,9 @@ package struct Examiner {
         }
         ruling.verdict = weigh(request, against: quotas, answer: &ruling.answer)
         weighRate(of: request, isBilled: permit.isBilled, cost: rateCost ?? (request.cost, 0), account, ruling: &ruling)
-        if rule.lends, quotas.mayLend { ruling.answer.lent = loan(for: request, room: quotas.room, account, ruling) }
+        if rule.lends, quotas.mayLend, account.setting.journalRoom == .forAll {
+            ruling.answer.lent = loan(for: request, room: quotas.room, account, ruling)
+        }
 
         let opens: Bool = Examiner.opens(request, with: ruling.answer, options: quotas.options)
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
@@ -171,6 +177,15 @@ package struct Examiner {
             ruling.verdict = ruling.answer.isRepeat ? .repeated : .undecided
             ruling.needsLog = permit.request.sharesTurn(by: ruling.answer)
             return false
+        }
+    }
+
+    private func hasRoomForLine(of request: AccountRequest, _ account: Account) -> Bool {
+        let isLook: Bool = request.count == 0 || request.cost == 0 && request.purpose != .reset
+        return switch account.setting.journalRoom {
+        case .forAll: true
+        case .forChargesAndChanges: isLook || request.purpose != .take
+        case .none: isLook
         }
     }
 

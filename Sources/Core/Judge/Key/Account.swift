@@ -184,6 +184,9 @@ package struct Account: Sendable {
         terms!.terms.credits = min(Quota.maximumTokens, (Amount(credits) + (tokens - owed)).value)
     }
 
+    /// Lets its requests pass however full the journal's outbox is.
+    package mutating func ignoreFullJournal() { setting.journalRoom = .forAll }
+
     /// Changes its bucket, if it has one. A key whose bucket is full has none.
     package mutating func updateBucket(_ change: (inout LoggedBucket) -> Void) {
         guard bucket != nil else { return }

@@ -91,6 +91,11 @@ package struct KeyChangeCheck {
         case .used(_, nil) where windowCount != 1:
             return "key '\(shownKey)' has \(windowCount) quotas with windows: "
                 + "name the period of its usage, as in {\"month\":1234} or --used 1234/month"
+        case .replay where policy.journal == nil:
+            return "rule '\(request.rule)' has no journal: give it the one that has written these lines"
+        case .replay(let line) where max(line.window, line.at ?? 0) > now.time + LostLine.greatestLead:
+            return "a line lies in the future of the cluster's clock: look at 'millrace clock'"
+        case .replay(let line): return policy.refusal(ofPlan: line.plan, rule: request.rule)
         case .newWindow where lacksWindows, .thenNewWindow where lacksWindows: return lacking("with windows to begin")
         case .refund where lacksWindows: return lacking("with windows to refund to")
         case .until(.at(let time)?, _) where time <= now.time: return KeyRequest.endInThePast

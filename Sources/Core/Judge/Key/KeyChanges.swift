@@ -18,7 +18,7 @@ package struct KeyChanges {
     }
 
     /// Makes one change of a key whose requests name `plan`. A reset and an erasure need the tallies of the `other`
-    /// periods in which the key may have counters, and a refund, credits or a usage need
+    /// periods in which the key may have counters, and a refund, credits, a usage or a replay need
     /// ``Account/noteHolds(at:credits:_:)``.
     package func apply(_ item: KeyRequest.Item, to account: inout Account, requesting plan: PlanID, other: [Period])
         -> [Record]
@@ -57,6 +57,10 @@ package struct KeyChanges {
             // The key may have been erased.
             if done.action == .refund(0), account.name == nil, !now.semantics.erasesInPart { return [] }
         case .erase: return erase(&account, other: other)
+        case .replay(let line):
+            Replayer(line, of: customer, at: now).apply(to: &account)
+            // The journal has it, and a repair would push all other changes out of the history.
+            return []
         }
         return [(done, now.semantics.resetsInPlace ? [] : forgotten)]
     }
@@ -339,7 +343,7 @@ extension KeyTerms {
                 seen.insert($0.period).inserted
             }
         case .show, .reset, .block, .plan, .grant, .used, .until, .thenNewWindow, .thenSameWindow, .newWindow, .refund,
-            .erase:
+            .erase, .replay:
             break
         }
     }

@@ -22,6 +22,9 @@ extension Account {
         /// Whether one of its reservations from before its erasure is still open.
         package var outlivesErasure: Bool = false
 
+        /// Which of its requests the journal's outbox has room for.
+        package var journalRoom: JournalRoom = .forAll
+
         package init() {}
 
         /// Whether the rule had one of its present periods at this time, and so has counted the calls of then in it.
@@ -44,6 +47,15 @@ extension Account {
         /// Changes each open reservation of the key.
         case changeHolds(Reserved.Change)
     }
+}
+
+/// What the journal's outbox still takes. The ends of reservations, undos and other returns always pass, since each call
+/// has only one.
+package enum JournalRoom: Sendable {
+    case forAll
+    /// It is full. But a charge is for work that is done, and a purchase is paid for.
+    case forChargesAndChanges
+    case none
 }
 
 /// The ``Period/counter``s that a rule has had until a change.

@@ -88,6 +88,61 @@ package struct WindowRows: Equatable, Sendable {
         return credits
     }
 
+    /// Makes sure that a plan has a row, for calls that a restore has lost.
+    ///
+    /// In an ended window, they are the last calls. An open window's last row stays that of the key's present plan,
+    /// and may have calls from before and after them. Those count as earlier if their plan's quota is smaller.
+    mutating func addRow(of plan: PlanID, limit: Int64?, at time: Int64, isOpen: Bool) {
+        guard !all.contains(where: { $0.plan == plan }) else { return }
+        guard isOpen else { return follow(plan, limit: limit, at: time) }
+        var (row, last): (PlanRow, PlanRow) = (PlanRow(plan: plan, limit: limit), all[all.count - 1])
+        row.leftAt = time
+        if last.limit ?? .max < limit ?? .max { row.preceding = min(Quota.maximumTokens, last.included) }
+        all.insert(row, at: all.count - 1)
+    }
+
+    /// Changes the usage of a plan's row by `tokens`, and the part that credits have paid by `paid`. What reservations
+    /// hold stays. Returns the change of that part.
+    mutating func replay(_ tokens: Int64, paid: Int64, inRowOf plan: PlanID, isFree: Bool, holds: [PlanHold]) -> Int64 {
+        let i: Int = all.firstIndex { $0.plan == plan }!
+        let (old, held): (PlanRow, Held) = (all[i], held(inRow: i, by: holds))
+        let used: Int64 = max(min(held.tokens, old.used), old.used + min(tokens, .max - self.used))
+        let credits: Int64 = min(used, max(min(held.credits, old.fromCredits), (Amount(old.fromCredits) + paid).value))
+        let others: Int64 = (used - credits) - (old.used - old.fromCredits)
+        all[i].fromCredits = 0
+        if others < 0 {
+            _ = all[i].takeOff(-others, paid: 0, earlierOverage: 0, held: 0)
+        } else if isFree {
+            all[i].free += others
+        } else {
+            let included: Int64 = include(others, inRow: i)
+            all[i].overage += others - included
+        }
+        all[i].fromCredits = credits
+        for k in all.indices { _ = settle(row: k, credits: 0) }
+        return credits - old.fromCredits
+    }
+
+    /// Lets a row's quota pay for tokens as if they had come before those of later rows, which may then have overage
+    /// instead. Returns how many it pays for.
+    private mutating func include(_ tokens: Int64, inRow i: Int) -> Int64 {
+        var counted: Int64 = all[...i].reduce(0) { $0 + $1.included }
+        let later: Int64 = all[(i + 1)...].reduce(0) { $0 + $1.included }
+        let preceding: Int64 = min(all[i].preceding, later)
+        let added: Int64 = all[i].limit.map { max(0, min(tokens, $0 - counted - preceding)) } ?? tokens
+        var displaced: Int64 = min(added, later - preceding)
+        all[i].included += added
+        counted += added
+        for k in all.indices.dropFirst(i + 1) {
+            let excess: Int64 = max(
+                0, min(displaced, all[k].included, counted + all[k].included - (all[k].limit ?? .max)))
+            all[k].included -= excess
+            all[k].overage += excess
+            (displaced, counted) = (displaced - excess, counted + all[k].included)
+        }
+        return added
+    }
+
     /// Lets each row's quota pay for its overage, and then for its credits, as far as it has room. Returns the credits
     /// that go back. Those that are held stay, since their reservation gets them even if the window is final by then.
     mutating func settle(holds: [PlanHold]) -> Int64 {

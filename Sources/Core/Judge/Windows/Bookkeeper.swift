@@ -139,7 +139,7 @@ package struct Bookkeeper {
     }
 
     /// Adds windows to those of a key, unless its rule keeps none that old.
-    private func keep(_ windows: [KeptWindow], of customer: Customer?, in account: inout Account) {
+    func keep(_ windows: [KeptWindow], of customer: Customer?, in account: inout Account) {
         guard let last = windows.last, let customer,
             let policy = account.policy(keeping: last.billed.end, as: customer.key),
             windows.contains(where: { policy.span(ofCounter: $0.counter) != nil && policy.keeps($0, at: now.clock) })

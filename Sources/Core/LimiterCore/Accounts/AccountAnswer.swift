@@ -24,6 +24,8 @@ public struct AccountAnswer: Hashable, Sendable {
         case conflict
         /// The call needs the log, and its rule says `countedBy: owners`.
         case staysWithOwners
+        case journalFull
+        case idsFull
     }
 
     /// One quota before the requests. Its ``end`` is that after them, since they may have opened the window.

@@ -37,6 +37,10 @@ public struct KeyRequest: Hashable, Sendable {
         case refund(Int64)
         /// Forgets all about the key, also its name. It must be a request of its own.
         case erase
+        /// Puts a line back that a restore has lost. Embedded clients cannot ask that.
+        indirect case replay(LostLine)
+
+        package var isReplay: Bool { if case .replay = self { true } else { false } }
 
         /// Whether it fills the key's bucket.
         package var resetsRate: Bool { self == .reset || self == .erase }
@@ -107,6 +111,7 @@ public struct KeyRequest: Hashable, Sendable {
                 case .timeZone(let zone?) where zones.insert(zone.name).inserted: 80 + 8 * zone.changes.count
                 case .quotas(let quotas): 18 * quotas.count
                 case .used: 10
+                case .replay(let line): line.byteCount
                 default: 0
                 }
             return sum + item.key.count + more
@@ -129,6 +134,9 @@ public struct KeyRequest: Hashable, Sendable {
                 return "a key must have 1 to \(Rule.maximumKeyBytes) bytes"
             }
             switch item.action {
+            case .replay(let line):
+                if let name = line.plan, !Rule.isName(name) { return KeyRequest.fault(ofPlan: name) }
+                if let fault = line.fault { return fault }
             case .reset where items.count > 1: return "a reset must be a request of its own"
             case .refund where items.count > 1: return "a refund must be a request of its own"
             case .erase where items.count > 1: return "erasing a key must be a request of its own"

@@ -2,7 +2,7 @@ package import MillraceBasics
 
 // A line as the outbox and snapshots have it:
 //
-//     size: 4 | size of the names: 4 | mark of the key: 8 | erased: 1 | key, note | kind, reason, time, rule, ...
+//     size: 4 | size of the names: 4 | mark of the key: 8 | erased: 1 | key, note, terms | kind, reason, time, rule, ...
 //
 // An erasure overwrites the mark and the names with zeros, so the line keeps its size.
 
@@ -17,6 +17,7 @@ extension JournalLine {
         writer.write(isErased)
         if let keyBytes { keyBytes.withBytes { writer.write(short: $0) } } else { writer.write(varying: 0) }
         CallNote.write(note, into: &writer)
+        terms?.encode(into: &writer)
         writer.patch(UInt32(writer.count - start - JournalLine.headerBytes), at: start + 4)
         writer.write(kind.rawValue << 4 | (reason?.rawValue ?? 0))
         writer.write(at)
@@ -45,6 +46,7 @@ extension JournalLine {
         (by, reason) = (String(decoding: try line.readShort(), as: UTF8.self), Reason(rawValue: bits & 15))
         if case let name = try names.readShort(), !name.isEmpty { key = Array(name) }
         (note, self.isErased) = (try CallNote.read(from: &names), isErased)
+        if names.remaining > 0, !isErased { terms = try Terms(from: &names) }
         guard line.remaining > 0 else { return }
         let (second, signs): (Int64, UInt8) = try (line.readVarying(upTo: 1 << 33), line.read())
         figures = try Figures(
@@ -62,7 +64,7 @@ extension JournalLine {
         return (Int(size), mark)
     }
 
-    /// Takes the key and the note out of the line that begins at `offset`.
+    /// Takes the key, the note and the terms out of the line that begins at `offset`.
     package static func blank(at offset: Int, of bytes: inout [UInt8]) {
         var reader = ByteReader(Array(bytes[offset + 4..<offset + 8]))
         let end: Int = offset + headerBytes + Int(try! reader.read(UInt32.self))

@@ -8,6 +8,10 @@ public struct JournalLine: Hashable, Sendable {
         case call, charge, reserve, commit, cancel, expire, undo, refund, borrow, `return`, credits, set, erase
         /// Sums across this line are not promised. Its ``JournalLine/reason`` says why.
         case `break`
+        /// A request has named a key's plan or terms.
+        case terms
+        /// A line that a restore had lost was put back.
+        case replay
     }
 
     /// The reason for a break.
@@ -55,10 +59,11 @@ public struct JournalLine: Hashable, Sendable {
     public var note: CallNote?
     /// The author of an operator's change; otherwise empty.
     public var by: String = ""
-    /// Nil for an erasure or a break.
+    /// Nil for an erasure, a break or terms.
     public var figures: Figures?
+    public var terms: Terms?
     public var reason: Reason?
-    /// Whether its key was erased while it waited. It has lost its key and its note.
+    /// Whether its key was erased while it waited. It has lost its key, its note and its terms.
     public var isErased: Bool = false
 
     public init(_ kind: Kind, at: Int64, rule: String) { (self.kind, self.at, self.rule) = (kind, at, rule) }

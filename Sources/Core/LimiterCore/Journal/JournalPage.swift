@@ -20,6 +20,8 @@ public struct JournalPage: Hashable, Sendable {
     public let next: Cursor
     /// Whether lines before these are gone, although the reader has not had them.
     public let missed: Bool
+    /// See ``JournalFigures/used``.
+    public var outboxUsed: Double = 0
 
     /// The maximum number of lines in a page.
     public static let maximumTop: Int = 10_000
@@ -50,27 +52,14 @@ public struct JournalPage: Hashable, Sendable {
 /// What a node says to a reader of the journal.
 public enum JournalAnswer: Hashable, Sendable {
     case page(JournalPage)
-    /// The lines up to the cursor are freed, and so many still wait.
-    case acknowledged(waiting: UInt64)
+    /// The reader has the lines up to the cursor, and so many still wait for it.
+    case acknowledged(waiting: UInt64, outboxUsed: Double)
+    /// A ``JournalChange`` is made.
+    case changed
+    /// The reader is new, and the journal has ``JournalChange/maximumReaders``.
+    case tooManyReaders
     /// The cursor is not one of this journal: it is of another cluster, of the notices, or beyond the last line.
     case foreignCursor
     /// The cluster has not been formed, or has not answered in time.
     case unavailable(Decision.Cause)
-}
-
-/// The figures of the journal, for operators.
-public struct JournalFigures: Hashable, Sendable {
-    /// Whether any rule has a journal.
-    public var isInUse: Bool = false
-    /// How many lines there have been, and how many of them have gone before a reader has acknowledged them.
-    public var lines: UInt64 = 0
-    public var dropped: UInt64 = 0
-    /// How many lines wait for the reader.
-    public var waiting: UInt64 = 0
-    /// The used part of the outbox; 1 is all of it.
-    public var used: Double = 0
-    /// How long the oldest line has waited, in nanoseconds.
-    public var oldestAge: Int64 = 0
-
-    public init() {}
 }

@@ -30,6 +30,13 @@ extension ByteWriter {
         }
     }
 
+    package mutating func write(plain quotas: [Quota]) {
+        write(each: quotas) { writer, quota in
+            writer.write(varying: quota.tokens)
+            writer.write(plain: quota.period)
+        }
+    }
+
     /// Writes a period without its time zone and start day.
     package mutating func write(plain period: Period) {
         switch period {
@@ -98,6 +105,15 @@ extension ByteReader {
         guard let unit = plain.unit else { return plain }
         let day: UInt8 = try read()
         return .calendar(unit, zone: try readZone(), startDay: Int(day))
+    }
+
+    package mutating func readPlainQuotas() throws(DecodingFailure) -> [Quota] {
+        try readEach(limit: Quota.maximumPeriods, bytesEach: 2) {
+            (reader: inout ByteReader) throws(DecodingFailure) -> Quota in
+            let (tokens, period) = (try reader.readVarying(), try reader.readPlainPeriod())
+            guard let quota = try? Quota(tokens: tokens, per: period) else { throw DecodingFailure("an invalid quota") }
+            return quota
+        }
     }
 
     package mutating func readPlainPeriod() throws(DecodingFailure) -> Period {

@@ -22,6 +22,14 @@ public struct Decision: Equatable, Sendable {
         case starting
         /// The log's format does not have such requests yet, because some nodes run the release before.
         case notUpgraded
+        /// The rule has a journal, whose outbox is full because a reader is behind.
+        case journalFull
+        /// The call has an idempotency key, and the memory for those is full.
+        case idsFull
+
+        /// Whether the call was turned away for lack of room, so that it has certainly counted nothing. A flood can cause
+        /// that, so nobody may take it for an outage and let the call pass.
+        package var isShortage: Bool { self == .overloaded || self == .journalFull || self == .idsFull }
     }
 
     public var outcome: Outcome

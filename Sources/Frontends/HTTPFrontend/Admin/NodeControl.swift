@@ -68,11 +68,18 @@ public protocol NodeControl: SlotHandler, KeyHandler {
     ) async
         -> NoticePage?
 
-    /// Up to `top` lines of the journal. They may be outdated, like ``rules()``.
-    func journal(from start: ReaderStart, top: Int) async -> JournalAnswer
+    /// Up to `top` lines of the journal. The oldest is the first that `reader` has not acknowledged. They may be
+    /// outdated, like ``rules()``.
+    func journal(from start: ReaderStart, top: Int, for reader: String) async -> JournalAnswer
 
-    /// Frees the journal's lines up to a cursor. Returns after the commit.
-    func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer
+    /// Notes that a reader has the journal's lines up to a cursor. Returns after the commit.
+    func acknowledgeJournal(through cursor: JournalPage.Cursor, by reader: String) async -> JournalAnswer
+
+    /// Returns after the commit.
+    func changeJournal(_ change: JournalChange) async -> JournalAnswer
+
+    /// Nil if the node is stopping. They may be outdated, like ``rules()``.
+    func journalFigures() async -> JournalFigures?
 
     /// How many keys have this plan stored; nil if the node is stopping. It may be outdated, like ``rules()``.
     func keyCount(onPlan plan: String, ofRule rule: String) async -> Int?

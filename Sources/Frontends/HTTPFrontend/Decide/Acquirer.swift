@@ -254,8 +254,9 @@ struct Acquirer: Sendable {
                 "the owner of the key did not answer in time, and the tokens may have been spent", remedy: "try again")
         case .overloaded:
             .unavailable(
-                "too many requests are waiting at this node, or the memory for idempotency keys is full",
-                remedy: "try again later, or at another node; GET /v1/cluster says if you must raise 'key-memory'")
+                "too many requests are waiting at this node", remedy: "try again later, or at another node")
+        case .journalFull: .full(.journal, name: "journal-full", title: "The journal's outbox is full")
+        case .idsFull: .full(.ids, name: "ids-full", title: "The memory for idempotency keys is full")
         case .notUpgraded:
             .unavailable(
                 "some nodes run an older version, which cannot do this", remedy: "upgrade all nodes, or ask another way"

@@ -41,8 +41,8 @@ struct DecisionAnswer {
     /// The response to a request that nobody could decide.
     func problem(_ cause: Decision.Cause) -> Problem {
         var problem = Acquirer.problem(cause)
-        // A flood of new keys fills the queue, and a proxy may take an error for a pass.
-        if cause == .overloaded, !bucket.isShadow, let visitorRefusal { problem.status = visitorRefusal }
+        // A proxy may take an error for a pass.
+        if cause.isShortage, !bucket.isShadow, let visitorRefusal { problem.status = visitorRefusal }
         return problem
     }
 

@@ -20,8 +20,7 @@ struct Reserver: Sendable {
         let decision: Decision = answer.decision
         if decision.cause == .overloaded {
             throw Problem.unavailable(
-                "too many reservations are open, too many requests are waiting at this node, or the memory for "
-                    + "idempotency keys is full",
+                "too many reservations are open, or too many requests are waiting at this node",
                 remedy: "commit or cancel some, or try again later")
         }
         if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }

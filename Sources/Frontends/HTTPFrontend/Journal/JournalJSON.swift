@@ -1,3 +1,4 @@
+import MillraceAdminAPI
 import MillraceLimiterCore
 import MillraceRuleFiles
 import NIOCore
@@ -28,6 +29,7 @@ struct JournalJSON: ~Copyable {
             break
         }
         json.text.add(#"],"next":"#, quoted: next.description)
+        json.text += #","outboxUsed":\#(JournalStatus.hundredths(page.outboxUsed))"#
         json.text.add(page.missed ? #","missed":true}"# : "}")
         return json.text.buffer
     }
@@ -56,6 +58,7 @@ struct JournalJSON: ~Copyable {
                 if plan.isEmpty { text.add(#","plan":null"#) } else { text.add(#","plan":"#, quoted: plan) }
             }
         }
+        if let terms = line.terms { text += #","terms":{\#(terms.all.map(\.json).joined(separator: ","))}"# }
         if let reason = line.reason { text.add(#","reason":"#, quoted: "\(reason)") }
         text.add(line.isErased ? #","erased":true}"# : "}")
     }
@@ -96,6 +99,27 @@ struct JournalJSON: ~Copyable {
             place /= 10
         }
         text += microseconds
+    }
+}
+
+extension JournalLine.Terms.Term {
+    /// Its fields, as a key's state has them.
+    fileprivate var json: String {
+        func text(_ value: String?) -> String { value.map(RuleFile.quoted) ?? "null" }
+        switch self {
+        case .plan(let name): return #""plan":\#(text(name))"#
+        case .end(nil): return #""until":null"#
+        case .end(let end?):
+            return #""until":\#(text(TimeText.render(end.until))),"then":\#(text(end.then)),"#
+                + #""thenNewWindow":\#(end.beginsWindow)"#
+        case .quotas([]): return #""quota":null"#
+        case .quotas(let quotas):
+            return #""quota":[\#(quotas.map { text(TermsText.render($0)) }.joined(separator: ","))]"#
+        case .cap(let tokens): return #""cap":\#(tokens?.description ?? "null")"#
+        case .startDay(let day): return #""startDay":\#(day?.description ?? "null")"#
+        case .timeZone(let name): return #""timeZone":\#(text(name))"#
+        case .blockedUntil(let time): return #""blockedUntil":\#(text(time.map(TimeText.render)))"#
+        }
     }
 }
 

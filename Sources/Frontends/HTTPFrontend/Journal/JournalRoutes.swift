@@ -1,10 +1,11 @@
 import HTTPTypes
 import HummingbirdCore
 import MillraceAccessTokens
+import MillraceAdminAPI
 import MillraceLimiterCore
 import NIOCore
 
-/// Answers the journal's reader: `GET /v1/journal`, and `POST /v1/journal/acknowledge`.
+/// Answers the journal's readers and their operators: the paths below `/v1/journal`.
 struct JournalRoutes: Sendable {
     /// The number of lines in an answer, unless the reader names another.
     static let defaultTop: Int = 1_000
@@ -21,12 +22,14 @@ struct JournalRoutes: Sendable {
     ) async throws(Problem) -> Response {
         try identify().need(.journal)
         var (start, wait, top): (ReaderStart, Duration, Int) = (.oldest, .zero, Self.defaultTop)
+        var reader: String = JournalChange.defaultReader
         for (name, value) in query {
             switch name {
             case "after": start = try ReaderStart(after: value)
+            case "reader": reader = try Self.checked(reader: value)
             case "waitMs": wait = try LongPoll.wait(value)
             case "top": top = try AdminRoutes.top(value, maximum: JournalPage.maximumTop)
-            default: throw AdminRoutes.unknownParameter(name, possible: "'after', 'waitMs' and 'top'")
+            default: throw AdminRoutes.unknownParameter(name, possible: "'after', 'reader', 'waitMs' and 'top'")
             }
         }
         // Otherwise a reader would wait at a node that is cut off, and never learn that there is news.
@@ -38,7 +41,8 @@ struct JournalRoutes: Sendable {
         } look: {
             (last: JournalPage?) throws(Problem) in
             try identify().need(.journal)
-            let answer: JournalAnswer = await control.journal(from: last.map { .after($0.next) } ?? start, top: top)
+            let answer: JournalAnswer = await control.journal(
+                from: last.map { .after($0.next) } ?? start, top: top, for: reader)
             guard case .page(let page) = answer else { throw Self.problem(answer, of: "the reading") }
             return page
         }
@@ -49,18 +53,82 @@ struct JournalRoutes: Sendable {
     }
 
     func acknowledge(_ body: ByteBuffer) async throws(Problem) -> Response {
-        let text: String = try KeyRoutes.scan(body, like: #"{"through":"CURSOR"}"#, KeyBody.acknowledgement)
+        let (text, reader) = try KeyRoutes.scan(body, like: #"{"through":"CURSOR"}"#, JournalBody.acknowledgement)
         guard let cursor = JournalPage.Cursor(text) else {
             throw KeyRoutes.refusal(
                 "the cursor in 'through' is damaged", remedy: "use a line's 'cursor' or an answer's 'next', unchanged")
         }
-        let answer: JournalAnswer = await control.acknowledgeJournal(through: cursor)
-        guard case .acknowledged(let waiting) = answer else { throw Self.problem(answer, of: "the acknowledgement") }
-        return AdminRoutes.ok(encoding: ["waiting": waiting])
+        let answer: JournalAnswer = await control.acknowledgeJournal(
+            through: cursor, by: try Self.checked(reader: reader))
+        guard case .acknowledged(let waiting, let used) = answer else {
+            throw Self.problem(answer, of: "the acknowledgement")
+        }
+        var json = JSONText()
+        json.object { json in
+            json.field("waiting", waiting)
+            json.field("outboxUsed", JournalStatus.hundredths(used))
+        }
+        return AdminRoutes.ok(json)
+    }
+
+    func readers() async throws(Problem) -> Response {
+        guard await control.catchUp(), let figures = await control.journalFigures() else {
+            throw .unavailable("this node may have missed changes", remedy: "try again, or at another node")
+        }
+        return AdminRoutes.ok(encoding: JournalStatus(figures))
+    }
+
+    /// Adds a reader, or removes it.
+    func change(reader text: String, _ method: HTTPRequest.Method) async throws(Problem) -> Response {
+        let name: String = try Self.checked(reader: text)
+        try await make(method == .put ? .addReader(name) : .removeReader(name))
+        return AdminRoutes.ok(encoding: ["name": name])
+    }
+
+    func changeSettings(_ body: ByteBuffer) async throws(Problem) -> Response {
+        let choice: JournalChange.WhenFull = try KeyRoutes.scan(
+            body, like: #"{"whenFull":"drop"}"#, JournalBody.settings)
+        try await make(.whenFull(choice))
+        return AdminRoutes.ok(encoding: ["whenFull": choice.rawValue])
+    }
+
+    func replay(_ body: ByteBuffer, id: Invocation?, by caller: Caller, through keys: KeyRoutes) async throws
+        -> Response
+    {
+        guard let id else {
+            throw Problem.malformed(
+                "a replay needs an 'Idempotency-Key', or its repeat would count again", remedy: "send one")
+        }
+        let example: String = #"{"rule":"api","key":"ann","lines":[{"window":"2027-01-01T00:00:00Z","tokens":5}]}"#
+        var request: KeyRequest = try await rendering.run(for: caller, bytes: body.readableBytes) {
+            Result { try KeyRoutes.scan(body, like: example, JournalBody.replay) }
+        }.get()
+        request.idempotencyKey = id.key
+        let answer: KeyAnswer = try await keys.submit(request, by: caller)
+        return AdminRoutes.ok(encoding: ["replayed": request.items.count]).marked(replayed: !answer.hasChanged)
+    }
+
+    private func make(_ change: JournalChange) async throws(Problem) {
+        let answer: JournalAnswer = await control.changeJournal(change)
+        guard answer == .changed else { throw Self.problem(answer, of: "the change") }
+    }
+
+    private static func checked(reader name: String) throws(Problem) -> String {
+        guard JournalChange.isName(name) else {
+            throw .malformed(
+                "'\(name.prefix(80))' is not a valid name for a reader",
+                remedy: "use 1 to \(JournalChange.maximumNameLength) letters, digits, '.', '_', ':' and '-'")
+        }
+        return name
     }
 
     private static func problem(_ answer: JournalAnswer, of request: String) -> Problem {
         if case .unavailable(let cause) = answer { return .unconfirmed(request, cause: cause) }
+        if answer == .tooManyReaders {
+            return KeyRoutes.refusal(
+                "the journal has \(JournalChange.maximumReaders) readers already",
+                remedy: "remove one with 'millrace journal readers --remove NAME'")
+        }
         return Problem(
             status: .unprocessableContent, name: "foreign-cursor", title: "The cursor is not one of this journal",
             detail: "the cursor is of another cluster or of the notices, or it lies beyond the journal's last line",

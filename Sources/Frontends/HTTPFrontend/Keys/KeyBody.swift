@@ -1,8 +1,7 @@
 import MillraceLimiterCore
 import MillraceRuleFiles
 
-/// Parses the bodies of requests that change keys, or free their lines. It accepts strict JSON without
-/// unknown or repeated fields.
+/// Parses the bodies of requests that change keys. It accepts strict JSON without unknown or repeated fields.
 enum KeyBody {
     /// The maximum length of a body with many keys, in bytes. The largest ``KeyRequest`` fits even if every byte of
     /// its keys is escaped.
@@ -56,17 +55,6 @@ enum KeyBody {
             throw ScanError(offset: json.offset, message: "the field '\(rule == nil ? "rule" : "key")' is missing")
         }
         return KeyRequest(rule: rule, key: key, action: .refund(cost), plan: plan)
-    }
-
-    /// `{"through":"CURSOR"}`
-    static func acknowledgement(_ body: Span<UInt8>) throws(ScanError) -> String {
-        var (json, cursor): (JSONScanner, String) = (JSONScanner(), "")
-        try object(&json, body, fields: ["through"]) {
-            (json: inout JSONScanner, body: Span<UInt8>, _: String) throws(ScanError) in
-            cursor = try json.string(body, field: "through").string(in: body)
-        }
-        try end(&json, body)
-        return cursor
     }
 
     /// `{"keys":{"a":{"plan":"pro"},"b":{"plan":null}}}`. A key may have a list of changes, which act in order.
@@ -157,7 +145,7 @@ enum KeyBody {
     }
 
     /// The name of a plan, or null.
-    private static func plan(_ json: inout JSONScanner, _ body: Span<UInt8>, field: StaticString) throws(ScanError)
+    static func plan(_ json: inout JSONScanner, _ body: Span<UInt8>, field: StaticString) throws(ScanError)
         -> String?
     {
         json.take(word: "null", body) ? nil : try json.string(body, field: field).string(in: body)
@@ -247,7 +235,7 @@ enum KeyBody {
         return offset < body.count && body[offset] == UInt8(ascii: sign)
     }
 
-    private static func read<Value>(
+    static func read<Value>(
         _ text: String, of field: String, at offset: Int, _ parse: (String) throws(TermsText.Fault) -> Value
     ) throws(ScanError) -> Value {
         do { return try parse(text) } catch {
@@ -256,7 +244,7 @@ enum KeyBody {
     }
 
     /// Reads an object that has at least one of `fields`. `value` reads the value of each.
-    private static func object(
+    static func object(
         _ json: inout JSONScanner, _ body: Span<UInt8>, fields: [String],
         value: (inout JSONScanner, Span<UInt8>, String) throws(ScanError) -> Void
     ) throws(ScanError) {
@@ -275,7 +263,7 @@ enum KeyBody {
         if seen.isEmpty { throw ScanError(offset: json.offset, message: "the field \(choices) is missing") }
     }
 
-    private static func end(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
+    static func end(_ json: inout JSONScanner, _ body: Span<UInt8>) throws(ScanError) {
         json.skipSpace(body)
         guard json.offset == body.count else { throw json.error("unexpected data after the object", body) }
     }

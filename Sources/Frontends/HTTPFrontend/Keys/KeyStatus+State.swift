@@ -111,6 +111,7 @@ extension KeyHistory.Change {
         case .thenSameWindow: (action, thenNewWindow) = ("until", false)
         case .cap(let most): (action, cap) = ("cap", most)
         case .erase: action = "delete"
+        case .replay: action = "replay"
         }
         if !change.forgotten.isEmpty {
             forgotten = Dictionary(

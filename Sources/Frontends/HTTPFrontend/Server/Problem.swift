@@ -102,6 +102,13 @@ struct Problem: Error, Equatable {
             headers: [HTTPField(name: .retryAfter, value: String(seconds))])
     }
 
+    /// A response with status 503 that a quick repeat would get again.
+    static func full(_ shortage: Shortage, name: String, title: String) -> Problem {
+        Problem(
+            status: .serviceUnavailable, name: name, title: title, detail: shortage.detail, remedy: shortage.remedy,
+            headers: [HTTPField(name: .retryAfter, value: "60")])
+    }
+
     /// `raise` names the limit that is too low.
     static func neverPasses(_ detail: String, raise: String, isQuota: Bool = false) -> Problem {
         Problem(

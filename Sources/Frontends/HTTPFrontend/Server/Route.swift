@@ -31,6 +31,10 @@ enum Route: String, CaseIterable {
     case notices = "/v1/notices"
     case journal = "/v1/journal"
     case acknowledge = "/v1/journal/acknowledge"
+    case readers = "/v1/journal/readers"
+    case reader = "/v1/journal/readers/{name}"
+    case journalSettings = "/v1/journal/settings"
+    case replay = "/v1/journal/replay"
     case keyHistory = "/v1/keys/history"
     case domains = "/v1/domains"
     case domain = "/v1/domains/{name}"
@@ -65,21 +69,22 @@ enum Route: String, CaseIterable {
         switch self {
         case .batch: [.post]
         case .acquire, .reserve, .commit, .cancel, .charge, .descriptors, .rateLimits, .slots, .keyReset, .keyGrant,
-            .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge, .queriedKeyReset, .queriedKeyGrant:
+            .refund, .clockSync, .clockSkip, .progress, .undo, .acknowledge, .replay, .queriedKeyReset,
+            .queriedKeyGrant:
             [.post]
         // Proxies may use any other method, too: see ``CheckRequest``.
         case .check, .authRequest: [.get]
         case .rules: [.get, .put, .post]
         case .rule, .key, .queriedKey: [.get, .put, .delete]
-        case .member, .slot: [.put, .delete]
+        case .member, .slot, .reader: [.put, .delete]
         case .purge: [.post]
         case .domain: [.delete]
         case .dryRun: [.post]
         case .ruleKeys: [.get, .put]
-        case .rollback, .leader: [.put]
+        case .rollback, .leader, .journalSettings: [.put]
         case .domains, .history, .members, .backup, .cluster, .keys, .keyHistory, .events, .record, .envoyHealth,
             .healthCheck, .liveCheck, .healthz, .readyz, .metrics, .description, .page, .clock, .usage, .plans,
-            .keyUsage, .queriedKeyUsage, .notices, .journal:
+            .keyUsage, .queriedKeyUsage, .notices, .journal, .readers:
             [.get]
         }
     }

@@ -103,6 +103,16 @@ struct Router: Sendable {
         case .acknowledge:
             try caller.need(.journal)
             return try await journal.acknowledge(try await body(AcquireBody.maximumBytes))
+        case .readers, .reader:
+            try caller.need(.journal)
+            return try await route == .readers ? journal.readers() : journal.change(reader: parameter, method)
+        case .journalSettings:
+            try caller.need(.admin)
+            return try await journal.changeSettings(try await body(AcquireBody.maximumBytes))
+        case .replay:
+            try caller.need(.admin)
+            return try await journal.replay(
+                try await body(KeyBody.maximumBytes), id: Invocation(of: head), by: caller, through: keys)
         case .plans: return try await keys.plans(ofRule: parameter, for: caller)
         case .ruleKeys:
             let id: Invocation? = try Invocation(of: head)

@@ -641,13 +641,21 @@ final class NodeDriver: @unchecked Sendable {
     /// Sets the cluster's clock to the wall clocks.
     func setClock() async -> Completion.Result { await change { $0.setClockToWall(now: SystemClock.now()) } }
 
-    /// Frees the journal's lines up to a cursor.
-    func acknowledgeJournal(through cursor: JournalPage.Cursor) async -> JournalAnswer {
+    /// Notes that a reader has the journal's lines up to a cursor.
+    func acknowledgeJournal(through cursor: JournalPage.Cursor, by reader: String) async -> JournalAnswer {
+        await askJournal { $0.runtime.acknowledgeJournal(through: cursor, by: reader, number: $1, now: $2) }
+    }
+
+    func changeJournal(_ change: JournalChange) async -> JournalAnswer {
+        await askJournal { $0.runtime.changeJournal(change, number: $1, now: $2) }
+    }
+
+    private func askJournal(_ ask: @escaping @Sendable (NodeDriver, UInt64, ClockTime) -> Void) async -> JournalAnswer {
         await withCheckedContinuation { continuation in
             loop.execute { [self] in
                 guard !isStopped else { return continuation.resume(returning: .unavailable(.timeout)) }
                 let (number, now) = (journalCallers.add { continuation.resume(returning: $0) }, SystemClock.now())
-                runtime.acknowledgeJournal(through: cursor, number: number, now: now)
+                ask(self, number, now)
                 finish(now)
             }
         }

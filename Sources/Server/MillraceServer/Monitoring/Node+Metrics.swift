@@ -135,13 +135,24 @@ extension MetricsText {
 
     fileprivate mutating func add(_ journal: JournalFigures) {
         counter("millrace_journal_lines_total", "Lines that the cluster has written to its journal.", journal.lines)
-        gauge("millrace_journal_waiting_lines", "Lines that no reader has acknowledged yet.", journal.waiting)
+        gauge("millrace_journal_waiting_lines", "Lines that not all readers have acknowledged yet.", journal.waiting)
         gauge("millrace_journal_outbox_used_ratio", "How much of the outbox those lines fill.", journal.used)
         counter(
             "millrace_journal_dropped_lines_total", "Lines that a full outbox has dropped.", journal.dropped)
         gauge(
             "millrace_journal_oldest_age_seconds", "How long the oldest line has waited; 0 if none waits.",
             Double(journal.oldestAge) / 1e9)
+        gauge(
+            "millrace_journal_refuses_when_full", "1 if a full outbox refuses calls, and 0 if it drops lines.",
+            journal.whenFull == .refuse ? 1 : 0)
+        gauge(
+            "millrace_journal_seconds_left", "When the outbox will be full if no line is freed; +Inf if none waits.",
+            journal.timeLeft.map { String($0 / 1_000_000_000) } ?? "+Inf")
+        for reader in journal.readers {
+            gauge(
+                "millrace_journal_reader_age_seconds", "How long the oldest line has waited for a reader.",
+                Double(reader.oldestAge) / 1e9, "reader=\"\(reader.name)\"")
+        }
     }
 
     fileprivate mutating func add(_ owner: Owner.Counters) {

@@ -44,7 +44,7 @@ enum KeyTerm: String, CaseIterable {
             case .thenSameWindow: fields.append(#""thenNewWindow":false"#)
             case .cap(let tokens): fields.append(#""cap":\#(tokens?.description ?? "null")"#)
             case .newWindow: fields.append(#""newWindow":true"#)
-            case .show, .reset, .block, .grant, .credit, .refund, .erase: break
+            case .show, .reset, .block, .grant, .credit, .refund, .erase, .replay: break
             }
         }
         if !usage.isEmpty { fields.append(#""used":{\#(usage.joined(separator: ","))}"#) }

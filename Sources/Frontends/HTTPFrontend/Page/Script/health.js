@@ -57,10 +57,16 @@ function showNodes() {
   if (cluster.journal) put('journal-state', outage ? 'unknown' : backlogOf(cluster.journal));
 }
 
-// How far the journal's reader is behind.
-function backlogOf({waitingLines, oldestAgeSeconds, outboxUsed, droppedLines}) {
-  const backlog = waitingLines === 0 ? 'its reader has all lines.'
-    : `its reader is ${plural(waitingLines, 'line')} and ${span(1000 * oldestAgeSeconds)} behind.`
-      + (outboxUsed > 0 ? ` The outbox is ${Math.round(100 * outboxUsed)}\u00a0% full.` : '');
-  return backlog + (droppedLines > 0 ? ` A full outbox has dropped ${plural(droppedLines, 'line')} so far.` : '');
+// How far the journal's readers are behind, and how long the outbox lasts.
+function backlogOf({waitingLines, readers, outboxUsed, secondsLeft, whenFull, droppedLines}) {
+  const behind = readers.filter(({waiting}) => waiting > 0).map(({name, waiting, oldestAgeMs}) =>
+    `the reader ${name} is ${plural(waiting, 'line')} and ${span(oldestAgeMs)} behind`);
+  const backlog = behind.length > 0 ? behind.join(', and ')
+    : waitingLines > 0 ? `it has ${plural(waitingLines, 'line')}, and no reader` : 'no line waits';
+  const effect = whenFull === 'refuse' ? 'new calls are refused' : 'its oldest lines are dropped';
+  const outbox = outboxUsed >= 1 ? ` The outbox is full, so ${effect}.`
+    : outboxUsed > 0 ? ` The outbox is ${Math.round(100 * outboxUsed)}\u00a0% full. If no line is freed, ${effect}`
+      + ` in ${span(1000 * secondsLeft)}.` : '';
+  return `${backlog}.${outbox}`
+    + (droppedLines > 0 ? ` A full outbox has dropped ${plural(droppedLines, 'line')} so far.` : '');
 }

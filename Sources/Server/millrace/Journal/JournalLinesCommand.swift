@@ -5,17 +5,12 @@ import MillraceCommandLineSupport
 import MillraceServer
 import MillraceTerminalOutput
 
-/// `millrace journal`: each change of a bill or of a balance.
-struct JournalCommand: AsyncParsableCommand {
+/// `millrace journal lines`: each change of a bill or of a balance.
+struct JournalLinesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "journal", abstract: "Print each change of a bill or of a balance as CSV, oldest first.",
+        commandName: "lines", abstract: "Print each change of a bill or of a balance as CSV, oldest first.",
         discussion: """
-              millrace journal --follow
-              millrace journal --json --acknowledge >> journal.jsonl
-
-            A rule with 'journal: month' writes a line for each change of a key's usage in that period, or of its \
-            credits. One journal serves all rules. Its lines wait in the cluster until a reader acknowledges them, \
-            and the command begins with the oldest one that waits.
+            It begins with the oldest line that its reader has not acknowledged.
 
             The columns are \(JournalOutput.heading.replacing(",", with: ", ")). 'tokens' and 'credits' are \
             changes, 'plan' is that of the export's row that the line changes, and 'labels' is a JSON object. A text \
@@ -31,16 +26,19 @@ struct JournalCommand: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Begin behind the line with this cursor.", valueName: "cursor"))
     var after: String?
 
+    @Option(help: ArgumentHelp("Read as the reader with this name, and not as 'default'.", valueName: "name"))
+    var reader: String?
+
     @Flag(help: "Print each line as a JSON object.")
     var json: Bool = false
 
     @Flag(
         help: ArgumentHelp(
-            "Remove the printed lines, and all earlier ones, from the cluster.",
+            "Tell the cluster that the reader has the printed lines, and all earlier ones.",
             discussion: """
-                No other reader gets them then, so do not use it beside millrace-archive. The lines are first synced \
-                to the file, or written to the pipe. After a failure, the next run may print some of them again: \
-                they have the same 'number'.
+                From then on, the cluster keeps each line until this reader has it, and a full outbox refuses calls. So \
+                run it regularly, or remove the reader. The lines are first synced to the file, or written to the \
+                pipe. After a failure, the next run may print some of them again: they have the same 'number'.
                 """))
     var acknowledge: Bool = false
 
@@ -54,7 +52,8 @@ struct JournalCommand: AsyncParsableCommand {
 
     func validate() throws {
         if acknowledge, after == "now" {
-            throw ValidationError("this would remove lines that nobody has read: omit --after now, or --acknowledge")
+            throw ValidationError(
+                "this would acknowledge lines that nobody has read: omit --after now, or --acknowledge")
         }
     }
 
@@ -80,6 +79,7 @@ struct JournalCommand: AsyncParsableCommand {
 
     private func read(after cursor: String?, waitMs: Int, with client: HTTPClient) async throws -> JournalOutput {
         var path: String = "/v1/journal?top=\(Self.pageSize)&waitMs=\(waitMs)"
+        if let reader { path += "&reader=" + KeyCommand.encoded(reader.utf8) }
         if let cursor { path += "&after=" + KeyCommand.encoded(cursor.utf8) }
         let answer: HTTPClient.Answer = try await client.sendPatiently("GET", path, forEver: waitMs > 0)
         guard answer.status == 200 else { throw client.failure(answer) }
@@ -96,8 +96,10 @@ struct JournalCommand: AsyncParsableCommand {
         try writeOutput(json ? page.json : page.csv)
         guard acknowledge else { return }
         try syncOutput()
+        var fields: [String: String] = ["through": last.cursor]
+        fields["reader"] = reader
         let answer: HTTPClient.Answer = try await client.sendPatiently(
-            "POST", "/v1/journal/acknowledge", body: PrintableJSON.data(of: ["through": last.cursor]), forEver: follow)
+            "POST", "/v1/journal/acknowledge", body: PrintableJSON.data(of: fields), forEver: follow)
         guard answer.status == 200 else { throw client.failure(answer) }
     }
 }

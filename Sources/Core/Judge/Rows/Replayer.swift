@@ -1,0 +1,84 @@
+package import MillraceLimiterCore
+
+/// Puts a ``LostLine`` back into its key's rows and balance (docs/internals/log.md, "Replaying lines").
+///
+/// The call was judged when it was made, so no limit has a say, and the line's figures decide what credits pay.
+struct Replayer {
+    private let line: LostLine
+    private let customer: Customer
+    private let now: Moment
+
+    init(_ line: LostLine, of customer: Customer, at now: Moment) {
+        (self.line, self.customer, self.now) = (line, customer, now)
+    }
+
+    /// The key's rule must have a journal, and the key its ``Account/holds``.
+    func apply(to account: inout Account) {
+        let (policy, plan): (AccountPolicy, PlanID) = (account.policy!, account.plan(of: line, at: now.time))
+        // A key without a stored plan has that of its last request.
+        let customer = Customer(key: customer.key, plan: account.name == nil ? plan : nil)
+        let credits: Int64 = changeBalance(of: &account)
+        let counters: ShortList<CounterTerms> = account.counters(
+            under: .rule(account.setting.rule, plan: plan), at: now.clock)
+        let journal: Period = policy.periods.first { $0.counter == policy.journal }!
+        let payer: BucketID? = counters.first(where: \.takesCredits)?.id
+        var spent: Int64 = 0
+        Bookkeeper(at: now).update(&account, as: Customer(key: customer.key))
+        for terms in counters where !terms.period!.isSliding {
+            let isOfJournal: Bool = terms.period!.counter == journal.counter
+            let isLonger: Bool = terms.period!.length >= journal.length
+            guard let time = isOfJournal ? line.window : line.at ?? (isLonger ? line.window : nil) else { continue }
+            let paid: Int64 = terms.id == payer || payer == nil && isOfJournal ? -credits : 0
+            let windows = PastWindows(terms, of: customer, at: now)
+            windows.change(at: min(time, now.time), opens: line.tokens > 0, in: &account) { window, start, account in
+                spent += count(paying: paid, in: &window, since: start, terms, &account)
+            }
+        }
+        account.newCredits += max(0, (Amount(credits) + spent).value)
+    }
+
+    /// Returns the change. A take-back that has missed credits has a line of its own, so this pays no debt.
+    private func changeBalance(of account: inout Account) -> Int64 {
+        let credits: Int64 = min(max(line.credits, -account.credits), Quota.maximumTokens - account.credits)
+        guard credits != 0 else { return 0 }
+        var own: StoredTerms = account.terms ?? StoredTerms(rule: account.setting.rule)
+        (own.terms.credits, own.hasHadCredits) = (own.terms.credits + credits, true)
+        account.terms = own
+        return credits
+    }
+
+    /// Counts the line in one window, which takes back what was counted from `start` on. Returns the change of the
+    /// window's credits.
+    private func count(
+        paying paid: Int64, in window: inout KeptWindow, since start: Int64, _ terms: CounterTerms,
+        _ account: inout Account
+    ) -> Int64 {
+        var rows: WindowRows = Splitter.rows(of: window, in: account)
+        guard line.tokens > 0 || rows.all.contains(where: { $0.plan == terms.plan }) else { return 0 }
+        let isOpen: Bool = now.time < window.billed.end
+        rows.addRow(
+            of: terms.plan, limit: isOpen ? account.window(terms, at: now).limit : terms.tokens,
+            at: min(max(line.at ?? .max, window.billed.start + 1), window.billed.end, now.time), isOpen: isOpen)
+        if let last = rows.all.last, last.plan != window.billed.plan {
+            (window.billed.plan, window.billed.limit) = (last.plan, last.limit ?? -1)
+            (window.billed.granted, window.billed.isFree) = (0, terms.isFree)
+        }
+        let spent: Int64 = rows.replay(
+            line.tokens, paid: paid, inRowOf: terms.plan, isFree: terms.isFree,
+            holds: account.holds(in: window, from: start))
+        window.used = rows.used
+        window.billed.fromCredits += spent
+        Splitter(at: now).store(rows, of: window, in: &account)
+        return spent
+    }
+}
+
+extension Account {
+    /// The plan whose row gets the tokens of a line.
+    package func plan(of line: LostLine, at time: Int64) -> PlanID {
+        switch line.row {
+        case .ofPlan(let name): name.map(PlanID.init(name:)) ?? .none
+        case .ofPresentPlan: tier(in: policy!, requested: name?.plan ?? .none, at: time).tier.id
+        }
+    }
+}

@@ -1,0 +1,62 @@
+package import MillraceBasics
+
+/// The figures of a line that a restore has lost, and that is to be put back. Times are nanoseconds since 1970.
+public struct LostLine: Hashable, Sendable {
+    /// The row of its window that gets the tokens.
+    public enum Row: Hashable, Sendable {
+        /// Nil for the rule's own limits.
+        case ofPlan(String?)
+        case ofPresentPlan
+    }
+
+    /// A time in its window of the journal's period.
+    public var window: Int64
+    /// When its call was made. Without that, shorter periods than the journal's do not count it.
+    public var at: Int64?
+    public var row: Row = .ofPresentPlan
+    /// The changes of the row's usage, and of the key's balance.
+    public var tokens: Int64 = 0
+    public var credits: Int64 = 0
+    /// What the new line says of the call.
+    public var note: CallNote?
+
+    /// The maximum number in a request.
+    public static let maximumCount: Int = 1_000
+    /// A time that is up to so much ahead of the cluster's clock means the present: another cluster has written it.
+    package static let greatestLead: Int64 = 60_000_000_000
+
+    public init(window: Int64) { self.window = window }
+
+    /// The plan that it names.
+    package var plan: String? { if case .ofPlan(let name) = row { name } else { nil } }
+
+    /// The size of its encoding at most.
+    var byteCount: Int { 48 + (plan?.utf8.count ?? 0) + (note?.byteCount ?? 0) }
+
+    /// Why no rule can take it; nil if there is no such reason.
+    var fault: String? {
+        guard [tokens, credits].allSatisfy({ $0.magnitude <= Quota.maximumTokens }) else {
+            return "a line can change up to \(Quota.maximumTokens) tokens and credits"
+        }
+        guard [window, at ?? 0].allSatisfy((0...Period.latestTime).contains) else {
+            return "a line's times must be from 1970 to 2116"
+        }
+        return nil
+    }
+
+    package func encode(into writer: inout ByteWriter) {
+        for number in [window, at ?? -1, tokens, credits] { writer.write(number) }
+        writer.write(row != .ofPresentPlan)
+        writer.write(plan ?? "")
+        CallNote.write(note, into: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingFailure) {
+        window = try reader.read()
+        if case let time = try reader.read(Int64.self), time != -1 { at = time }
+        (tokens, credits) = try (reader.read(), reader.read())
+        let (isNamed, name): (Bool, String) = try (reader.readBool(), reader.readString(limit: Rule.maximumNameLength))
+        if isNamed { row = .ofPlan(name.isEmpty ? nil : name) }
+        note = try CallNote.read(from: &reader)
+    }
+}
