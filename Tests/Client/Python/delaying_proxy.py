@@ -14,6 +14,7 @@ class DelayingProxy:
     def __init__(self, node, seconds):
         self.share = 0
         self.under_way = set()
+        self.lost_batches = 0
         proxy, chance = self, random.Random()
 
         class Handler(BaseHTTPRequestHandler):
@@ -37,6 +38,8 @@ class DelayingProxy:
                         fields = "".join(f"{name}: {value}\r\n" for name, value in answer.getheaders())
                         self.wfile.write(f"HTTP/1.1 {answer.status} -\r\n{fields}\r\n".encode() + content)
                         self.close_connection = False
+                    elif self.path == "/v1/batch" and answer.status == 200:
+                        proxy.lost_batches += 1
                 proxy.under_way.discard(self)
 
             do_GET = do_POST = forward

@@ -3,6 +3,7 @@
 import json
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -41,6 +42,16 @@ class Request:
     headers: dict
     body: dict | None
     connection: int
+    is_joined: bool = False
+
+    def part(self, call):
+        """A call of this batch, as the request that it stands for."""
+        body = dict(call)
+        verb, id = body.pop("do", "acquire"), body.pop("id", None)
+        names = {"idempotencyKey": "Idempotency-Key", "attempt": "Millrace-Attempt"}
+        headers = self.headers | {field: body.pop(name) for name, field in names.items() if name in body}
+        path = f"/v1/reserve/{id}/{verb}" if id else f"/v1/{verb}"
+        return Request(self.node, "POST", path, headers, body or None, self.connection, is_joined=True)
 
     @property
     def id(self):
@@ -53,6 +64,9 @@ class MockNodes:
 
     Probes are not in `requests`. A node passes them if it is in `ready`. Undos, which come in the background, have
     the lists `undos` and `undo_answers`.
+
+    Each call of a batch is a request of its own there, and `batches` has the whole requests. If a call gets no proper
+    answer, so does its batch. `batch_answers` are for the next whole batches.
     """
 
     def __init__(self, count, address=("127.0.0.1", 0)):
@@ -60,6 +74,8 @@ class MockNodes:
         self.requests = []
         self.undo_answers = [UNDONE]
         self.undos = []
+        self.batches = []
+        self.batch_answers = []
         self.probes = []
         self.ready = set()
         self._lock = threading.Lock()
@@ -81,11 +97,27 @@ class MockNodes:
         if request.path == "/readyz":
             self.probes.append(request.node)
             return (200, {"ready": True}) if request.node in self.ready else DROP
+        if request.path != "/v1/batch":
+            return self._resolve(self._note(request), request)
+        self.batches.append(request)
+        if self.batch_answers:
+            return self._resolve(self.batch_answers.pop(0), request)
+        calls = [request.part(call) for call in request.body["calls"]]
+        with ThreadPoolExecutor(min(len(calls), 16)) as threads:
+            answers = list(threads.map(self._resolve, [self._note(call) for call in calls], calls))
+        for answer in answers:
+            if not isinstance(answer, tuple):
+                return answer
+        return 200, {"answers": [{**one[1], "status": one[0], "headers": (*one, {})[2]} for one in answers]}
+
+    def _note(self, request):
         with self._lock:
             is_undo = request.path == "/v1/undo"
             requests, answers = (self.undos, self.undo_answers) if is_undo else (self.requests, self.answers)
             requests.append(request)
-            answer = answers.pop(0) if len(answers) > 1 else answers[0]
+            return answers.pop(0) if len(answers) > 1 else answers[0]
+
+    def _resolve(self, answer, request):
         answer = answer(request) if callable(answer) else answer
         if answer == HANG:
             self._closed.wait()

@@ -32,12 +32,16 @@ def test_a_blocked_event_loop_causes_no_repeat(mock, is_connected):
                 await asyncio.gather(*(limiter.acquire("api", "first") for _ in range(10)))
             calls = asyncio.gather(*(limiter.acquire("api", "ann") for _ in range(10)))
             await asyncio.sleep(0)
+            if is_connected:
+                await asyncio.to_thread(eventually, lambda: len(mock.requests) == 20)
             time.sleep(2.2)  # noqa: ASYNC251
+            runs_again.set()
             assert all(await calls)
 
     # The answers come only once the loop runs again, as they do if it has blocked before it could send the requests.
+    runs_again = threading.Event()
     mock.answers = [
-        lambda request: time.sleep(2.3 if is_connected and request.body["key"] == "ann" else 0.1) or ALLOWED
+        lambda request: (request.body["key"] == "first" or runs_again.wait()) and (time.sleep(0.1) or ALLOWED)
     ]
     asyncio.run(main())
     assert sum(request.body["key"] == "ann" for request in mock.requests) == 10
@@ -218,9 +222,9 @@ def test_an_outage_is_forgotten_once_no_call_asks_about_it(connect, mock, monkey
 def test_an_outage_lasts_while_a_majority_is_dead(make_client, tmp_path, monkeypatch):
     looks, attempt = [], _cluster.Cluster._attempt
 
-    def noted(self, call, node, *arguments):
-        outcome = yield from attempt(self, call, node, *arguments)
-        if (call.body or {}).get("cost") == 0 and node.endpoint.name == nodes.addresses[0]:
+    def noted(self, step):
+        outcome = yield from attempt(self, step)
+        if (step.call.body or {}).get("cost") == 0 and step.node.endpoint.name == nodes.addresses[0]:
             looks.append(outcome)
         return outcome
 

@@ -20,6 +20,8 @@ pytestmark = pytest.mark.system
 
 # A customer's four visitors each ask for 30 tokens about once a second, which is twice its rate.
 RULES = "rules: [{name: api, rate: {tokens: 60, per: 1s}, quota: 100000000/720h}]"
+CROWD = 8
+"""Each client also serves so many visitors at the same moment, so that their calls are joined."""
 VISITORS = 4 * ["ann", "bob"]
 SETTINGS = {"exactly_once": True, "timeout": 3}
 STREAM = {"on_expiry": "progress", "ttl": 2}
@@ -78,31 +80,40 @@ class Application:
         return None
 
     def run_blocking(self, addresses):
+        def request(customer):
+            try:
+                self.blocking_request(limiter, f"blocking-{customer}")
+            except (Refused, Unavailable, HungUp) as error:
+                self.note(type(error).__name__)
+
         def visit(customer):
             while not self.stop.wait(random.uniform(0, 1.5)):
-                try:
-                    self.blocking_request(limiter, f"blocking-{customer}")
-                except (Refused, Unavailable, HungUp) as error:
-                    self.note(type(error).__name__)
+                request(customer)
 
-        with Client(addresses, **SETTINGS) as limiter, ThreadPoolExecutor(len(VISITORS)) as threads:
-            list(threads.map(visit, VISITORS))
+        with Client(addresses, **SETTINGS) as limiter, ThreadPoolExecutor(len(VISITORS) + CROWD) as threads:
+            visits = threads.map(visit, VISITORS)
+            while not self.stop.wait(0.5):
+                list(threads.map(request, [f"crowd-{i}" for i in range(CROWD)]))
+            list(visits)
 
     async def run_async(self, addresses):
-        async def visit(customer):
+        async def request(customer):
             """Visitors hang up at any moment, also while their call is under way."""
+            try:
+                async with asyncio.timeout(random.choice([None, None, random.uniform(0, 0.1)])):
+                    await self.async_request(limiter, f"async-{customer}")
+            except (Refused, Unavailable) as error:
+                self.note(type(error).__name__)
+            except TimeoutError:
+                self.note("HungUp")
+
+        async def visit(*customers):
             while not self.stop.is_set():
-                try:
-                    async with asyncio.timeout(random.choice([None, None, random.uniform(0, 0.1)])):
-                        await self.async_request(limiter, f"async-{customer}")
-                except (Refused, Unavailable) as error:
-                    self.note(type(error).__name__)
-                except TimeoutError:
-                    self.note("HungUp")
+                await asyncio.gather(*map(request, customers))
                 await asyncio.sleep(random.uniform(0, 1.5))
 
         async with AsyncClient(addresses, **SETTINGS) as limiter:
-            await asyncio.gather(*map(visit, VISITORS))
+            await asyncio.gather(*map(visit, VISITORS), visit(*(f"crowd-{i}" for i in range(CROWD))))
 
 
 def disturb(nodes, application):
@@ -148,6 +159,7 @@ def test_the_bill_is_what_the_application_was_told(tmp_path, monkeypatch, caplog
             try:
                 for proxy in proxies:
                     proxy.share = 0.08
+                eventually(lambda: sum(proxy.lost_batches for proxy in proxies) >= 2, within=120)
                 disturb(nodes, application)
             finally:
                 application.stop.set()

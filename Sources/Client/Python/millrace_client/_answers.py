@@ -7,18 +7,10 @@ from typing import Any, Literal
 from ._encoding import key_from_list, time_from
 from ._errors import InvalidCall, MillraceError
 from ._exchange import Answer
+from ._http import LIMIT_FIELDS, REPLAYED_FIELD
 from ._undo import Invocation, Undo
 
 _REFUSALS_WITHOUT_A_TIME = ("cost-above-burst", "cost-above-quota", "charge-too-large", "no-free-slot")
-_LIMIT_FIELDS = (
-    "RateLimit-Policy",
-    "RateLimit",
-    "X-RateLimit-Limit",
-    "X-RateLimit-Remaining",
-    "X-RateLimit-Reset",
-    "Retry-After",
-)
-_LIMIT_NAMES = {name.lower(): name for name in _LIMIT_FIELDS}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -227,41 +219,52 @@ def decision_of(answer: Answer, invocation: Invocation | None = None) -> Decisio
     if answer.problem in _REFUSALS_WITHOUT_A_TIME:
         detail, rule, permit = (answer.body.get(name) for name in ("detail", "rule", "permit"))
         return Decision(allowed=False, retry_after=None, detail=detail, rule=rule, permit=permit)
-    headers = {name: answer.headers[lower] for lower, name in _LIMIT_NAMES.items() if lower in answer.headers}
-    decision = _decision_in(answer.checked(), _is_replayed(answer), headers)
+    headers = {name: value for name, value in answer.headers.items() if name in LIMIT_FIELDS}
+    return _decision_in(answer.checked(), _is_replayed(answer), headers, invocation)
+
+
+class _Draft(Decision):
+    """A decision that is not frozen yet. Filling in a frozen one would take a sixth of a joined call's time."""
+
+    __slots__ = ()
+    __setattr__ = object.__setattr__
+    __delattr__ = object.__delattr__
+
+
+def _decision_in(
+    body: dict[str, Any], replayed: bool, headers: dict[str, str], invocation: Invocation | None = None
+) -> Decision:
+    get = body.get
+    draft: Any = object.__new__(_Draft)
+    draft.allowed = get("allowed", True)  # A charge that has counted omits the field.
+    draft.limit = get("limit", 0)
+    draft.remaining = get("remaining", 0)
+    draft.needs_credits = needs_credits = get("needsCredits", False)
+    draft.retry_after = None if needs_credits else get("retryAfterMs", 0) / 1000
+    draft.detail = "the key needs credits" if needs_credits else None
+    draft.reset_after = get("resetAfterMs", 0) / 1000
+    draft.waited = get("waitedMs", 0) / 1000
+    draft.debt = get("debtMs", 0) / 1000
+    draft.rule = get("rule")
+    draft.permit = get("permit")
+    draft.refused_by = get("refusedBy")
+    draft.per = get("per")
+    draft.plan = get("plan")
+    draft.unlimited = get("unlimited", False)
+    draft.blocked = get("blocked", False)
+    draft.shadow = get("shadow", False)
+    draft.isolated = get("isolated", False)
+    draft.no_room = get("noRoom", False)
+    draft.replayed = replayed
+    draft.limits = tuple(map(_limit_of, body["limits"])) if "limits" in body else ()
+    draft.permits = tuple(_decision_in(one, replayed, {}) for one in body["permits"]) if "permits" in body else ()
+    draft.headers = headers
+    draft.violated_policies = tuple(get("violated-policies", ()))
     if invocation is not None:
-        object.__setattr__(decision, "_invocation", invocation)
+        draft._invocation = invocation
+    draft.__class__ = Decision
+    decision: Decision = draft
     return decision
-
-
-def _decision_in(body: dict[str, Any], replayed: bool, headers: dict[str, str]) -> Decision:
-    needs_credits = body.get("needsCredits", False)
-    return Decision(
-        allowed=body.get("allowed", True),  # A charge that has counted omits the field.
-        limit=body.get("limit", 0),
-        remaining=body.get("remaining", 0),
-        retry_after=None if needs_credits else body.get("retryAfterMs", 0) / 1000,
-        detail="the key needs credits" if needs_credits else None,
-        needs_credits=needs_credits,
-        reset_after=body.get("resetAfterMs", 0) / 1000,
-        waited=body.get("waitedMs", 0) / 1000,
-        debt=body.get("debtMs", 0) / 1000,
-        rule=body.get("rule"),
-        permit=body.get("permit"),
-        refused_by=body.get("refusedBy"),
-        per=body.get("per"),
-        plan=body.get("plan"),
-        unlimited=body.get("unlimited", False),
-        blocked=body.get("blocked", False),
-        shadow=body.get("shadow", False),
-        isolated=body.get("isolated", False),
-        no_room=body.get("noRoom", False),
-        replayed=replayed,
-        limits=tuple(map(_limit_of, body.get("limits", ()))),
-        permits=tuple(_decision_in(permit, replayed, {}) for permit in body.get("permits", ())),
-        headers=headers,
-        violated_policies=tuple(body.get("violated-policies", ())),
-    )
 
 
 def refund_of(answer: Answer) -> Refund:
@@ -325,7 +328,7 @@ def notice_of(entry: dict[str, Any]) -> Notice:
 
 
 def _is_replayed(answer: Answer) -> bool:
-    return answer.headers.get("idempotent-replayed") == "true"
+    return answer.headers.get(REPLAYED_FIELD) == "true"
 
 
 def _limit_of(body: dict[str, Any]) -> Limit:

@@ -13,6 +13,7 @@ from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, overload
 from ._answers import Settlement
 from ._asyncio_driver import Driver
 from ._calls import Calls
+from ._places import Bound
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
@@ -179,8 +180,8 @@ class AsyncClient(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
-        self._driver = Driver(tls, max_in_flight)
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+        self._driver = Driver(tls, bound)
 
     async def aclose(self) -> None:
         """Finishes what cancelled tasks have left, and then does what `Client.close` does."""

@@ -7,11 +7,12 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any, cast
 
+from ._asyncio_joiner import TaskJoiner
 from ._asyncio_pool import Pool
 from ._http import MAXIMUM_IDLE_SECONDS
-from ._places import Places
+from ._places import Bound, Places, Room
 from ._reservation import Hold
-from ._steps import GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+from ._steps import Attempt, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
 
 
 class LoopState:
@@ -24,7 +25,8 @@ class LoopState:
     def __init__(self, driver: "Driver", loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
         self.pool = Pool(driver.tls, loop)
-        self.places = Places(driver.max_in_flight)
+        self.joiner = TaskJoiner(self.pool, loop, driver.bound.share(joins=True))
+        self.room = Room(driver.bound)
         self.chores: set[asyncio.Task[Any]] = set()
         """The tasks that must finish."""
         self.probes: set[asyncio.Task[Any]] = set()
@@ -39,22 +41,26 @@ class LoopState:
 
 
 class Driver:
-    def __init__(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+    def __init__(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
         self.tls = tls
-        self.max_in_flight = max_in_flight
+        self.bound = bound
         # A state keeps its loop alive, so no other loop can have that id meanwhile.
         self._states: weakref.WeakValueDictionary[int, LoopState] = weakref.WeakValueDictionary()
         weakref.finalize(self, _abandon, self._states).atexit = False
 
     async def run(self, steps: Steps[T]) -> T:
         result: object = None
+        state = self._state()
         try:
             while True:
                 match step := steps.send(result):
-                    case Send():
-                        result = await self._state().pool.send(step)
+                    case Attempt():
+                        result = await state.joiner.join(step)
                     case TakePlace():
-                        result = await _take_place(self._state(), step)
+                        places = state.room.joined if step.joins else state.room.alone
+                        result = places.give_back if places.take() else await _await_place(places, state.loop, step)
+                    case Send():
+                        result = await state.pool.send(step)
                     case Sleep(seconds):
                         await asyncio.sleep(seconds)
                     case Spawn(background):
@@ -124,14 +130,11 @@ def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:
             state.loop.call_soon_threadsafe(state.close)
 
 
-async def _take_place(state: LoopState, step: TakePlace) -> GiveBack | None:
-    places = state.places
-    if places.take():
-        return places.give_back
-    turn: asyncio.Future[None] = state.loop.create_future()
+async def _await_place(places: Places, loop: asyncio.AbstractEventLoop, step: TakePlace) -> GiveBack | None:
+    turn: asyncio.Future[None] = loop.create_future()
 
     def wake() -> None:
-        if not turn.done() and not state.loop.is_closed():
+        if not turn.done() and not loop.is_closed():
             turn.set_result(None)
 
     timer: asyncio.TimerHandle
@@ -139,11 +142,11 @@ async def _take_place(state: LoopState, step: TakePlace) -> GiveBack | None:
     def time_out() -> None:
         nonlocal timer
         if step.waits_on():
-            timer = state.loop.call_later(step.timeout, time_out)
+            timer = loop.call_later(step.timeout, time_out)
         else:
             wake()
 
-    timer = state.loop.call_later(step.timeout, time_out)
+    timer = loop.call_later(step.timeout, time_out)
     places.join(wake, step.goes_first)
     try:
         await turn
@@ -165,5 +168,7 @@ def _start(work: Coroutine[Any, Any, T], tasks: set[asyncio.Task[Any]]) -> async
 
 async def _outcome(task: asyncio.Task[T]) -> T:
     """Unlike `await task`, this does not pass a cancellation on to the task."""
-    await asyncio.wait([task])
+    ended = task.get_loop().create_future()
+    task.add_done_callback(lambda _: None if ended.done() else ended.set_result(None))
+    await ended
     return task.result()

@@ -8,6 +8,7 @@ import asyncio
 import socket
 import ssl
 from collections import defaultdict
+from collections.abc import Callable
 from typing import TypeAlias, cast
 
 from ._http import MAXIMUM_IDLE_CONNECTIONS, MAXIMUM_IDLE_SECONDS, Endpoint, Response, ResponseReader
@@ -65,8 +66,28 @@ class Connection(asyncio.Protocol):
             _settle(self._outcome, failure)
 
 
-class Attempt:
-    """One request, and its clock."""
+class Clock:
+    """Calls `expire` once a timeout has passed in slices, as `Send` describes."""
+
+    def __init__(
+        self, loop: asyncio.AbstractEventLoop, timeout: float, slices: int, expire: Callable[[], None]
+    ) -> None:
+        self._loop = loop
+        self._slice = timeout / slices
+        self._timer = loop.call_later(self._slice, self._tick, slices - 1, expire)
+
+    def stop(self) -> None:
+        self._timer.cancel()
+
+    def _tick(self, slices_left: int, expire: Callable[[], None]) -> None:
+        if slices_left:
+            self._timer = self._loop.call_later(self._slice, self._tick, slices_left - 1, expire)
+        else:
+            expire()
+
+
+class Request:
+    """One request in flight, and its clock."""
 
     def __init__(self, step: Send, loop: asyncio.AbstractEventLoop) -> None:
         self.outcome: Outcome = loop.create_future()
@@ -74,19 +95,12 @@ class Attempt:
         self.address: Address | None = None
         """That of the connection, even while it is being opened."""
         self.opening: asyncio.Task[None] | None = None
-        self._slice = step.timeout / step.slices
-        self._timer = loop.call_later(self._slice, self._tick, step.slices - 1)
+        self._clock = Clock(loop, step.timeout, step.slices, lambda: _settle(self.outcome, TimeoutError()))
 
     def end(self) -> None:
-        self._timer.cancel()
+        self._clock.stop()
         if self.opening:
             self.opening.cancel()
-
-    def _tick(self, slices_left: int) -> None:
-        if slices_left:
-            self._timer = self.outcome.get_loop().call_later(self._slice, self._tick, slices_left - 1)
-        else:
-            _settle(self.outcome, TimeoutError())
 
 
 class Pool:
@@ -100,60 +114,60 @@ class Pool:
         self._lookups = Lookups()
         self._is_closed = False
 
-    async def send(self, step: Send) -> Response | OSError:
-        idle, attempt, is_kept = self._idle[step.endpoint], Attempt(step, self._loop), False
+    async def send(self, step: Send) -> OSError | None:
+        idle, request, is_kept = self._idle[step.endpoint], Request(step, self._loop), False
         try:
             if connection := _take(idle):
-                attempt.connection, attempt.address = connection, connection.address
-                connection.send(step.request, attempt.outcome)
+                request.connection, request.address = connection, connection.address
+                connection.send(step.request, request.outcome)
             else:
-                attempt.opening = self._loop.create_task(self._open(step, attempt))
-            result = await attempt.outcome
-            if isinstance(result, OSError) or result.status >= 500:
+                request.opening = self._loop.create_task(self._open(step, request))
+            result = await request.outcome
+            if isinstance(result, OSError) or not step.read(result):
                 _close_all(idle)  # They have probably failed too.
-                if attempt.address:
-                    self._lookups.avoid(attempt.address)
+                if request.address:
+                    self._lookups.avoid(request.address)
             else:
                 is_kept = len(idle) < MAXIMUM_IDLE_CONNECTIONS and not self._is_closed
-            return result
+            return result if isinstance(result, OSError) else None
         finally:
-            attempt.end()
-            if attempt.connection and is_kept and attempt.connection.is_reusable:
-                idle[attempt.connection] = now()
-            elif attempt.connection and not self._loop.is_closed():
-                attempt.connection.close()
+            request.end()
+            if request.connection and is_kept and request.connection.is_reusable:
+                idle[request.connection] = now()
+            elif request.connection and not self._loop.is_closed():
+                request.connection.close()
 
     def close(self) -> None:
         self._is_closed = True
         for idle in self._idle.values():
             _close_all(idle)
 
-    async def _open(self, step: Send, attempt: Attempt) -> None:
+    async def _open(self, step: Send, request: Request) -> None:
         try:
-            connection = await self._connect(step, attempt)
+            connection = await self._connect(step, request)
         except OSError as error:
-            _settle(attempt.outcome, error)
+            _settle(request.outcome, error)
         except Exception as error:
-            if not attempt.outcome.done():
-                attempt.outcome.set_exception(error)
+            if not request.outcome.done():
+                request.outcome.set_exception(error)
         else:
-            if attempt.outcome.done():
+            if request.outcome.done():
                 connection.close()
             else:
-                attempt.connection = connection
-                connection.send(step.request, attempt.outcome)
+                request.connection = connection
+                connection.send(step.request, request.outcome)
 
-    async def _connect(self, step: Send, attempt: Attempt) -> Connection:
+    async def _connect(self, step: Send, request: Request) -> Connection:
         lookup = self._lookups.addresses(step.endpoint)
         *others, last = self._lookups.ordered(lookup.result() if lookup.done() else await asyncio.wrap_future(lookup))
         for address in others:
-            attempt.address = address
+            request.address = address
             try:
                 async with asyncio.timeout(step.timeout / (len(others) + 1)):
                     return await self._connect_to(step.endpoint, address)
             except OSError:
                 self._lookups.avoid(address)
-        attempt.address = last
+        request.address = last
         return await self._connect_to(step.endpoint, last)
 
     async def _connect_to(self, endpoint: Endpoint, address: Address) -> Connection:

@@ -18,6 +18,7 @@ from typing import Any, Protocol, TypeAlias
 
 from ._blocking_driver import Driver
 from ._errors import ClusterFull, Overloaded, Unavailable, log
+from ._places import Bound
 from ._steps import Sleep, Steps, T, now
 
 MAXIMUM_ENTRIES = 10_000
@@ -58,7 +59,7 @@ class Crew:
     def __init__(self, tls: ssl.SSLContext | None) -> None:
         self.entries: set[Entry] = set()
         self.closed = threading.Event()
-        self.driver = Driver(tls, MAXIMUM_THREADS)
+        self.driver = Driver(tls, Bound(MAXIMUM_THREADS, nodes=1))
         # gevent replaces this class, perhaps after the import of this module. The original would block all its tasks.
         self._queue: queue.SimpleQueue[Entry] = queue.SimpleQueue()
         self._threads = 0

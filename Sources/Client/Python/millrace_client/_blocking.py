@@ -10,6 +10,7 @@ from typing import Concatenate, ParamSpec, Self, TypeVar, overload
 from ._answers import Settlement
 from ._blocking_driver import Driver
 from ._calls import Calls
+from ._places import Bound
 from ._reservation import BaseReservation, Hold
 from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
@@ -134,8 +135,8 @@ class Client(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
-        self._driver = Driver(tls, max_in_flight)
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+        self._driver = Driver(tls, bound)
 
     def close(self) -> None:
         """Commits the progress of open streams, waits up to 3 seconds for that and for pending undos, and disconnects.

@@ -7,27 +7,28 @@ import time
 from collections.abc import Callable
 from concurrent.futures import CancelledError
 from contextlib import suppress
-from dataclasses import dataclass, field
 from typing import cast
 
+from ._blocking_joiner import ThreadJoiner
 from ._blocking_pool import Pool
-from ._places import Places
-from ._steps import GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+from ._places import Bound, Room
+from ._steps import Attempt, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
 
 
-@dataclass(slots=True)
 class ProcessState:
     """What belongs to one process. After a fork, two processes would read each other's answers from a shared pool."""
 
-    pool: Pool
-    places: Places
-    closed: threading.Event = field(default_factory=threading.Event)
+    def __init__(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+        self.pool = Pool(tls)
+        self.joiner = ThreadJoiner(self.pool, bound.share(joins=True))
+        self.room = Room(bound)
+        self.closed = threading.Event()
 
 
 class Driver:
-    def __init__(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+    def __init__(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
         self._tls = tls
-        self._max_in_flight = max_in_flight
+        self._bound = bound
         self._processes: dict[int, ProcessState] = {}
 
     def run(self, steps: Steps[T], stop: threading.Event | None = None) -> T:
@@ -36,10 +37,12 @@ class Driver:
         try:
             while True:
                 match step := steps.send(result):
+                    case Attempt():
+                        result = self._state().joiner.join(step)
                     case Send():
                         result = self._state().pool.send(step)
                     case TakePlace():
-                        result = _take_place(self._state().places, step)
+                        result = _take_place(self._state().room, step)
                     case Sleep(seconds) if stop is not None:
                         if stop.wait(seconds):
                             raise CancelledError
@@ -72,11 +75,12 @@ class Driver:
     def _state(self) -> ProcessState:
         process = os.getpid()
         if (state := self._processes.get(process)) is None:
-            state = self._processes.setdefault(process, ProcessState(Pool(self._tls), Places(self._max_in_flight)))
+            state = self._processes.setdefault(process, ProcessState(self._tls, self._bound))
         return state
 
 
-def _take_place(places: Places, step: TakePlace) -> GiveBack | None:
+def _take_place(room: Room, step: TakePlace) -> GiveBack | None:
+    places = room.joined if step.joins else room.alone
     if places.take():
         return places.give_back
     turn = threading.Event()

@@ -72,7 +72,7 @@ class Pool:
         self._lookups = Lookups()
         self._is_closed = False
 
-    def send(self, step: Send) -> Response | OSError:
+    def send(self, step: Send) -> OSError | None:
         idle, timeout, longest_slice = self._idle[step.endpoint], step.timeout, step.timeout / step.slices
         connection, is_kept = _take(idle), False
         try:
@@ -82,10 +82,11 @@ class Pool:
                 # A request that is sent should get some time for its answer.
                 timeout = max(deadline - now(), timeout / 2 if step.slices > 1 else 0)
             response = connection.exchange(step.request, timeout, longest_slice)
-            is_kept = connection.reader.is_reusable and len(idle) < MAXIMUM_IDLE_CONNECTIONS and not self._is_closed
-            if response.status >= 500:
+            if step.read(response):
+                is_kept = connection.reader.is_reusable and len(idle) < MAXIMUM_IDLE_CONNECTIONS and not self._is_closed
+            else:
                 self._leave(connection, idle)
-            return response
+            return None
         except OSError as error:
             self._leave(connection, idle)
             return error

@@ -2,16 +2,17 @@
 
 import itertools
 import math
-import os
-import random
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import cast
 
 from ._encoding import checked_seconds
 from ._errors import ClusterFull, Overloaded, Unavailable
-from ._exchange import FULL, Answer, Call, Health, Lane, Node, json_object
+from ._exchange import FULL, Answer, Call, Health, Lane, Node, patience_ms
 from ._http import reason_of
-from ._steps import GiveBack, Send, Sleep, Spawn, Steps, TakePlace, now
+from ._joining import Batch
+from ._places import Bound
+from ._steps import TIMEOUT_SLICES, Attempt, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
 
 VERSION = "0.6.0"
 FIRST_PAUSE = 0.05
@@ -19,7 +20,8 @@ LONGEST_PAUSE = 1.0
 PROBE_INTERVAL = 1.0
 OUTAGE_WATCH_SECONDS = 60
 """For how long the client looks for the end of an outage while no call asks about it."""
-TIMEOUT_SLICES = 8
+DELAY_MEMORY_SECONDS = 60
+"""For how long the calls of a rule that has a delay are not joined."""
 LONGEST_QUEUE_SECONDS = 120
 """For how long a call without a chosen timeout waits for a place, provided that the calls before it get verdicts."""
 
@@ -29,11 +31,6 @@ class DefaultTimeout(int):
 
 
 DEFAULT_TIMEOUT = DefaultTimeout(10)
-
-# The application may seed the shared generator.
-_random = random.Random()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_random.seed)
 
 
 @dataclass(slots=True)
@@ -50,12 +47,12 @@ class Outage:
 
 class Cluster:
     def __init__(
-        self, nodes: Sequence[Node], token: str | None, timeout: float, attempt_timeout: float, max_in_flight: int
+        self, nodes: Sequence[Node], token: str | None, timeout: float, attempt_timeout: float, bound: Bound
     ) -> None:
         self.timeout = timeout
         self._nodes = nodes
         self._attempt_timeout = attempt_timeout
-        self._max_in_flight = max_in_flight
+        self._bound = bound
         # With this type, a refusal names the limit that has refused.
         self._fields = "Accept: application/json, application/problem+json\r\n"
         self._fields += f"User-Agent: millrace-python/{VERSION}\r\n"
@@ -63,24 +60,46 @@ class Cluster:
             self._fields += f"Authorization: Bearer {token}\r\n"
         self._decided_at = -math.inf
         self._outage: Outage | None = None
+        self._delaying: dict[str, float] = {}
+        """The rules that may let a call wait, each with the time at which that is forgotten."""
 
     def ask(self, call: Call, timeout: float | None = None, only: Node | None = None) -> Steps[Answer]:
         """Waits for a place, and keeps it through all attempts, so that repeats add no load."""
         timeout = self.timeout if timeout is None else checked_seconds("timeout", timeout)
         wait = 0 if call.wait is None else checked_seconds("wait", call.wait, may_be_zero=True)
         if wait > 0 or call.lane is Lane.RENEWAL:
-            return (yield from self._repeat(call, wait, timeout, only))
-        give_back = yield from self._take_place(call, timeout)
-        try:
-            answer = yield from self._repeat(call, wait, timeout, only)
-        finally:
-            give_back()
+            return (yield from self._repeat_alone(call, wait, timeout, only))
+        answer = None
+        if not (self._delaying and self._is_delayed(call)) and (entry := call.entry()):
+            give_back = yield from self._take_place(call, timeout, joins=True)
+            try:
+                answer = yield from self._repeat(call, 0, timeout, only, entry)
+            finally:
+                give_back()
+            if answer is not None and answer.problem == "needs-wait":
+                answer = self._note_delay(call, answer, timeout)
+        if answer is None:
+            give_back = yield from self._take_place(call, timeout, joins=False)
+            try:
+                answer = yield from self._repeat_alone(call, 0, timeout, only)
+            finally:
+                give_back()
         if answer.problem != "needs-wait":
             return answer
         call.wait = wait = answer.body["delayMs"] / 1000
-        return (yield from self._repeat(call, wait, timeout, only))
+        return (yield from self._repeat_alone(call, wait, timeout, only))
 
-    def _take_place(self, call: Call, timeout: float) -> Steps[GiveBack]:
+    def _note_delay(self, call: Call, answer: Answer, timeout: float) -> Answer | None:
+        """No call waits in a batch. Returns the answer if an ordinary request would get it too."""
+        if call.wait is not None:
+            return None
+        self._delaying[_rule_of(call)] = now() + DELAY_MEMORY_SECONDS
+        return answer if answer.body["delayMs"] > patience_ms(min(self._attempt_timeout, timeout / 3)) else None
+
+    def _is_delayed(self, call: Call) -> bool:
+        return call.may_be_delayed and call.wait is None and now() < self._delaying.get(_rule_of(call), -math.inf)
+
+    def _take_place(self, call: Call, timeout: float, *, joins: bool) -> Steps[GiveBack]:
         self._fail_in_outage(call)
         began = now()
 
@@ -88,17 +107,23 @@ class Cluster:
             is_patient = isinstance(timeout, DefaultTimeout) and not call.fails_fast
             return is_patient and now() - self._decided_at < timeout and now() - began < LONGEST_QUEUE_SECONDS
 
-        give_back: GiveBack | None = yield TakePlace(timeout, call.lane is Lane.FIRST, waits_on)
+        give_back: GiveBack | None = yield TakePlace(timeout, call.lane is Lane.FIRST, joins, waits_on)
         if give_back is not None:
             return give_back
-        message = f"the call was not sent: for {now() - began:.1f} s, {self._max_in_flight} others were in flight"
+        message = f"the call was not sent: for {now() - began:.1f} s, {self._bound.places(joins)} others were in flight"
         if self._has_only_failed_nodes():
             yield from self._note_outage(call, began, "no node gives a verdict")
             raise Unavailable(f"{message}, and no node gives a verdict", call.idempotency_key)
         raise Overloaded(f"{message}; make fewer calls, or raise 'max_in_flight'", call.idempotency_key)
 
-    def _repeat(self, call: Call, wait: float, timeout: float, only: Node | None) -> Steps[Answer]:
-        """Tries the nodes in rounds, with a growing pause after each round. Raises `Unavailable` at the deadline."""
+    def _repeat_alone(self, call: Call, wait: float, timeout: float, only: Node | None) -> Steps[Answer]:
+        return cast(Answer, (yield from self._repeat(call, wait, timeout, only, "")))
+
+    def _repeat(self, call: Call, wait: float, timeout: float, only: Node | None, entry: str) -> Steps[Answer | None]:
+        """Tries the nodes in rounds, with a growing pause after each round. Raises `Unavailable` at the deadline.
+
+        With an `entry`, the attempts are joined with others, and the result is None if the call must go alone.
+        """
         # A silent node must leave time for the others.
         patience = timeout / 3 if call.is_large else min(self._attempt_timeout, timeout / 3)
         began = now()
@@ -107,8 +132,11 @@ class Cluster:
         pause = FIRST_PAUSE
         failures: dict[str, str] = {}
         while True:
-            yield from self._start_probes()
-            for node in [only] if only else self._round():
+            untried = [node for node in self._nodes if node.health is Health.GOOD]
+            if only or len(untried) < len(self._nodes):
+                yield from self._start_probes()
+                untried = [only] if only else self._round()
+            while untried:
                 self._fail_in_outage(call)
                 started = now() if failures else began
                 if started >= deadline:
@@ -116,25 +144,24 @@ class Cluster:
                     yield from self._note_outage(call, began, reasons)
                     raise Unavailable(f"no verdict within {wait + timeout:g} s ({reasons})", call.idempotency_key)
                 wait_left = max(0, wait_ends - started)
-                outcome = yield from self._attempt(call, node, wait_left, min(wait_left + patience, deadline - started))
+                attempt = self._prepare(call, untried, wait_left, min(wait_left + patience, deadline - started), entry)
+                outcome = yield from self._attempt(attempt)
+                if outcome is None or attempt.node is None:
+                    return None
                 if isinstance(outcome, Answer):
                     if outcome.problem in (None, *FULL):  # Even a node that is cut off can tell that a call is wrong.
                         self._decided_at, self._outage = now(), None
                     if outcome.problem in FULL:
                         raise ClusterFull(outcome.complaint, outcome.problem, call.idempotency_key)
                     return outcome
-                failures[node.endpoint.name] = outcome
-            yield Sleep(max(0, min(_random.uniform(pause / 2, pause), deadline - now())))
+                failures[attempt.node.endpoint.name] = outcome
+                untried.remove(attempt.node)
+            yield Sleep(max(0, min(chance.uniform(pause / 2, pause), deadline - now())))
             pause = min(2 * pause, LONGEST_PAUSE)
 
     def _round(self) -> list[Node]:
-        """The healthy nodes first, in a random order. Silent nodes get calls only if all nodes are silent.
-
-        A node that has its share of the calls in flight comes later. If it has just stalled, it would get all places.
-        """
-        share = self._max_in_flight / len(self._nodes)
-        ranked = sorted(self._nodes, key=lambda node: (node.health, len(node.attempts) >= share, _random.random()))
-        return [node for node in ranked if node.health is not Health.SILENT] or ranked
+        """Silent nodes get calls only if all nodes are silent."""
+        return [node for node in self._nodes if node.health is not Health.SILENT] or [*self._nodes]
 
     def _has_only_failed_nodes(self) -> bool:
         return all(node.health is not Health.GOOD for node in self._nodes)
@@ -160,7 +187,8 @@ class Cluster:
                 if self._outage is not outage or now() > outage.asked_at + OUTAGE_WATCH_SECONDS:
                     break
                 outage.known_until = now() + self._attempt_timeout + 2 * PROBE_INTERVAL
-                if isinstance((yield from self._attempt(outage.call.look(), node, 0, self._attempt_timeout)), Answer):
+                look = self._prepare(outage.call.look(), [node], 0, self._attempt_timeout)
+                if isinstance((yield from self._attempt(look)), Answer):
                     break
                 yield Sleep(PROBE_INTERVAL / len(self._nodes))
         finally:
@@ -174,32 +202,45 @@ class Cluster:
                 yield Spawn(self._probe(node))
 
     def _probe(self, node: Node) -> Steps[None]:
-        yield from self._attempt(Call("GET", "/readyz", ("ready",)), node, 0, self._attempt_timeout)
+        yield from self._attempt(self._prepare(Call("GET", "/readyz", ("ready",)), [node], 0, self._attempt_timeout))
 
-    def _attempt(self, call: Call, node: Node, wait: float, timeout: float) -> Steps[Answer | str]:
-        """Returns the node's verdict, or the reason why it gave none."""
+    def _prepare(self, call: Call, nodes: list[Node], wait: float, timeout: float, entry: str = "") -> Attempt:
         slices = 1 if call.lane is Lane.RENEWAL else TIMEOUT_SLICES
-        fields = self._fields
-        if call.may_be_delayed and call.wait is None:
-            # A node names a longer delay of the rule instead of waiting, which would look like its failure.
-            fields += f"Millrace-Patience: {int(timeout * 1000 / 2)}\r\n"
-        sent_at, attempt = now(), object()
+        return Attempt(call, nodes, self._fields, wait, timeout, slices, entry)
+
+    def _send_alone(self, attempt: Attempt) -> Steps[Outcome]:
+        """It takes one of the healthiest nodes at random. One that has its share of the calls comes later."""
+        share = self._bound.share(joins=False)
+        node = min(attempt.nodes, key=lambda node: (node.health, len(node.attempts) >= share, chance.random()))
+        batch = Batch(node, [attempt])
         node.attempts.add(attempt)
-        was_in_doubt, call.is_in_doubt = call.is_in_doubt, True
         try:
-            response = yield Send(node.endpoint, call.request(node, fields, wait), timeout, slices)
+            return batch.outcomes((yield batch.step()))[0]
         finally:
             node.attempts.discard(attempt)
+
+    def _attempt(self, attempt: Attempt) -> Steps[Answer | str | None]:
+        """Returns the node's verdict, the reason why it gave none, or None if the call must go alone."""
+        call = attempt.call
+        try:
+            answer: Outcome = (yield attempt) if attempt.entry else (yield from self._send_alone(attempt))
+        except BaseException:
+            call.is_in_doubt |= attempt.node is not None
+            raise
+        if answer is None or (node := attempt.node) is None:
+            return None
         node.probe_at = now() + PROBE_INTERVAL
-        if isinstance(response, OSError):
+        if isinstance(answer, OSError):
             node.health = Health.SILENT
-            call.is_in_doubt = was_in_doubt or not isinstance(response, ConnectionRefusedError)
-            return reason_of(response)
-        answer = Answer(response.status, response.headers, json_object(response.content), node, sent_at)
+            call.is_in_doubt |= not isinstance(answer, ConnectionRefusedError)
+            return reason_of(answer)
         if answer.is_verdict_on(call):
             # A node that finds fault with a call has not shown that it can decide.
             node.health = Health.GOOD if answer.problem in (None, *FULL) else min(node.health, Health.UNDECIDED)
-            call.is_in_doubt = was_in_doubt
             return answer
-        node.health = Health.UNDECIDED
+        node.health, call.is_in_doubt = Health.UNDECIDED, True
         return f"status {answer.status}, {answer.body.get('detail', 'not an answer of Millrace')}"
+
+
+def _rule_of(call: Call) -> str:
+    return str((call.body or {}).get("rule"))

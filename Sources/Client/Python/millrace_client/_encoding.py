@@ -120,12 +120,13 @@ def present(**fields: Any) -> dict[str, Any]:
 
 
 def _escaped(value: object) -> str:
-    return quote(str(value), safe="", errors="surrogatepass")
+    text = str(value)
+    return text if text.isascii() and text.isalnum() else quote(text, safe="", errors="surrogatepass")
 
 
 def target(*segments: str, **query: object) -> str:
     """A path below /v1, with the parameters that are not None. Proxies rewrite paths, so a key is never a segment."""
-    parameters = "&".join(f"{name}={_escaped(value)}" for name, value in present(**query).items())
+    parameters = "&".join(f"{name}={_escaped(value)}" for name, value in present(**query).items()) if query else ""
     return "/v1/" + "/".join(map(_escaped, segments)) + (parameters and "?" + parameters)
 
 

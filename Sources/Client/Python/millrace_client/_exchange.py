@@ -1,9 +1,12 @@
 """A call and its answer, as the logic sees them."""
 
 import json
+import re
 from dataclasses import dataclass, field
 from enum import Enum, IntEnum
+from json.encoder import encode_basestring_ascii as _quoted
 from typing import Any
+from urllib.parse import unquote
 
 from ._encoding import idempotency_field, milliseconds, present, target
 from ._errors import InvalidCall
@@ -16,6 +19,8 @@ FULL = ("journal-full", "ids-full")
 """These problems have the status 503, but are the whole cluster's verdict. Another node would say the same."""
 
 _to_json = json.JSONEncoder(separators=(",", ":")).encode
+_VERBS = {target(verb): f'"do":"{verb}"' for verb in ("acquire", "reserve", "charge", "undo")}
+_OF_A_RESERVATION = re.compile("/v1/reserve/([^/]+)/(commit|cancel|progress)")
 
 
 class Health(IntEnum):
@@ -71,8 +76,10 @@ class Call:
     is_in_doubt: bool = False
     """An attempt may have reached a node, and has no verdict."""
 
-    def request(self, node: Node, fields: str, wait: float) -> bytes:
+    def request(self, node: Node, fields: str, wait: float, timeout: float) -> bytes:
         """An attempt that may still wait for this long. `fields` are the header lines that all calls have."""
+        if self.may_be_delayed and self.wait is None:
+            fields += f"Millrace-Patience: {patience_ms(timeout)}\r\n"
         target, body = self.target, self.body
         if self.wait is not None and body is not None:
             body = {**body, "waitMs": milliseconds(wait)}
@@ -86,6 +93,24 @@ class Call:
             return node.endpoint.request(self.method, target, fields, b"")
         fields += "Content-Type: application/json\r\n"
         return node.endpoint.request(self.method, target, fields, _to_json(body).encode())
+
+    def entry(self) -> str | None:
+        """The call as an item of a batch, in ASCII. None if a batch takes no such call."""
+        if (members := _VERBS.get(self.target)) is None:
+            if (path := _OF_A_RESERVATION.fullmatch(self.target)) is None:
+                return None
+            members = f'"do":"{path[2]}","id":{_quoted(unquote(path[1]))}'
+        if (key := self.idempotency_key) is not None:
+            # A node drops one pair of quotes around it.
+            members += ',"idempotencyKey":' + _quoted(f'"{key}"' if key[0] == '"' else key)
+        if self.attempt is not None:
+            members += f',"attempt":"{self.attempt}"'
+        if self.wait is not None:
+            members += ',"waitMs":0'
+        for name, value in (self.body or {}).items():  # Starting the encoder would take longer than all of this.
+            kind = type(value)
+            members += f',"{name}":{_quoted(value) if kind is str else value if kind is int else _to_json(value)}'
+        return f"{{{members}}}"
 
     def look(self) -> "Call":
         """A call that counts nothing, for the first permit of this call."""
@@ -101,7 +126,7 @@ class Answer:
 
     status: int
     headers: dict[str, str]
-    """The names are in lower case."""
+    """The names have their usual spelling."""
     body: dict[str, Any]
     node: Node
     sent_at: float
@@ -132,6 +157,11 @@ class Answer:
         if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):
             return True
         return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
+
+
+def patience_ms(timeout: float) -> int:
+    """A node names a longer delay of the rule instead of waiting, which would look like its failure."""
+    return int(timeout * 1000 / 2)
 
 
 def json_object(content: bytes) -> dict[str, Any]:

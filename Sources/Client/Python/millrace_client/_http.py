@@ -16,6 +16,11 @@ MAXIMUM_IDLE_CONNECTIONS = 100
 """For each node."""
 MAXIMUM_IDLE_SECONDS = 60
 """A node closes a connection that was idle for 75 seconds."""
+LIMIT_FIELDS = frozenset(
+    ("RateLimit-Policy", "RateLimit", "X-RateLimit-Limit", "X-RateLimit-Remaining", "X-RateLimit-Reset", "Retry-After")
+)
+REPLAYED_FIELD = "Idempotent-Replayed"
+_USUAL_NAMES = {name.lower(): name for name in (*LIMIT_FIELDS, REPLAYED_FIELD)}
 
 
 class Endpoint:
@@ -51,6 +56,10 @@ class Response:
     headers: dict[str, str]
     """The names are in lower case."""
     content: bytes
+
+    def usual_headers(self) -> dict[str, str]:
+        """The fields that the client reads, spelt as in the answers of a batch."""
+        return {_USUAL_NAMES[name]: value for name, value in self.headers.items() if name in _USUAL_NAMES}
 
 
 class ResponseReader:
@@ -113,8 +122,7 @@ class ResponseReader:
     def on_message_complete(self) -> None:
         if self._status >= 200 and self._response is None:
             self._response = Response(self._status, self._headers, b"".join(self._parts))
-            # Behind one address, a new connection may reach a node that can decide.
-            self.is_reusable = self._status < 500 and self._parser.should_keep_alive()
+            self.is_reusable = self._parser.should_keep_alive()
         self._status, self._size, self._parts = 0, 0, []
 
 

@@ -1,11 +1,37 @@
 """The bound on the calls in flight."""
 
+import math
 import threading
 from collections import OrderedDict
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import TypeAlias
 
 Wake: TypeAlias = Callable[[], object]
+
+JOINED_PLACES = 1024
+
+
+class DefaultBound(int):
+    """Tells a bound that nobody has chosen from one that somebody has set to the same number."""
+
+
+DEFAULT_BOUND = DefaultBound(64)
+
+
+@dataclass(frozen=True, slots=True)
+class Bound:
+    """How many calls are in flight. Joined calls need no connection each, so by default they have more places."""
+
+    count: int
+    nodes: int
+
+    def places(self, joins: bool) -> int:
+        return JOINED_PLACES if joins and isinstance(self.count, DefaultBound) else self.count
+
+    def share(self, joins: bool) -> int:
+        """The places that one node may hold. Otherwise a node that has just stalled would get them all."""
+        return math.ceil(self.places(joins) / self.nodes)
 
 
 class Places:
@@ -53,3 +79,11 @@ class Places:
                 wake()
             else:
                 self._free += 1
+
+
+class Room:
+    """The places of one process or event loop."""
+
+    def __init__(self, bound: Bound) -> None:
+        self.alone = Places(bound.count)
+        self.joined = Places(JOINED_PLACES) if isinstance(bound.count, DefaultBound) else self.alone

@@ -11,6 +11,7 @@ from ._encoding import checked_seconds
 from ._errors import InvalidCall
 from ._exchange import Node
 from ._http import Endpoint
+from ._places import DEFAULT_BOUND, Bound
 
 
 class BaseClient:
@@ -27,7 +28,7 @@ class BaseClient:
         exactly_once: bool = False,
         timeout: float = DEFAULT_TIMEOUT,
         attempt_timeout: float = 2,
-        max_in_flight: int = 64,
+        max_in_flight: int = DEFAULT_BOUND,
     ) -> None:
         """Makes a client, and connects to no node yet.
 
@@ -40,6 +41,7 @@ class BaseClient:
             attempt_timeout: For how many seconds a node may be silent, beyond the call's `wait`. An attempt never
                 gets more than a third of the call's timeout. Lists and `set_keys` always get that third.
             max_in_flight: How many calls one process or event loop sends at a time. Calls with a `wait` do not count.
+                Unless you set it, the calls that share requests have 1,024 places of their own.
                 A further call waits for a place for up to its timeout, which then begins anew. If no timeout is set,
                 it waits for up to two minutes while the calls before it get verdicts.
         """
@@ -61,11 +63,12 @@ class BaseClient:
             tls = ca
         else:
             tls = ssl.create_default_context(cafile=ca) if any(node.has_tls for node in members) else None
-        cluster = Cluster([Node(member) for member in members], token, *times, max_in_flight)
+        bound = Bound(max_in_flight, len(members))
+        cluster = Cluster([Node(member) for member in members], token, *times, bound)
         self._backlog = Backlog(tls)
         self._calls = Calls(cluster, self._backlog, exactly_once, self._blocks)
-        self._open(tls, max_in_flight)
+        self._open(tls, bound)
 
-    def _open(self, tls: ssl.SSLContext | None, max_in_flight: int) -> None:
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
         """Makes the driver."""
         raise NotImplementedError

@@ -4,19 +4,24 @@ Each call is written once, as a generator that yields these steps and does no I/
 with threads, and `_asyncio_driver` with tasks.
 """
 
+import os
+import random
 import time
 from collections.abc import Callable, Generator
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 
-from ._http import Endpoint
+from ._exchange import Answer, Call, Node
+from ._http import Endpoint, Response
 
 T = TypeVar("T")
+
+TIMEOUT_SLICES = 8
 
 
 @dataclass(slots=True)
 class Send:
-    """Sends one request. The driver answers with the `Response`, or with an `OSError`."""
+    """Sends one request. The driver answers with None once `read` has had the response, or with an `OSError`."""
 
     endpoint: Endpoint
     request: bytes = field(repr=False)  # It has the token.
@@ -26,6 +31,30 @@ class Send:
 
     So a caller that is busy loses one slice, however long it is busy, and does not mistake that for a silent node.
     """
+    read: Callable[[Response], bool]
+    """Returns whether the node works. If not, the next request gets a new connection, which may reach another node."""
+
+
+@dataclass(slots=True, eq=False)
+class Attempt:
+    """Sends a call once, together with others if there are any. The driver answers with the `Outcome`."""
+
+    call: Call
+    nodes: list[Node]
+    """It goes to one of these."""
+    fields: str = field(repr=False)  # They have the token.
+    wait: float
+    timeout: float
+    """It begins when the request leaves."""
+    slices: int
+    entry: str
+    """The call as an item of a batch."""
+    node: Node | None = None
+    """None until the request leaves."""
+
+
+Outcome: TypeAlias = Answer | OSError | None
+"""None means that nothing has counted, and that the call needs a request of its own."""
 
 
 @dataclass(slots=True)
@@ -34,6 +63,7 @@ class TakePlace:
 
     timeout: float
     goes_first: bool
+    joins: bool
     waits_on: Callable[[], bool]
     """Asked whenever the timeout has passed. If it is true, the call keeps its position for that long again."""
 
@@ -53,7 +83,12 @@ class Spawn:
     steps: "Steps[None]"
 
 
-Steps: TypeAlias = Generator[Send | TakePlace | Sleep | Spawn, Any, T]
+Steps: TypeAlias = Generator[Attempt | Send | TakePlace | Sleep | Spawn, Any, T]
+
+chance = random.Random()
+"""The application may seed the shared generator."""
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=chance.seed)
 
 _BOOT_CLOCK: int | None = getattr(time, "CLOCK_BOOTTIME", None)
 
