@@ -50,6 +50,9 @@ extension SystemTests {
             (["increx", "--lone", "--baseline", "/bin/true"], "use either --lone or --baseline"),
             (["increx", "--seconds", "0"], "--seconds must be from 0.01 to 60"),
             (["customers", "--millions", "2", "1"], "--millions takes up to nine numbers"),
+            (["same-work", "--redis", "/nothing"], "there is no redis-server at '/nothing'"),
+            (["same-work", "--postgres", "/nothing"], "there is no PostgreSQL in '/nothing'"),
+            (["same-work", "--rows", "node", "--repository", "/nothing"], "give a checkout of Millrace"),
             (["piles", "--scale", "0"], "--scale must be from 0.001 to 1"),
         ])
         func aMistakeIsNamed(arguments: [String], message: String) throws {

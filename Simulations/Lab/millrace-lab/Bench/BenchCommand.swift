@@ -19,7 +19,7 @@ struct Bench: AsyncParsableCommand {
         subcommands: [
             Local.self, RESP.self, Increx.self, Keys.self, Customers.self, Regions.self, HTTP.self, GRPC.self,
             Bounds.self,
-            Failover.self, Idle.self, Billing.self, Piles.self, Backups.self,
+            Failover.self, Idle.self, Billing.self, SameWork.self, Piles.self, Backups.self,
             Client.self,
         ])
 

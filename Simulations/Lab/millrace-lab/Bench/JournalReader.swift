@@ -22,7 +22,14 @@ final class JournalReader: Sendable {
         return value
     }
 
-    private func run(port: Int) throws {
+    /// Reads and acknowledges all lines that wait, on this thread, and gives each page's JSON to `onPage`.
+    static func drain(port: Int, onPage: (String) -> Void) throws {
+        let reader = JournalReader()
+        reader.isStopping.store(true, ordering: .relaxed)
+        try reader.run(port: port, onPage: onPage)
+    }
+
+    private func run(port: Int, onPage: (String) -> Void = { _ in }) throws {
         let connection = try LatencyProbe(port: port)
         while true {
             let isLast: Bool = isStopping.load(ordering: .relaxed)
@@ -36,6 +43,7 @@ final class JournalReader: Sendable {
             let answer: (status: Int, body: String) = try connection.call(
                 "POST /v1/journal/acknowledge", body: #"{"through":"\#(next)"}"#)
             guard answer.status == 200 else { throw StartFailure(.failed, "the journal's reader got \(answer)") }
+            onPage(page)
             if isLast, ends.contains(#""lines":[]"#) { return }
             Thread.sleep(forTimeInterval: 0.02)
         }

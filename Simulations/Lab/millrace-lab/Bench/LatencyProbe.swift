@@ -57,7 +57,7 @@ struct LatencyProbe: ~Copyable {
     }
 
     /// Appends what has arrived, or waits up to five seconds for it.
-    private func read(into bytes: inout [UInt8]) throws {
+    func read(into bytes: inout [UInt8]) throws {
         try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 16_384) { buffer in
             let count: Int = recv(descriptor, buffer.baseAddress, buffer.count, 0)
             guard count > 0 else { throw POSIXError(count == 0 ? .ECONNRESET : .ETIMEDOUT) }

@@ -55,7 +55,7 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
         case .waiting: return try Pile.queueUp(size, by: callers)
         case .loans:
             // A key borrows once it is busy, so each gets 50 calls in a row at each node.
-            let passed: [Int] = try callers.inParallel(3) { node in
+            let passed: [Int] = try inParallel(3) { node in
                 [try callers.acquire(50 * size, at: node) { ["pile", "key-\($0 / 50)"] }]
             }
             return "\(passed.reduce(0, +)) calls passed"
@@ -104,7 +104,7 @@ enum Pile: String, CaseIterable, ExpressibleByArgument {
     /// Half of the calls wait for a key in the log, and half for one at an owner. Then their connections close.
     private static func queueUp(_ size: Int, by callers: PileCallers) throws -> String {
         let (rules, connections): ([String], Int) = (["pile", "owned"], min(size / 2, 320))
-        let waiting: [Int] = try callers.inParallel(connections + 1) { thread in
+        let waiting: [Int] = try inParallel(connections + 1) { thread in
             guard thread < connections else {
                 Thread.sleep(forTimeInterval: 4)
                 let looks: [String] = try callers.call(2, connections: 1) {

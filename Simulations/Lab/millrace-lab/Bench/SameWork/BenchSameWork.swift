@@ -1,0 +1,51 @@
+import ArgumentParser
+import Foundation
+import MillraceCommandLineSupport
+import MillraceServer
+import MillraceTerminalOutput
+
+extension Bench {
+    /// `millrace bench same-work`: billed calls at three nodes, beside other systems that do the same for each call.
+    struct SameWork: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Billed calls against the same work in Redis 8.8 and in PostgreSQL.",
+            discussion: """
+                A billed call is a rate, a monthly quota, an idempotency key and a journal line, on two of three disks \
+                before its answer. Each row gets new servers, and 100,000 customers that have not called before. The \
+                run fails if a system's usage or journal differs from the calls that it has admitted. Run it in a \
+                checkout, with what .ci/tools installs: PATH=$PWD/.build-tools/bin:$PATH.
+                """)
+
+        @Option(parsing: .upToNextOption, help: "The ways of calling, with spaces between them. \(CallingWay.legend).")
+        var rows: [CallingWay] = CallingWay.allCases
+
+        @Option(help: "Seconds for each measurement; at most 10. PostgreSQL's are rounded up to whole seconds.")
+        var seconds: Double = 3
+
+        @Option(help: "Rounds, of which the median counts.")
+        var rounds: Int = 3
+
+        @OptionGroup var tools: SameWorkTools
+
+        func validate() throws {
+            guard (0.01...10).contains(seconds) else { throw ValidationError("--seconds must be from 0.01 to 10") }
+            guard (1...25).contains(rounds) else { throw ValidationError("--rounds must be from 1 to 25") }
+        }
+
+        func run() async throws {
+            try await withExitCodes {
+                try tools.check(for: rows)
+                for row in rows {
+                    Bench.progress.advance("\(row.title), starting the servers")
+                    try await BenchProcesses.with { processes in
+                        var race = Race(title: row.title, entrants: try await row.entrants(with: tools, in: processes))
+                        defer { for system in race.systems { system.stop() } }
+                        try race.run(rounds: rounds, seconds: seconds)
+                        say(race.table)
+                        say(try race.audit())
+                    }
+                }
+            }
+        }
+    }
+}
