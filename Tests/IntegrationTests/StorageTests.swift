@@ -10,15 +10,16 @@ extension SystemTests {
 
         private func nodes(with name: String, in cluster: ClusterHarness) -> [Int] {
             cluster.nodes.filter { node in
-                (try? Binary.run(program: "/bin/grep", ["-rqsaF", name, node.dataFolder]).code) != 1
+                // A file may vanish during the search, which makes the code 2.
+                (try? Binary.run(program: "/bin/grep", ["-rqsaF", name, node.dataFolder]).code) == 0
             }.map(\.id)
         }
 
-        private func eraseErika(at desk: CommandDesk) throws {
+        /// `snapshot` makes each node save one, so that the name is not only in the log.
+        private func eraseErika(at desk: CommandDesk, snapshot: () throws -> Void) throws {
             try desk.cluster.apply(Self.rules)
             for key in ["erika", "robert"] { try desk.spend(3, of: key) }
-            // So a snapshot has the name too.
-            try desk.run("log purge")
+            try snapshot()
             try desk.run("key delete api erika")
             #expect(nodes(with: "erika", in: desk.cluster) == [1, 2, 3])
         }
@@ -26,7 +27,7 @@ extension SystemTests {
         @Test func aPurgeTakesAnErasedNameOffAllDisks() throws {
             try ClusterHarness.run(nodes: 3) { cluster in
                 let desk = CommandDesk(cluster: cluster)
-                try eraseErika(at: desk)
+                try eraseErika(at: desk) { try desk.run("log purge") }
                 _ = cluster.terminate(cluster.nodes[2])
                 #expect(try desk.run("log purge", code: 1).contains("node 3 may still have erased names"))
                 #expect(nodes(with: "erika", in: cluster) == [3])
@@ -44,21 +45,22 @@ extension SystemTests {
             let clock = try FakeWallClock()
             try ClusterHarness.run(nodes: 3, prepare: { $0.environment = clock.environment }) { cluster in
                 let desk = CommandDesk(cluster: cluster)
-                try eraseErika(at: desk)
                 func snapshots(of node: ClusterHarness.Node) -> Set<String> {
                     let files = (try? FileManager.default.contentsOfDirectory(atPath: node.dataFolder)) ?? []
                     return Set(files.filter { $0.hasPrefix("snapshot") && !$0.hasSuffix("unfinished") })
                 }
-                for minutes in [35, 70, 105] {
+                func restart(after minutes: Int) throws {
                     let before: [Set<String>] = cluster.nodes.map(snapshots)
                     cluster.endAll(with: SIGTERM)
-                    try clock.set(error: 60 * minutes)
+                    try clock.set(error: clock.error + 60 * minutes)
                     try cluster.startAll()
                     try #require(
                         eventually(within: 60) {
-                            zip(cluster.nodes, before).allSatisfy { $1.subtracting(snapshots(of: $0)).count > 0 }
+                            zip(cluster.nodes, before).allSatisfy { !snapshots(of: $0).isSubset(of: $1) }
                         })
                 }
+                try eraseErika(at: desk) { try restart(after: 30) }
+                for _ in 1...3 { try restart(after: 30) }
                 #expect(eventually(within: 30, every: 0.3) { nodes(with: "erika", in: cluster) == [] })
                 #expect(try desk.rows("robert") == [" 3"])
             }

@@ -24,7 +24,8 @@ extension Mutant {
             "A node that starts after a failed sync relies on records that only the system's cache has.",
             .remove(
                 "repairs.append(.rewrite(start, stop.unproven))",
-                in: "Sources/Platform/WriteAheadLog/Recovery/LogRecovery.swift")),
+                in: "Sources/Platform/WriteAheadLog/Recovery/LogRecovery.swift"),
+            regression: "power-fails-after-a-failed-sync.json"),
         Mutant(
             "node.majority-forms",
             "A new cluster forms when a majority of the listed disks is empty, beside those that are full (decision 16).",

@@ -162,11 +162,13 @@ import WriteAheadLog
     @Test func aRepairCanBeRepeatedAfterACrash() throws {
         let disk = MemoryDisk()
         var store = try Self.storeInOldState(disk, proven: true)
-        disk.with { $0.writeBudget = 188 }
+        disk.with { $0.writeBudget = 200 }
         #expect(throws: WALError.self) { try store.write([Self.batch]) }
-        let torn = disk.killed()
-        let expected = try openStore(torn.killed()).restored
-        for budget in 0..<64 {
+        let torn = disk.crashed(losing: .nothing)
+        var notices = 0
+        let expected = try openStore(torn.killed()) { _ in notices += 1 }.restored
+        #expect(notices == 1)
+        for budget in 0..<512 {
             let repairing = torn.killed()
             repairing.with { $0.writeBudget = budget }
             _ = try? openStore(repairing)
