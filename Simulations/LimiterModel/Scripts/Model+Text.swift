@@ -138,8 +138,8 @@ extension Model.End {
 extension Model.Call: CustomStringConvertible {
     package var description: String {
         switch self {
-        case .put(let rule): return "echo '\(rule.file)' | millrace rules apply -f -"
-        case .delete(let rule): return "DELETE /v1/rules/\(rule)"
+        case .put(let rule): return "echo '\(rule.file)' | millrace rules apply --force -f -"
+        case .delete(let rule): return "DELETE /v1/rules/\(rule)?force=true"
         case .acquire(let permits, _) where permits[0].cost < 0:
             return "Envoy gives \(-permits[0].cost) hits of \(permits[0].key) back to \(permits[0].rule)"
         case .acquire(let permits, let isCritical):

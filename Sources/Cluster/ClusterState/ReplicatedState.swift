@@ -163,12 +163,12 @@ public struct ReplicatedState: ~Copyable {
         case .rulesOfFormat3(let changes, let request):
             defer { followRules() }
             return apply(format3: changes, request, at: index)
-        case .accounts(let batch):
+        case .accounts(let proposed):
             guard format >= .keys else { return [] }
+            let batch: AccountBatch = withoutCredentials(proposed)
             let watched: [RiskWatches.Touched] = watches.keys(of: batch, in: accounts)
             let outcomes: [AccountOutcome]? = accounts.apply(
-                withoutCredentials(batch), at: index, drift: parameters.drift,
-                isAnswered: process == nil || process == batch.proposer)
+                batch, at: index, drift: parameters.drift, isAnswered: process == nil || process == batch.proposer)
             takeOverKeys()
             restores.follow(accounts.clock.time)
             watches.review(watched, in: accounts)
