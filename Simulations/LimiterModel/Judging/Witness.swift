@@ -186,7 +186,7 @@ struct Witness {
         case .credit(let tokens): key.spending.addCredits(tokens)
         case .setCredits(let tokens): key.spending.setCredits(tokens)
         case .refund: key.spending.refund(tokens, by: moment.upperBound)
-        case .replay: preconditionFailure("no race has a replay")
+        case .replay(_, let paid): key.spending.mayPay(paid, underOneOf: [])
         case .newWindow, .used, .startDay, .timeZone: key.spending.forgetUsage()
         case .reset:
             key.spending.forgetUsage()

@@ -54,6 +54,7 @@ extension Model {
         mutating func replay(_ tokens: Int, paid: Int, isFree: Bool) {
             count(tokens - paid, isFree: isFree)
             rows[rows.count - 1].fromCredits += paid
+            for i in rows.indices { pay(\.overage, ofRow: i) }
         }
 
         /// Takes tokens off their plan's row, or with nil, off the latest plans. Returns the credits among them.

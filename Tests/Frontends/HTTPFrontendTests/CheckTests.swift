@@ -113,7 +113,8 @@ import Testing
             ] {
                 bench.handler.fail(cause)
                 let answer = try await bench.call("GET", "/v1/\(path)")
-                #expect(answer.status == status && answer.headers["retry-after"] == "1", "\(cause), \(path)")
+                let wait: String = cause == .journalFull ? "60" : "1"
+                #expect(answer.status == status && answer.headers["retry-after"] == wait, "\(cause), \(path)")
             }
         }
     }
