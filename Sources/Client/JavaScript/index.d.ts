@@ -114,9 +114,10 @@ export interface ClientOptions {
    */
   attemptTimeoutMs?: number | undefined;
   /**
-   * How many calls may be under way at a time. The default is 64. Another call waits up to its `timeoutMs` for a place,
-   * and then has that time again. Without `timeoutMs` and `failFast`, it waits up to two minutes while other calls get
-   * verdicts. Calls with `waitMs`, and the renewals and releases of slots, need no place.
+   * How many calls may be under way at a time. By default, 1,024 calls that share requests may be, and 64 others.
+   * Another call waits up to its `timeoutMs` for a place, and then has that time again. Without `timeoutMs` and
+   * `failFast`, it waits up to two minutes while other calls get verdicts. Calls with `waitMs`, and the renewals and
+   * releases of slots, need no place.
    */
   maxInFlight?: number | undefined;
 }

@@ -98,7 +98,7 @@ test("wrong settings fail at once", () => {
 test("addresses may be one text, and may have a path", async (t) => {
   const [a, b] = [await mockNode(t), await mockNode(t)];
   const client = new Client(`${a.address}, http://${b.address}/limiter/`, patient);
-  await Promise.all([client.acquire("api", "ann"), client.acquire("api", "ann")]);
+  for (const key of ["ann", "bob"]) await client.acquire("api", key);
   assert.deepEqual([a.calls[0].line, b.calls[0].line], ["POST /v1/acquire", "POST /limiter/v1/acquire"]);
 });
 

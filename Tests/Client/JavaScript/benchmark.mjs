@@ -28,7 +28,7 @@ const median = (numbers) => numbers.sort((a, b) => a - b)[numbers.length >> 1];
 
 // The compiler optimises the code during the first calls.
 for (const call of [ours, bare, ours, bare]) await microsecondsOf(call, 40);
-for (const callers of [1, 40]) {
+for (const callers of [1, 40, 250]) {
   const rounds = [];
   while (rounds.length < ROUNDS)
     rounds.push([await microsecondsOf(ours, callers), await microsecondsOf(bare, callers)]);

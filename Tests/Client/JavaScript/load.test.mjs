@@ -15,10 +15,11 @@ async function holdingNode(t) {
   return Object.assign(node, { release });
 }
 
-test("64 calls are in flight, the next is never sent, and one that may wait needs no place", async (t) => {
+test("1,024 calls are in flight, the next is never sent, and one that may wait needs no place", async (t) => {
   const node = await holdingNode(t);
   const client = new Client(node.address, patient);
-  const held = Array.from({ length: 63 }, () => client.acquire("api", "held"));
+  const held = Array.from({ length: 1_023 }, () => client.acquire("api", "held"));
+  await eventually(() => node.calls.length === 1_023);
   await client.acquire("api", "fits");
   held.push(client.acquire("api", "held"));
   const error = await client.charge("api", "late", 1, { timeoutMs: 50 }).catch((error) => error);
@@ -30,6 +31,18 @@ test("64 calls are in flight, the next is never sent, and one that may wait need
     keysOf(node).filter((key) => key !== "held"),
     ["fits", "waits"],
   );
+});
+
+test("64 calls with requests of their own are in flight, beside those that are joined", async (t) => {
+  const node = await holdingNode(t);
+  const client = new Client(node.address, patient);
+  const held = Array.from({ length: 63 }, () => client.refund("api", "held", 1));
+  await client.refund("api", "fits", 1);
+  held.push(client.refund("api", "held", 1));
+  await assert.rejects(client.refund("api", "late", 1, { timeoutMs: 50 }), Overloaded);
+  await client.acquire("api", "joined");
+  node.release();
+  await Promise.all(held);
 });
 
 test("a call without a timeout of its own waits for up to two minutes, but only while others get verdicts", async (t) => {
@@ -105,7 +118,7 @@ test("a blocked event loop causes no repeat, before a request has left or after 
   const calls = Array.from({ length: 10 }, () => client.acquire("api", "ann"));
   setImmediate(block);
   await Promise.all(calls);
-  assert.deepEqual([mock.callCount(), node.calls.length], [10, 10]);
+  assert.deepEqual([mock.callCount(), node.calls.length], [1, 10]);
 });
 
 const hasty = { failFast: true, timeoutMs: 150 };

@@ -126,13 +126,21 @@ test("10,000 undos can wait, one of them probes, and the next is dropped with a 
   t.after(() => Object.assign(Connections.prototype, { send }));
   const respond = ({ status = 200, body }) => ({ status, headers: new Headers(), text: JSON.stringify(body) });
   // This stands in for a node, since so many real requests would take long.
-  Connections.prototype.send = async (_, { path, headers }) => {
+  const address = `127.0.0.1:${await freePort()}`;
+  Connections.prototype.send = async (url, { path, headers, body }) => {
+    // The clients of earlier tests still repeat their undos.
+    if (url.host !== address) return respond(undone);
     if (path.endsWith("/acquire")) return respond(allowed());
+    if (isBack && path.endsWith("/batch")) {
+      const { calls } = JSON.parse(new TextDecoder().decode(body));
+      for (const call of calls) confirmed.add(call.idempotencyKey);
+      return respond({ body: { answers: calls.map(() => ({ status: 200, ...undone.body })) } });
+    }
     if (isBack) return confirmed.add(headers["Idempotency-Key"]) && respond(undone);
     probes++;
     return respond(busy);
   };
-  const client = new Client(`127.0.0.1:${await freePort()}`, patient);
+  const client = new Client(address, patient);
   const limit = rateLimitFetch(client, { rule: "api", key: () => "ann", countIf: () => false });
   const request = new Request("http://a.test");
   for (let i = 0; i < 10_000; i++) await limit(request, () => new Response());

@@ -1,6 +1,6 @@
 /** @import * as API from "millrace-client" */
 import { warnOnce } from "./errors.js";
-import { receipts } from "./receipt.js";
+import { receiptOf } from "./receipt.js";
 
 const warn = warnOnce();
 
@@ -55,7 +55,7 @@ export class Admission {
   undo() {
     this.#isUndone = true;
     this.close();
-    const receipt = receipts.get(this.decision);
+    const receipt = receiptOf(this.decision);
     if (receipt) receipt.undoLater();
     else if (this.#counts) this.#undoAtStandIn();
   }

@@ -43,8 +43,13 @@ export function decisionOf(answer) {
   if (violatedPolicies) decision.violatedPolicies = violatedPolicies;
   if (decision.needsCredits) decision.detail = "the key needs credits";
   for (const each of [decision, ...(decision.permits ?? [])]) if (each.needsCredits) each.retryAfterMs = null;
-  const fields = FIELDS.map((name) => [name, answer.headers.get(name)]).filter(([, value]) => value !== null);
-  return { ...decision, replayed: isReplayed(answer), headers: Object.fromEntries(fields) };
+  decision.replayed = isReplayed(answer);
+  decision.headers = {};
+  for (const name of FIELDS) {
+    const value = answer.headers.get(name);
+    if (value !== null) decision.headers[name] = value;
+  }
+  return decision;
 }
 
 /** @type {(answer: Answer) => Refusal} */

@@ -257,7 +257,7 @@ export class Client {
         receipt,
         idempotencyKey: id,
         waitMs,
-        mayBeDelayed: true,
+        delayingRule: permit?.rule,
         signal,
         timeoutMs,
         failFast: failFast && permit,

@@ -1,15 +1,19 @@
 /** @import { CallOptions, ClientOptions, Permit } from "millrace-client" */
 /** @import { Node } from "./nodes.js" */
 /** @import { Receipt } from "./receipt.js" */
-/** @import { Request } from "./transport.js" */
+/** @import { Attempt, Invocation } from "./requests.js" */
 import { Backlog } from "./backlog.js";
-import { checkCount, checkNoOthers, checkTimeout, idempotencyField, json, utf8 } from "./encoding.js";
-import { ClusterFull, InvalidCall, Overloaded, Unavailable } from "./errors.js";
+import { entryOf } from "./batch.js";
+import { checkCount, checkNoOthers, checkTimeout } from "./encoding.js";
+import { InvalidCall, Overloaded, Unavailable } from "./errors.js";
+import { Joiner } from "./joiner.js";
 import { Health, Nodes } from "./nodes.js";
 import { Outage } from "./outage.js";
 import { Places } from "./places.js";
+import { patienceMs, prepare, sendAlone } from "./requests.js";
 import { pause } from "./signals.js";
 import { Transport } from "./transport.js";
+import { hasVerdict, isFull, problemIn, unlessFull } from "./verdicts.js";
 
 const TIMEOUT_MS = 10_000;
 /** How many timeouts a call may wait for a place, if nobody has asked for haste and the nodes keep deciding. */
@@ -18,8 +22,10 @@ const FIRST_PAUSE_MS = 50;
 const LONGEST_PAUSE_MS = 1_000;
 /** Nodes let no call wait longer than this. */
 const HOUR_MS = 3_600_000;
-/** With these statuses, a proxy says that the body, the URL or the head is too large. A repeat would be too. */
-const TOO_LARGE = [413, 414, 431];
+/** Joined calls need no connection each, so by default they have more places. */
+const [PLACES, JOINED_PLACES] = [64, 1_024];
+/** For how long the calls of a rule that has a delay are not joined. */
+const DELAY_MEMORY_MS = 60_000;
 
 /**
  * @typedef {object} Call
@@ -28,7 +34,7 @@ const TOO_LARGE = [413, 414, 431];
  * @property {string[]} expects A success has one of these fields. That tells it from the answer of some other server.
  * @property {object} [body]
  * @property {number} [waitMs] Goes into the body, or else the query. A repeat waits only for the rest of this time.
- * @property {boolean} [mayBeDelayed] Without `waitMs`, the rule's `onLimit` may still let it wait for its turn.
+ * @property {string} [delayingRule] Without `waitMs`, this rule's `onLimit` may still let it wait for its turn.
  * @property {string} [idempotencyKey]
  * @property {Receipt | undefined} [receipt] It has the body, and learns of the attempts that get no verdict.
  * @property {boolean} [once] It gets one attempt, and needs no place. `Backlog` repeats it.
@@ -39,7 +45,6 @@ const TOO_LARGE = [413, 414, 431];
  * @property {Permit | false} [failFast] It fails at once in a known outage. The probes may ask about this permit.
  *
  * @typedef {CallOptions & { once?: boolean }} Sending
- * @typedef {Call & CallOptions & { headers: Record<string, string>, text?: string }} Invocation
  *
  * @typedef {object} Answer A node's verdict: a success, a refusal or a problem with the call.
  * @property {number} status
@@ -57,7 +62,14 @@ export class Cluster {
   backlog = new Backlog();
   #nodes;
   #transport;
+  #joiner;
   #places;
+  #joinedPlaces;
+  /**
+   * The rules that may let a call wait, each with the time at which that is forgotten.
+   * @type {Map<string, number>}
+   */
+  #delaying = new Map();
   #outage = new Outage((permit) => this.#probe(permit));
   #timeoutMs;
   #attemptTimeoutMs;
@@ -68,14 +80,17 @@ export class Cluster {
    * @param {string | readonly string[]} addresses
    * @param {Omit<ClientOptions, "exactlyOnce">} options
    */
-  constructor(addresses, { token, ca, timeoutMs, attemptTimeoutMs = 2_000, maxInFlight = 64, ...others }) {
+  constructor(addresses, { token, ca, timeoutMs, attemptTimeoutMs = 2_000, maxInFlight, ...others }) {
     checkNoOthers(others);
-    if (checkCount("maxInFlight", maxInFlight) === 0) throw new InvalidCall("'maxInFlight' must be at least 1");
-    this.#places = new Places(maxInFlight);
+    const places = maxInFlight === undefined ? PLACES : checkCount("maxInFlight", maxInFlight);
+    if (places === 0) throw new InvalidCall("'maxInFlight' must be at least 1");
+    this.#places = new Places(places);
+    this.#joinedPlaces = maxInFlight === undefined ? new Places(JOINED_PLACES) : this.#places;
     this.#timeoutMs = timeoutMs === undefined ? undefined : checkTimeout("timeoutMs", timeoutMs);
     this.#attemptTimeoutMs = Math.min(checkTimeout("attemptTimeoutMs", attemptTimeoutMs), HOUR_MS);
     this.#transport = new Transport(token, ca);
     this.#nodes = new Nodes(addresses, ca !== undefined, (url) => this.#health(url));
+    this.#joiner = new Joiner(this.#transport, this.#nodes, maxInFlight ?? JOINED_PLACES);
   }
 
   /**
@@ -90,29 +105,59 @@ export class Cluster {
     signal?.throwIfAborted();
     this.#failIfAway(call);
     // A call that waits at the node would hold its place for all that time.
-    if (checkCount("waitMs", call.waitMs ?? 0) > 0 || call.lane === "free") return this.#repeat(call, timeoutMs);
+    if (checkCount("waitMs", call.waitMs ?? 0) > 0 || call.lane === "free") return this.#repeatAlone(call, timeoutMs);
 
-    await this.#takePlace(call, timeoutMs);
     let answer;
-    try {
-      // The call keeps its place through its repeats, so that they add no load.
-      answer = await this.#repeat(call, timeoutMs);
-    } finally {
-      this.#places.giveBack();
+    const entry = this.#isDelayed(call) ? undefined : entryOf(call);
+    if (entry !== undefined) {
+      if (!this.#joinedPlaces.takeIfFree()) await this.#awaitPlace(this.#joinedPlaces, call, timeoutMs);
+      try {
+        // The call keeps its place through its repeats, so that they add no load.
+        answer = await this.#repeat(call, timeoutMs, entry);
+      } finally {
+        this.#joinedPlaces.giveBack();
+      }
+      if (answer?.problem === "needs-wait") answer = this.#noteDelay(call, answer, timeoutMs);
     }
-    return answer.problem === "needs-wait" ? this.#repeat({ ...call, waitMs: answer.body.delayMs }, timeoutMs) : answer;
+    if (answer === undefined) {
+      if (!this.#places.takeIfFree()) await this.#awaitPlace(this.#places, call, timeoutMs);
+      answer = await this.#repeatAlone(call, timeoutMs).finally(() => this.#places.giveBack());
+    }
+    if (answer.problem !== "needs-wait") return answer;
+    return this.#repeatAlone({ ...call, waitMs: answer.body.delayMs }, timeoutMs);
+  }
+
+  /**
+   * No call waits in a batch. Returns the answer if an ordinary request would get it too.
+   * @type {(call: Call, answer: Answer, timeoutMs: number) => Answer | undefined}
+   */
+  #noteDelay({ delayingRule, waitMs }, answer, timeoutMs) {
+    if (delayingRule === undefined || waitMs !== undefined) return undefined;
+    this.#delaying.set(delayingRule, performance.now() + DELAY_MEMORY_MS);
+    return answer.body.delayMs > patienceMs(Math.min(this.#attemptTimeoutMs, timeoutMs / 3)) ? answer : undefined;
+  }
+
+  /** @type {(call: Call) => boolean} */
+  #isDelayed({ delayingRule, waitMs }) {
+    const until = delayingRule !== undefined && waitMs === undefined && this.#delaying.get(delayingRule);
+    return Boolean(until && performance.now() < until);
   }
 
   /** @type {(call: Invocation) => Promise<Answer>} */
   async #askOnce(call) {
-    const node = call.node ?? this.#nodes.chooseWithoutChecks(this.#turn++);
-    const outcome = await this.#attempt(call, node, 0, Math.min(this.#attemptTimeoutMs, TIMEOUT_MS / 3));
-    if (typeof outcome === "string") throw new Unavailable(outcome);
+    const attempt = {
+      call,
+      turn: this.#turn++,
+      waitMs: 0,
+      timeoutMs: Math.min(this.#attemptTimeoutMs, TIMEOUT_MS / 3),
+    };
+    const outcome = (await this.#attempt({ ...attempt }, entryOf(call))) ?? (await this.#attempt(attempt));
+    if (typeof outcome !== "object") throw new Unavailable(String(outcome));
     return unlessFull(outcome, call);
   }
 
-  /** @type {(call: Invocation, timeoutMs: number) => Promise<void>} */
-  async #takePlace(call, timeoutMs) {
+  /** @type {(places: Places, call: Invocation, timeoutMs: number) => Promise<void>} */
+  async #awaitPlace(places, call, timeoutMs) {
     const isPatient = !call.failFast && (call.timeoutMs ?? this.#timeoutMs) === undefined;
     let { verdicts } = this.#outage;
     let waits = 0;
@@ -121,7 +166,7 @@ export class Cluster {
       verdicts = this.#outage.verdicts;
       return true;
     };
-    if (await this.#places.take(call.lane === "first", timeoutMs, waitsAgain, call.signal)) return;
+    if (await places.wait(call.lane === "first", timeoutMs, waitsAgain, call.signal)) return;
     const problem = `the call was not sent: others took all places for ${Math.round(waits * timeoutMs)} ms`;
     if (!this.#nodes.hasReady) throw this.#unavailable(call, verdicts, `${problem}, and no node is ready`);
     const remedy = "make fewer calls at once, or raise 'timeoutMs' or 'maxInFlight'";
@@ -129,7 +174,15 @@ export class Cluster {
   }
 
   /** @type {(call: Invocation, timeoutMs: number) => Promise<Answer>} */
-  async #repeat(call, timeoutMs) {
+  #repeatAlone(call, timeoutMs) {
+    return /** @type {Promise<Answer>} */ (this.#repeat(call, timeoutMs));
+  }
+
+  /**
+   * With an `entry`, the attempts are joined with others, and there is no answer if the call must go alone.
+   * @type {(call: Invocation, timeoutMs: number, entry?: string) => Promise<Answer | undefined>}
+   */
+  async #repeat(call, timeoutMs, entry) {
     const { signal } = call;
     const { verdicts } = this.#outage;
     let now = performance.now();
@@ -138,52 +191,68 @@ export class Cluster {
     // A silent node must leave time for the others.
     const attemptTimeoutMs = Math.min(call.large ? HOUR_MS : this.#attemptTimeoutMs, timeoutMs / 3);
     const turn = this.#turn++;
-    /** @type {Map<string, string>} */
-    const failures = new Map();
+    /** @type {Record<string, string>} */
+    const failures = {};
 
-    for (let attempt = 0; now < deadline; attempt++, now = performance.now()) {
+    for (let count = 0; now < deadline; count++, now = performance.now()) {
       signal?.throwIfAborted();
       this.#failIfAway(call);
-      const node = call.node ?? this.#nodes.choose(turn + attempt);
-      const waitMs = Math.max(0, Math.round(waitEnd - now));
-      const outcome = await this.#attempt(call, node, waitMs, Math.min(attemptTimeoutMs, deadline - now));
-      if (typeof outcome !== "string") return unlessFull(outcome, call);
-      failures.set(node.url.host, outcome);
+      /** @type {Attempt} */
+      const attempt = {
+        call,
+        turn: turn + count,
+        waitMs: Math.max(0, Math.round(waitEnd - now)),
+        timeoutMs: Math.min(attemptTimeoutMs, deadline - now),
+        node: undefined,
+        sentAt: undefined,
+      };
+      const outcome = await this.#attempt(attempt, entry);
+      if (typeof outcome !== "string") return outcome && unlessFull(outcome, call);
+      failures[String(attempt.node?.url.host)] = outcome;
       // Each node gets one attempt at once. After that, the pauses grow.
-      const repeats = attempt + 1 - (call.node ? 1 : this.#nodes.count);
+      const repeats = count + 1 - (call.node ? 1 : this.#nodes.count);
       if (repeats < 0) continue;
       const pauseMs = Math.min(FIRST_PAUSE_MS * 2 ** repeats, LONGEST_PAUSE_MS) * (0.5 + Math.random() / 2);
       const leftMs = deadline - performance.now();
       await pause(Math.max(0, Math.min(pauseMs, leftMs)), signal, call.background);
       if (pauseMs >= leftMs) break;
     }
-    const reasons = Array.from(failures, ([host, reason]) => `${host}: ${reason}`).join("; ");
+    const reasons = Array.from(Object.entries(failures), ([host, reason]) => `${host}: ${reason}`).join("; ");
     throw this.#unavailable(call, verdicts, `no node gave a verdict within ${Math.round(timeoutMs)} ms (${reasons})`);
   }
 
   /**
-   * The node's verdict, or the reason why it gave none.
-   * @type {(call: Invocation, node: Node, waitMs: number, timeoutMs: number) => Promise<Answer | string>}
+   * The node's verdict, the reason why it gave none, or nothing if a call with an `entry` must go alone.
+   * @type {(attempt: Attempt, entry?: string) => Promise<Answer | string | undefined>}
    */
-  async #attempt(call, node, waitMs, timeoutMs) {
+  async #attempt(attempt, entry) {
+    const { call } = attempt;
     const { signal, receipt = { unanswered: 0 } } = call;
-    const request = encode(call, waitMs, timeoutMs, node);
-    const sentAt = { steady: performance.now(), wall: Date.now() };
     receipt.unanswered++;
     try {
-      const response = await this.#transport.send(node.url, request, timeoutMs, signal);
-      const body = bodyIn(response, node);
-      if (!hasVerdict(call, response.status, body)) {
+      const reply = await (entry === undefined
+        ? sendAlone(this.#transport, this.#nodes.chooseFor(attempt, []), attempt)
+        : this.#joiner.join(attempt, entry));
+      const { node, sentAt } = attempt;
+      if (!reply || !node || !sentAt) {
+        receipt.unanswered--;
+        return undefined;
+      }
+      const { status, headers, body } = reply;
+      if (!hasVerdict(call, status, body)) {
         this.#nodes.note(node, Health.notReady);
-        return `status ${response.status}, ${body.detail ?? "not an answer of Millrace"}`;
+        return `status ${status}, ${body.detail ?? "not an answer of Millrace"}`;
       }
       receipt.unanswered--;
+      const problem = problemIn(body);
       // Even a node that is cut off can tell that a call is wrong.
-      if (problemIn(body) === undefined || isFull(problemIn(body))) this.#outage.noteVerdict();
+      if (problem === undefined || isFull(problem)) this.#outage.noteVerdict();
       this.#nodes.note(node, Health.ready);
-      return { ...response, body, problem: problemIn(body), node, sentAt };
+      return { status, headers, body, problem, node, sentAt };
     } catch (error) {
-      if (wasNeverSent(error)) receipt.unanswered--;
+      const { node } = attempt;
+      if (!node || wasNeverSent(error)) receipt.unanswered--;
+      if (!node) throw error;
       if (signal?.aborted) {
         // Callers that always give up before the attempt does would never find a silent node.
         this.#nodes.check(node);
@@ -212,7 +281,8 @@ export class Cluster {
    */
   #probe({ rule, key }) {
     const call = { method: "POST", path: "/v1/acquire", expects: ["allowed"], body: { rule, key, cost: 0 } };
-    return this.#attempt(prepare(call), this.#nodes.choose(this.#turn++), 0, this.#attemptTimeoutMs).catch(() => {});
+    const attempt = { call: prepare(call), turn: this.#turn++, waitMs: 0, timeoutMs: this.#attemptTimeoutMs };
+    return this.#attempt(attempt).catch(() => {});
   }
 
   /** @type {(url: URL) => Promise<number>} */
@@ -222,82 +292,6 @@ export class Cluster {
       () => Health.silent,
     );
   }
-}
-
-/**
- * Checks and copies what all attempts share, since the caller may change its objects while the call waits.
- * @type {(call: Call & CallOptions) => Invocation}
- */
-function prepare(call) {
-  /** @type {Record<string, string>} */
-  const headers = {};
-  if (call.idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyField(call.idempotencyKey);
-  if (call.receipt) headers["Millrace-Attempt"] = call.receipt.attempt;
-  const text = call.receipt?.text ?? (call.body && json(call.body));
-  if (text) headers["Content-Type"] = "application/json";
-  return { ...call, headers, text };
-}
-
-/** @type {(call: Invocation, waitMs: number, timeoutMs: number, node: Node) => Request} */
-function encode(call, waitMs, timeoutMs, node) {
-  let { path, text, headers } = call;
-  if (call.waitMs !== undefined) {
-    if (text) text = `${text.slice(0, -1)},"waitMs":${waitMs}}`;
-    else path += `${path.includes("?") ? "&" : "?"}waitMs=${waitMs}`;
-  } else if (call.mayBeDelayed) {
-    // A node names a longer delay of the rule instead of waiting, which would look like its failure.
-    headers = { ...headers, "Millrace-Patience": String(Math.floor(timeoutMs / 2)) };
-  }
-  // One address may stand for several nodes. `fetch` cannot close the connection that has brought a 503, and would go
-  // on using it. So the next request does that.
-  if (node.health === Health.notReady) headers = { ...headers, Connection: "close" };
-  return { method: call.method, path, headers, body: text ? utf8(text) : undefined, waitMs };
-}
-
-/** @type {(response: { status: number, text: string }, node: Node) => any} */
-function bodyIn({ status, text }, node) {
-  const body = parseObject(text);
-  if (!TOO_LARGE.includes(status) || problemIn(body) !== undefined) return body;
-  return {
-    type: "urn:millrace:problem:request-too-large",
-    detail: `${node.url.host} has refused the request as too large, with status ${status}`,
-    remedy: "use a shorter key or a smaller call, or raise the limit of the proxy",
-  };
-}
-
-/** @type {(text: string) => any} */
-function parseObject(text) {
-  try {
-    const value = JSON.parse(text);
-    return typeof value === "object" && value !== null ? value : {};
-  } catch {
-    return {};
-  }
-}
-
-/** @type {(body: any) => string | undefined} */
-const problemIn = (body) => /^urn:millrace:problem:(.+)/.exec(body.type)?.[1];
-
-/**
- * These problems have the status 503, but are the whole cluster's verdict. Another node would say the same.
- * @param {string | undefined} problem
- */
-const isFull = (problem) => problem === "journal-full" || problem === "ids-full";
-
-/** @type {(answer: Answer, call: Call) => Answer} */
-function unlessFull(answer, { idempotencyKey }) {
-  const { problem, body } = answer;
-  if (isFull(problem)) throw new ClusterFull(`${body.detail}; ${body.remedy}`, problem, idempotencyKey);
-  return answer;
-}
-
-/**
- * Whether a node has decided. A proxy's own page is no verdict, unless `bodyIn` has made a problem of it.
- * @type {(call: Call, status: number, body: any) => boolean}
- */
-function hasVerdict(call, status, body) {
-  if (problemIn(body) !== undefined) return status < 500 || isFull(problemIn(body));
-  return status === 200 ? call.expects.some((name) => name in body) : status === 429 && body.allowed === false;
 }
 
 /** @type {(error: any) => boolean} */

@@ -10,7 +10,7 @@ const AVOIDED_MS = 600_000;
  * An import would keep the package from loading where there is only `fetch`.
  * @type {(name: string) => any}
  */
-const nodeModule = (name) => Reflect.get(globalThis, "process")?.getBuiltinModule?.(`node:${name}`);
+export const nodeModule = (name) => Reflect.get(globalThis, "process")?.getBuiltinModule?.(`node:${name}`);
 
 /** Sends requests with Node's own HTTP modules, and keeps their connections open. */
 export class Connections {
@@ -52,7 +52,7 @@ class Pool {
   }
 
   /** @type {(request: Request, signal: AbortSignal) => Promise<Response>} */
-  send({ body, ...request }, signal) {
+  send({ body, hasFailed, ...request }, signal) {
     return new Promise((resolve, reject) => {
       /** @type {string | undefined} */
       let address;
@@ -77,7 +77,7 @@ class Pool {
         response.setEncoding("utf8").on("error", fail);
         response.on("data", (/** @type {string} */ part) => (text += part));
         response.on("end", () => {
-          if (status >= 500) {
+          if (status >= 500 || hasFailed?.(status, text)) {
             sent.socket.destroy();
             this.#leave(address);
           }

@@ -22,7 +22,10 @@ export function checkText(name, value) {
 
 /** @type {(key: unknown) => string} */
 export function checkKey(key) {
-  if (typeof key === "string" && key !== "" && key.isWellFormed() && utf8(key).length <= MAXIMUM_KEY_BYTES) return key;
+  // A character has at most three bytes, and encoding takes long.
+  const fits =
+    typeof key === "string" && (key.length * 3 <= MAXIMUM_KEY_BYTES || utf8(key).length <= MAXIMUM_KEY_BYTES);
+  if (fits && key !== "" && key.isWellFormed()) return key;
   const message = `a key must be a string of 1 to ${MAXIMUM_KEY_BYTES} bytes in UTF-8, without lone surrogates`;
   throw new InvalidCall(message, "invalid-key");
 }
@@ -89,8 +92,16 @@ export function checkNoOthers(others) {
   if (name !== undefined) throw new InvalidCall(`there is no option '${name}' here`);
 }
 
+/** @type {(value: unknown) => boolean} */
+const needsNoCheck = (value) =>
+  typeof value === "string" ? value.isWellFormed() : value === undefined || Number.isSafeInteger(value);
+
 /** @type {(body: object) => string} */
 export function json(body) {
+  // In a batch, these would not be refused as unknown, and would turn the call into another.
+  for (const name of ["do", "id", "attempt"])
+    if (Reflect.get(body, name) !== undefined) checkNoOthers({ [name]: true });
+  if (Object.values(body).every(needsNoCheck)) return JSON.stringify(body);
   return JSON.stringify(body, function (name, value) {
     // `value` is what the date's own `toJSON` has returned.
     if (this[name] instanceof Date) return timeText(name, this[name]);
@@ -134,7 +145,7 @@ export function query(parameters) {
  * @type {(id: string) => string}
  */
 export function idempotencyField(id) {
-  if (/^(?![ "])[ -~]*[!-~]$/.test(checkText("idempotencyKey", id))) return id;
+  if (/^(?![ "])[ -~]*[!-~]$/.test(id)) return id;
   return `"";text=%"${Array.from(utf8(id), (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("")}"`;
 }
 

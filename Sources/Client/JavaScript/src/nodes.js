@@ -1,3 +1,4 @@
+/** @import { Attempt } from "./requests.js" */
 import { InvalidCall } from "./errors.js";
 
 /** A node's health, best first. A node that is not ready answers, but cannot decide. */
@@ -18,6 +19,16 @@ function parseAddress(address, needsTLS) {
   }
   if (needsTLS && url.protocol !== "https:") throw new InvalidCall(`with 'ca', ${url.origin} must begin with https`);
   return url;
+}
+
+/**
+ * Successive turns go round the nodes that are least busy.
+ * @type {(nodes: Node[], turn: number, busy: Node[]) => Node}
+ */
+function inTurn(nodes, turn, busy) {
+  const loads = nodes.map((node) => busy.filter((other) => other === node).length);
+  const idlest = nodes.filter((_, i) => loads[i] === Math.min(...loads));
+  return /** @type {Node} */ (idlest[turn % idlest.length]);
 }
 
 /**
@@ -51,14 +62,26 @@ export class Nodes {
     return this.#all.some((node) => node.health === Health.ready);
   }
 
+  /** @type {(node: Node) => boolean} */
+  isHealthiest({ health }) {
+    return this.#all.every((node) => health <= node.health);
+  }
+
   /**
-   * One of the healthiest nodes. Successive turns go round them.
-   * @type {(turn: number) => Node}
+   * `busy` has the node of each request in flight. Those come later, since they may have stalled.
+   * @type {(attempt: Attempt, busy: Node[]) => Node}
    */
-  choose(turn) {
-    const best = Math.min(...this.#all.map((node) => node.health));
-    const healthiest = this.#all.filter((node) => node.health === best);
-    const chosen = /** @type {Node} */ (healthiest[turn % healthiest.length]);
+  chooseFor({ call, turn }, busy) {
+    return call.node ?? (call.once ? this.#chooseWithoutChecks(turn, busy) : this.#choose(turn, busy));
+  }
+
+  /**
+   * One of the healthiest nodes.
+   * @type {(turn: number, busy: Node[]) => Node}
+   */
+  #choose(turn, busy) {
+    const healthiest = this.#all.filter((node) => this.isHealthiest(node));
+    const chosen = inTurn(healthiest, turn, busy);
     for (const node of this.#all) {
       if (node !== chosen && node.health !== Health.ready) this.check(node);
     }
@@ -67,11 +90,11 @@ export class Nodes {
 
   /**
    * A ready node, or else each node in turn. It starts no check, which would keep the process alive.
-   * @type {(turn: number) => Node}
+   * @type {(turn: number, busy: Node[]) => Node}
    */
-  chooseWithoutChecks(turn) {
+  #chooseWithoutChecks(turn, busy) {
     const candidates = this.hasReady ? this.#all.filter((node) => node.health === Health.ready) : this.#all;
-    return /** @type {Node} */ (candidates[turn % candidates.length]);
+    return inTurn(candidates, turn, busy);
   }
 
   /**

@@ -30,19 +30,22 @@ export class Places {
     this.#free = count;
   }
 
+  /** Whether the call has got a place. If so, it must give the place back. */
+  takeIfFree() {
+    if (this.#free === 0) return false;
+    this.#free--;
+    return true;
+  }
+
   /**
-   * Whether the call has got a place in time. If so, it must give the place back.
+   * For a call that has found no place free. Whether it has got one in time.
    * @param {boolean} isUrgent
    * @param {number} timeoutMs
    * @param {() => boolean} waitsAgain Is asked each time that `timeoutMs` has passed.
    * @param {AbortSignal | undefined} signal
-   * @returns {boolean | Promise<boolean>}
+   * @returns {Promise<boolean>}
    */
-  take(isUrgent, timeoutMs, waitsAgain, signal) {
-    if (this.#free > 0) {
-      this.#free--;
-      return true;
-    }
+  wait(isUrgent, timeoutMs, waitsAgain, signal) {
     const { waiting } = isUrgent ? this.#urgent : this.#others;
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => leave(() => reject(signal?.reason)));

@@ -64,18 +64,18 @@ export class Receipt {
   }
 }
 
-/**
- * The receipts of the admitted decisions.
- * @type {WeakMap<API.Decision, Receipt>}
- */
-export const receipts = new WeakMap();
+/** An admitted decision has its receipt under this name. A `WeakMap` would keep the garbage collector busy. */
+const RECEIPT = Symbol("receipt");
+
+/** @type {(decision: API.Decision) => Receipt | undefined} */
+export const receiptOf = (decision) => Reflect.get(decision, RECEIPT);
 
 /**
  * Gives a decision its `undo`. That is not enumerable, so a decision stays plain data that one can compare and clone.
  * @type {(decision: API.Decision, receipt: Receipt | undefined) => API.UndoableDecision}
  */
 export function undoable(decision, receipt) {
-  if (receipt && decision.allowed) receipts.set(decision, receipt);
+  if (receipt && decision.allowed) Object.defineProperty(decision, RECEIPT, { value: receipt });
   /** @type {API.UndoableDecision["undo"]} */
   async function undo(options = {}) {
     const { signal, timeoutMs, ...others } = checkOptions(options);

@@ -9,6 +9,7 @@ import { afterAttentiveMs, onAbort, unlessAborted } from "./signals.js";
  * @property {Record<string, string>} [headers]
  * @property {Uint8Array<ArrayBuffer>} [body]
  * @property {number} [waitMs] How long the node may hold it on purpose.
+ * @property {(status: number, text: string) => boolean} [hasFailed] Finds a node's failure in a status below 500.
  *
  * @typedef {{ status: number, headers: Pick<Headers, "get">, text: string }} Response
  */

@@ -14,9 +14,38 @@ export const busy = problem(503, "busy");
 export const hangUp = { hangsUp: true };
 export const silence = new Promise(() => {});
 
-/** A node that answers as `answer` says, and notes what it is asked. Checks of its health are not among its calls. */
+/** A call of a batch, as the request that it stands for. */
+function partOf(batch, { do: verb = "acquire", id, idempotencyKey, attempt, ...body }) {
+  return Object.assign(Object.create(batch), {
+    line: id ? `POST /v1/reserve/${id}/${verb}` : `POST /v1/${verb}`,
+    id: idempotencyKey,
+    headers: { ...batch.headers, "idempotency-key": idempotencyKey, "millrace-attempt": attempt },
+    body: Object.keys(body).length > 0 ? body : undefined,
+    isJoined: true,
+  });
+}
+
+/**
+ * A node that answers as `answer` says, and notes what it is asked. Checks of its health are not among its calls.
+ *
+ * Each call of a batch is among its calls, and `batches` has the whole requests. If a call gets no proper answer, so
+ * does its batch. `batchAnswers` are for the next whole batches.
+ */
 export async function mockNode(t, answer = () => allowed()) {
-  const node = { calls: [], checks: 0, answer };
+  const node = { calls: [], batches: [], batchAnswers: [], checks: 0, answer };
+  async function answerTo(call) {
+    if (call.line === "GET /readyz") node.checks++;
+    else if (call.line !== "POST /v1/batch") node.calls.push(call);
+    else return answerToBatch(call);
+    return node.answer(call);
+  }
+  async function answerToBatch(batch) {
+    node.batches.push(batch);
+    if (node.batchAnswers.length > 0) return node.batchAnswers.shift();
+    const each = await Promise.all(batch.body.calls.map((call) => answerTo(partOf(batch, call))));
+    const answers = each.map(({ status = 200, headers, body }) => ({ ...body, status, headers }));
+    return each.find(({ body }) => typeof body !== "object") ?? { body: { answers } };
+  }
   node.address = await serve(t, async (request, response) => {
     const sent = await text(request).catch(() => "");
     const call = {
@@ -27,9 +56,7 @@ export async function mockNode(t, answer = () => allowed()) {
       port: request.socket.remotePort,
     };
     response.on("close", () => Object.assign(call, { isClosed: true }));
-    if (request.url === "/readyz") node.checks++;
-    else node.calls.push(call);
-    const { status = 200, headers, body, hangsUp } = await node.answer(call);
+    const { status = 200, headers, body, hangsUp } = await answerTo(call);
     if (hangsUp) request.socket.destroy();
     else response.writeHead(status, headers).end(typeof body === "string" ? body : JSON.stringify(body));
   });

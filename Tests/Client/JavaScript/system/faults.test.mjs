@@ -109,7 +109,7 @@ for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "
     let failures = 0;
     t.mock.method(Connections.prototype, "send", function (url, request, signal) {
       const response = send.call(this, url, request, signal);
-      if (url.host === cluster.addresses[2] && request.path === "/v1/acquire") response.catch(() => failures++);
+      if (url.host === cluster.addresses[2] && request.method === "POST") response.catch(() => failures++);
       return response;
     });
     const callers = Array(4).fill(() => client.acquire("api", name));

@@ -3,7 +3,7 @@ import { connect, createServer } from "node:net";
 import { after, before, test } from "node:test";
 import { Cluster } from "../support/cluster.mjs";
 import { all, eventually, freePort, serve } from "../support/helpers.mjs";
-import { Client, express, rateLimit } from "../support/package.mjs";
+import { Client, Connections, express, rateLimit } from "../support/package.mjs";
 
 const rules = "rules: [{name: api, quota: 100000000/1000d}]";
 let cluster;
@@ -81,4 +81,19 @@ test("behind one address, calls leave a node that is cut off; without another, v
   assert.match(errors[1].message, /still away/);
   await other.restart(1, 2);
   await eventually(isCounted);
+});
+
+test("real nodes take an idempotency key in a batch for the one that a lone call has sent", async (t) => {
+  const client = newClient();
+  const ids = ['"quoted"', '"open', " für ", '"";text=%"x"', `"${"x".repeat(253)}"`];
+  const call = (i) => client.acquire("api", `same-${i}`, { idempotencyKey: ids[i] });
+  const alone = [];
+  for (const i of ids.keys()) alone.push(await call(i));
+  const { mock } = t.mock.method(Connections.prototype, "send");
+  const factsOf = ({ remaining, headers }) => [remaining, Object.keys(headers)];
+  const joined = await atOnce(ids.length, call);
+  assert.ok(joined.every((decision) => decision.replayed));
+  assert.deepEqual(joined.map(factsOf), alone.map(factsOf));
+  assert.deepEqual(new Set(mock.calls.map((sent) => sent.arguments[1].path)), new Set(["/v1/batch"]));
+  assert.equal(await billOf("same-"), ids.length);
 });

@@ -117,6 +117,7 @@ test("through stops, a kill and late attempts, each row equals what the applicat
   await cluster.restart(killed);
   await stop(0, 1);
   await eventually(() => Object.values(seen).every((count) => count > 0), "each kind of failure");
+  await eventually(() => proxies.some((proxy) => proxy.lostBatches > 0), "the answer of a batch is lost");
   clearInterval(timer);
 
   await Promise.all(calls);

@@ -1,0 +1,72 @@
+// Turns a call into requests.
+/** @import { CallOptions } from "millrace-client" */
+/** @import { Answer, Call, Instant } from "./cluster.js" */
+/** @import { Node } from "./nodes.js" */
+/** @import { Request, Transport } from "./transport.js" */
+import { checkText, idempotencyField, json, utf8 } from "./encoding.js";
+import { Health } from "./nodes.js";
+import { bodyIn } from "./verdicts.js";
+
+/**
+ * @typedef {Call & CallOptions & { text?: string }} Invocation
+ * @typedef {Pick<Answer, "status" | "headers" | "body">} Reply
+ *
+ * @typedef {object} Attempt
+ * @property {Invocation} call
+ * @property {number} turn Successive turns go round the nodes.
+ * @property {number} waitMs
+ * @property {number} timeoutMs It begins when the request leaves.
+ * @property {Node} [node] It is set when the request leaves, and so is `sentAt`.
+ * @property {Instant} [sentAt]
+ */
+
+/** @type {() => Instant} */
+export const instant = () => ({ steady: performance.now(), wall: Date.now() });
+
+/**
+ * Checks the call and adds its body as a text, since the application may change its objects while the call waits.
+ * @type {(call: Invocation) => Invocation}
+ */
+export function prepare(call) {
+  if (call.idempotencyKey !== undefined) checkText("idempotencyKey", call.idempotencyKey);
+  call.text = call.receipt?.text ?? (call.body && json(call.body));
+  return call;
+}
+
+/**
+ * A node names a longer delay of the rule instead of waiting, which would look like its failure.
+ * @type {(timeoutMs: number) => number}
+ */
+export const patienceMs = (timeoutMs) => Math.floor(timeoutMs / 2);
+
+/** @type {(transport: Transport, node: Node, attempt: Attempt) => Promise<Reply>} */
+export async function sendAlone(transport, node, attempt) {
+  const { call, waitMs, timeoutMs } = attempt;
+  let { path, text } = call;
+  if (call.waitMs !== undefined) {
+    if (text) text = `${text.slice(0, -1)},"waitMs":${waitMs}}`;
+    else path += `${path.includes("?") ? "&" : "?"}waitMs=${waitMs}`;
+  }
+  const request = requestTo(node, call.method, path, text);
+  const { headers } = request;
+  if (call.idempotencyKey !== undefined) headers["Idempotency-Key"] = idempotencyField(call.idempotencyKey);
+  if (call.receipt) headers["Millrace-Attempt"] = call.receipt.attempt;
+  if (call.delayingRule !== undefined && call.waitMs === undefined) {
+    headers["Millrace-Patience"] = String(patienceMs(timeoutMs));
+  }
+  request.waitMs = waitMs;
+  attempt.node = node;
+  attempt.sentAt = instant();
+  const response = await transport.send(node.url, request, timeoutMs, call.signal);
+  return { status: response.status, headers: response.headers, body: bodyIn(response, node) };
+}
+
+/** @type {(node: Node, method: string, path: string, text?: string) => Request & { headers: Record<string, string> }} */
+export function requestTo(node, method, path, text) {
+  /** @type {Record<string, string>} */
+  const headers = text ? { "Content-Type": "application/json" } : {};
+  // One address may stand for several nodes. `fetch` cannot close the connection that has brought a 503, and would go
+  // on using it. So the next request does that.
+  if (node.health === Health.notReady) headers.Connection = "close";
+  return { method, path, headers, body: text ? utf8(text) : undefined };
+}
