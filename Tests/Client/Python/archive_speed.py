@@ -1,6 +1,6 @@
-"""Measures how many lines a second `millrace-archive` copies from a node's outbox, and how many it verifies.
+"""Measures how many lines a second `millrace-archive` copies from a node's outbox, verifies, and replays.
 
-`.ci/python bench-archive [LINES]` runs it. The node, the copier and PostgreSQL share the machine.
+`.ci/python bench-archive [LINES [CUSTOMERS]]` runs it. The node, the copier and PostgreSQL share the machine.
 """
 
 import sys
@@ -14,38 +14,44 @@ from millrace_client import Client, Permit
 from real_nodes import RealNodes
 
 RULES = "rules: [{name: api, quota: 1000000000/year, journal: year}]"
-CUSTOMERS, PERMITS = 10_000, 16
+PERMITS = 16
 
 
-def fill(addresses, lines):
+def fill(addresses, lines, customers):
     """A call for several keys makes a line for each of them, each with its id and two labels."""
 
     def call(first):
-        permits = [Permit("api", f"customer-{(first + i) % CUSTOMERS}", 30) for i in range(PERMITS)]
+        permits = [Permit("api", f"customer-{(first + i) % customers}", 30) for i in range(PERMITS)]
         assert limiter.acquire_all(permits, labels={"model": "large", "region": "eu-west"})
 
     with Client(addresses, timeout=120, attempt_timeout=40) as limiter, ThreadPoolExecutor(32) as pool:
         list(pool.map(call, range(0, lines, PERMITS)))
 
 
-def main(lines):
+def measure(step, lines):
+    began = time.monotonic()
+    output = step().strip().rpartition("\n")[2]
+    print(f"{step.__name__}: {lines / (time.monotonic() - began):,.0f} lines a second ({output})")
+
+
+def main(lines=500_000, customers=10_000):
     with (
         tempfile.TemporaryDirectory() as folder,
-        RealNodes(Path(folder), 1, "--key-memory", "2GiB", rules=RULES) as nodes,
+        RealNodes(Path(folder), 1, rules=RULES, key_memory="2GiB") as nodes,
         Postgres() as postgres,
     ):
         nodes.wait_until_ready()
-        fill(nodes.addresses, lines)
+        nodes.back_up("empty")
+        fill(nodes.addresses, lines, customers)
         archive = Archive(postgres.new_database(), nodes.addresses)
-        for step in (archive.copy, archive.verify):
-            began = time.monotonic()
-            output = step().strip()
-            seconds = time.monotonic() - began
-            print(f"{step.__name__}: {archive.count() / seconds:,.0f} lines a second ({output})")
+        measure(archive.copy, lines)
+        measure(archive.verify, lines)
         assert archive.count() > lines
         ((size,),) = archive.sql("SELECT pg_total_relation_size('millrace_journal')")
         print(f"{size // archive.count()} bytes a line, with the indexes")
+        nodes.restore("empty")
+        measure(archive.replay, lines)
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]) if len(sys.argv) > 1 else 500_000)
+    main(*map(int, sys.argv[1:]))

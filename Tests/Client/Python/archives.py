@@ -1,9 +1,9 @@
 """PostgreSQL servers, their standbys and poolers, and processes of `millrace-archive`."""
 
 import contextlib
-import csv
 import itertools
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -134,17 +134,21 @@ class Archive:
         return output
 
     def copy(self, *options, code=0):
-        return self.run("copy", "--once", *options, code=code)
+        """Omits the line with the reader's name."""
+        return re.sub("this archive is the reader .*\n", "", self.run("copy", "--once", *options, code=code))
 
     def verify(self, *options, code=0):
         return self.run("verify", *options, code=code)
 
+    def replay(self, *options, code=0):
+        return self.run("replay", *options, code=code)
+
     def losses(self):
-        """The rows of the command's table, without their rule."""
-        with self.running("losses", stdout=subprocess.PIPE, text=True) as process:
-            _, *rows = csv.reader(process.communicate(timeout=600)[0].splitlines())
-        assert process.returncode == 0
-        return [tuple(filter(None, row[1:])) for row in rows]
+        """What a dry run lists."""
+        return re.findall("differs: rule api, (.*)", self.replay("--dry-run"))
+
+    def reader(self):
+        return self.sql("SELECT reader FROM millrace_archive")[0][0]
 
     @contextlib.contextmanager
     def running(self, *arguments, **streams):

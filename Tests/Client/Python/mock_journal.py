@@ -6,7 +6,7 @@ import threading
 import uuid
 from collections import Counter
 from datetime import UTC, datetime, timedelta
-from urllib.parse import parse_qsl, urlsplit
+from urllib.parse import parse_qsl, unquote, urlsplit
 
 from mock_nodes import problem
 
@@ -23,7 +23,8 @@ class MockJournal:
         self.ancestors = {}
         self.lines = []
         self.freed = 0
-        self.acknowledged = 0
+        self.readers = {}
+        """For each, the number of lines that it has acknowledged."""
         self.used, self.from_credits, self.credits = {}, {}, {}
         self.by_plan = {}
         """For a key and window, the usage under named plans."""
@@ -37,6 +38,10 @@ class MockJournal:
         """Since the last line."""
         self.before, self.after = {}, {}
         """For a path's last segment, what happens once before its answer is made, or before it is sent."""
+
+    @property
+    def acknowledged(self):
+        return min(self.readers.values(), default=0)
 
     def write(self, kind, **fields):
         at = datetime.fromisoformat(self.window).astimezone(UTC) + timedelta(days=9, microseconds=next(_ticks))
@@ -63,7 +68,7 @@ class MockJournal:
         self.credits.pop(key, None)
         for index, line in enumerate(self.lines):
             if line.get("key") == key:
-                self.lines[index] = {n: v for n, v in line.items() if n not in ("key", "id", "labels")} | {
+                self.lines[index] = {n: v for n, v in line.items() if n not in ("key", "id", "labels", "terms")} | {
                     "erased": True
                 }
         self.write("erase", rule="api", key=key, by="support")
@@ -82,6 +87,8 @@ class MockJournal:
         name, query = url.path.rsplit("/", 1)[1], dict(parse_qsl(url.query))
         self.before.pop(name, lambda: None)()
         with _lock:
+            if "/readers/" in url.path:
+                return self._reader(request.method, unquote(name))
             answer = getattr(self, f"_{name}")(query or request.body)
         self.after.pop(name, lambda: None)()
         return answer
@@ -89,8 +96,19 @@ class MockJournal:
     def _rules(self, _):
         return 200, {"rules": [self.rule, {"name": "other"}]}
 
-    def _cluster(self, _):
-        return 200, {"members": [], "journal": {"outboxUsed": (len(self.lines) - self.freed) / self.capacity}}
+    def _outbox(self):
+        return {"outboxUsed": (len(self.lines) - self.freed) / self.capacity}
+
+    def _readers(self, _):
+        readers = [{"name": name, "waiting": len(self.lines) - count} for name, count in self.readers.items()]
+        return 200, {"readers": readers, **self._outbox()}
+
+    def _reader(self, method, name):
+        if method == "PUT":
+            self.readers.setdefault(name, self.freed)
+        else:
+            self.readers.pop(name, None)
+        return 200, {"name": name}
 
     def _clock(self, _):
         last = datetime.fromisoformat(self.lines[-1]["at"]) + timedelta(seconds=self.idle_seconds)
@@ -116,7 +134,8 @@ class MockJournal:
         return 200, {"usage": rows, "next": None, **self.export_fields}
 
     def _journal(self, query):
-        name, _, count = query.get("after", f"{self.name}-{self.acknowledged}").partition("-")
+        place = self.readers.get(query.get("reader", "default"), self.freed)
+        name, _, count = query.get("after", f"{self.name}-{place}").partition("-")
         if name == "now":
             count = len(self.lines)
         elif name in self.ancestors:
@@ -127,12 +146,12 @@ class MockJournal:
         lines = self.lines[start : start + min(int(query["top"]), self.page_size)]
         page = {"lines": [line | {"cursor": f"{self.name}-{line['number']}"} for line in lines]}
         missed = {"missed": True} if start > int(count) else {}
-        return 200, {**page, "next": f"{self.name}-{start + len(lines)}", **missed}
+        return 200, {**page, "next": f"{self.name}-{start + len(lines)}", **missed, **self._outbox()}
 
     def _acknowledge(self, body):
         name, count = body["through"].split("-")
         if name != self.name:
             return problem(422, "foreign-cursor")
-        self.acknowledged = max(self.acknowledged, int(count))
+        self.readers[body["reader"]] = max(self.readers.get(body["reader"], 0), int(count))
         self.freed = max(self.freed, self.acknowledged)
         return 200, {"waiting": len(self.lines) - self.freed}

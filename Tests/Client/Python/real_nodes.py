@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import random
+import shutil
 import socket
 import subprocess
 from contextlib import closing
@@ -62,7 +63,7 @@ def free_dev_offset():
 
 
 class RealNodes:
-    def __init__(self, folder, count, *flags, tls=None, rules=RULES):
+    def __init__(self, folder, count, *flags, tls=None, rules=RULES, key_memory="64MiB"):
         assert os.access(BINARY, os.X_OK), f"build {BINARY}, or set MILLRACE_BINARY"
         ports = free_ports(2 * count)
         self.ports = ports[:count]
@@ -72,7 +73,7 @@ class RealNodes:
         self._folder, self._tls = folder, tls
         (folder / "rules.yaml").write_text(rules)
         members = ",".join(f"{i + 1}={peer}" for i, peer in enumerate(self.peers))
-        self._flags = ["--cluster", members, "--rules", "rules.yaml", "--key-memory", "64MiB", *flags]
+        self._flags = ["--cluster", members, "--rules", "rules.yaml", "--key-memory", key_memory, *flags]
 
     def start(self, node):
         own = ["--node", str(node + 1), "--data", f"data-{node}", "--http", self.addresses[node]]
@@ -84,6 +85,20 @@ class RealNodes:
         process = self.processes.pop(node)
         process.kill()
         process.wait()
+
+    def back_up(self, name):
+        self._command("backup", name, "--http", self.addresses[0])
+
+    def restore(self, name):
+        """The only node loses its disk, and begins from this backup at its old address."""
+        self.kill(0)
+        shutil.rmtree(self._folder / "data-0")
+        self._command("restore", name, "--node", "1", "--address", self.peers[0], "--data", "data-0")
+        self.start(0)
+        self.wait_until_ready()
+
+    def _command(self, *arguments):
+        subprocess.run([BINARY, *arguments], cwd=self._folder, env=ENVIRONMENT, check=True, timeout=120)
 
     def ask(self, node, method, path, body=None, headers=()):
         """One request, without the client under test."""

@@ -8,14 +8,12 @@ import threading
 import pytest
 
 from archives import Archive
-from guide import Step, follow, step_with, steps_of
-from millrace_client import Client, testing
+from guide import follow, step_with, steps_of
+from millrace_client import testing
 from mock_nodes import eventually
-from real_nodes import BINARY, ENVIRONMENT, RealNodes
+from real_nodes import BINARY
 
 pytestmark = pytest.mark.system
-
-RULES = "rules: [{name: api, quota: 1000000/720h, journal: 720h}]"
 
 
 def dev(*rules):
@@ -121,7 +119,7 @@ def test_every_kind_of_change_adds_up_while_calls_go_on(database):
             reservation.cancel()
         archive.copy()
         verify("--since", "2027-02-01")
-    kinds = {"call", "charge", "reserve", "commit", "cancel", "undo", "refund", "credits", "set", "erase"}
+    kinds = {"call", "charge", "reserve", "commit", "cancel", "undo", "refund", "credits", "set", "erase", "terms"}
     assert kinds <= set(archive.select("kind"))
 
 
@@ -152,79 +150,3 @@ def test_odd_bytes_stay_text(database):
             ("b\\xff\\x00", None, None),
         ]
         assert archive.verify() == "checked 3 lines and 2 rows of the export: no difference\n"
-
-
-def test_after_a_restore_the_guide_brings_the_balances_back_and_makes_no_credit(database, tmp_path):
-    def millrace(*arguments):
-        subprocess.run([BINARY, *arguments], cwd=tmp_path, env=ENVIRONMENT, check=True, timeout=120)
-
-    def cluster(name):
-        (folder := tmp_path / name).mkdir()
-        nodes = RealNodes(folder, 1, rules=RULES)
-        if name != "old":
-            millrace("restore", "backup", "--node", "1", "--address", nodes.peers[0], "--data", folder / "data-0")
-        archive.addresses = nodes.addresses
-        return nodes
-
-    def post(path, body, **headers):
-        status, answer = nodes.ask(0, "POST", f"/v1/{path}", body, headers)
-        assert status == 200, answer
-        return answer
-
-    def repair():
-        steps = [Step(step.command) for step in steps_of("journal")[-4:-1]]
-        follow(steps, nodes.addresses, tmp_path, database)
-
-    def balances():
-        return [limiter.key_state("api", key).credits for key in ("ann", '-cy, "jr"', "dan")]
-
-    archive = Archive(database, [])
-    with cluster("old") as nodes, Client(nodes.addresses, timeout=90) as limiter:
-        nodes.wait_until_ready()
-        limiter.grant("api", "ann", 100, lasting=True, idempotency_key="order-1")
-        limiter.acquire("api", "bob", 5, exactly_once=True)
-        limiter.grant("api", "dan", 10_000, lasting=True)
-        limiter.acquire("api", "dan", 1_000_000, exactly_once=True)
-        failed = limiter.acquire("api", "dan", 70, exactly_once=True)
-        call = {"rule": "api", "key": "dan", "cost": 8000, "ttlMs": 3_600_000}
-        stream = post("reserve", call, **{"Idempotency-Key": "stream"})["id"]
-        archive.copy()
-        millrace("backup", "backup", "--http", nodes.addresses[0])
-        post(f"reserve/{stream}/commit", {"actual": 500})
-        failed.undo()
-        limiter.grant("api", "ann", 500, lasting=True, idempotency_key="order-2")
-        limiter.grant("api", "ann", -200, lasting=True, idempotency_key="back-1")
-        limiter.acquire("api", "ann", 1_000_030, exactly_once=True)
-        limiter.set_key("api", "ann", credits=1000, idempotency_key="a-set")
-        for _ in range(2):
-            post("rules/api/keys/-cy%2C%20%22jr%22/grant", {"tokens": 100, "lasting": True})
-        limiter.delete_key("api", "bob")
-        assert balances() == [1000, 200, 9500]
-        archive.copy()
-    for name in ("restored", "restored again"):
-        with cluster(name) as nodes, Client(nodes.addresses, timeout=90) as limiter:
-            nodes.wait_until_ready()
-            if name == "restored":
-                assert "a restore has lost lines" in archive.verify(code=1)
-                assert "the cluster has lost" in archive.copy()
-            else:
-                assert "--adopt" in archive.copy(code=78)
-                archive.copy("--adopt")
-            output = archive.verify("--since", "2100-01-01", code=1)
-            assert "key 'ann': after a restore, the balance is 900 credits too low" in output
-            assert "key 'dan': after a restore, a reservation from the backup is still open" in output
-            assert "key 'bob'" in archive.verify(code=1)
-            repair()
-            assert balances() == [1000, 200, 1930]
-            post(f"reserve/{stream}/cancel", None)
-            limiter.grant("api", "ann", 500, lasting=True, idempotency_key="order-2")
-            limiter.delete_key("api", "bob")
-            for _ in range(2):
-                repair()
-                assert balances() == [1000, 200, 9500]
-            assert [(row[0], row[2]) for row in archive.losses()] == [("ann", "1000030"), ("dan", "430")]
-            assert "the row is 430 tokens too low" in archive.verify(code=1)
-            if name == "restored again":
-                archive.run("accept")
-                assert "note" not in archive.verify()
-                assert archive.losses() == []

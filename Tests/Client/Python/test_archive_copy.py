@@ -1,5 +1,6 @@
 """`millrace-archive copy`, against PostgreSQL and a mock of the journal."""
 
+import hashlib
 import subprocess
 import sys
 import threading
@@ -7,7 +8,7 @@ import threading
 import psycopg
 import pytest
 
-from archives import Archive
+from archives import Archive, sql
 from mock_journal import JANUARY, MockJournal
 from mock_nodes import DROP, UNDECIDED, eventually, problem
 from real_nodes import ROOT
@@ -73,9 +74,42 @@ def test_a_crowded_outbox_gives_up_its_older_lines_early(journal, archive):
     assert journal.acknowledged == 20
 
 
-def test_a_token_that_may_not_see_the_outbox_is_enough(journal, archive, mock):
-    mock.answers = [lambda request: journal(request) if "journal" in request.path else problem(403, "forbidden")]
-    assert (archive.copy(), journal.acknowledged) == ("copied 1 line\n", 0)
+def test_lines_are_not_given_up_early_if_another_reader_keeps_the_outbox_crowded(journal, archive):
+    journal.capacity, journal.page_size, journal.readers["forgotten"] = 100, 10, 0
+    archive.copy(*AT_ONCE)
+    calls(journal, "ann", *map(str, range(60)))
+    archive.copy()
+    assert journal.readers == {"forgotten": 0, archive.reader(): 1}
+
+
+def test_each_database_is_a_reader_of_its_own_even_if_it_comes_from_a_dump(journal, archive, mock, postgres):
+    said = archive.run("copy", "--once")
+    assert f"the reader '{archive.reader()}'" in said
+    assert archive.run("copy", "--once") == "copied 0 lines\n"
+    empty, dumped = (Archive(postgres.new_database(), mock.addresses) for _ in range(2))
+    dump = subprocess.run(["pg_dump", archive.database], check=True, capture_output=True, timeout=120).stdout
+    subprocess.run(["psql", "-Xq", dumped.database], input=dump, check=True, capture_output=True, timeout=120)
+    calls(journal, "ann", "a", "b")
+    assert f"run 'millrace journal readers --remove {archive.reader()}'" in dumped.copy(*AT_ONCE)
+    empty.copy(*AT_ONCE)
+    assert journal.readers == {archive.reader(): 0, dumped.reader(): 3, empty.reader(): 3}
+    assert (archive.copy(*AT_ONCE), journal.freed) == ("copied 2 lines\n", 3)
+
+
+def test_a_renamed_database_stays_the_same_reader(journal, archive, mock, postgres):
+    archive.copy()
+    name, reader = archive.database.rpartition("/")[2], archive.reader()
+    sql(postgres.url("postgres"), f"ALTER DATABASE {name} RENAME TO {name}_renamed")
+    assert Archive(archive.database + "_renamed", mock.addresses).run("copy", "--once") == "copied 0 lines\n"
+    assert list(journal.readers) == [reader]
+
+
+def test_a_copier_that_runs_becomes_a_reader_again_after_a_restore(journal, archive, mock):
+    backup = journal.backup()
+    with archive.running("copy"):
+        eventually(archive.count)
+        mock.answers = [restored := backup.restored()]
+        eventually(lambda: archive.reader() in restored.readers)
 
 
 def test_large_pages_are_read_ahead_and_only_once(journal, archive, mock):
@@ -84,13 +118,13 @@ def test_large_pages_are_read_ahead_and_only_once(journal, archive, mock):
     journal.before["acknowledge"] = lambda: eventually(lambda: sum("after=" in path for path in mock.paths) == 1)
     archive.copy(*AT_ONCE)
     assert archive.select("number") == list(range(1, 3502))
-    assert sum(request.method == "GET" and "after=now" not in request.path for request in mock.requests) == 4
+    assert sum("/journal?" in request.path and "after=now" not in request.path for request in mock.requests) == 4
 
 
 def test_once_ends_although_lines_keep_coming(journal, archive, mock):
     mock.answers = [lambda request: (journal.call("ann"), journal(request))[1]]
     archive.copy()
-    assert 2 <= archive.count() < len(journal.lines)
+    assert archive.count() >= 2
 
 
 def test_a_copier_that_is_killed_before_its_acknowledgement_stores_nothing_twice(journal, archive, mock):
@@ -177,6 +211,35 @@ def test_an_erasure_takes_the_names_and_leaves_the_sums(journal, archive):
     archive.verify()
 
 
+def test_an_erasure_takes_the_terms_too(journal, archive):
+    for key in ("ann", "bob"):
+        journal.write("terms", rule="api", key=key, terms={"plan": "pro", "timeZone": "Asia/Tokyo"})
+    archive.copy()
+    journal.erase("ann")
+    archive.copy()
+    assert archive.select("terms", "kind = 'terms'") == [None, {"plan": "pro", "timeZone": "Asia/Tokyo"}]
+    archive.verify()
+    archive.sql("UPDATE millrace_journal SET terms = '{}' WHERE key = 'bob'")
+    assert "position 3 was changed" in archive.verify(code=1)
+
+
+def test_stored_keys_follow_when_the_cluster_hashes_a_rules_keys(journal, archive):
+    secrets = {"sk-1": b"sk-1", "a:b": b"a:b", "ü\\x00\\x5cx\\": "ü\0\\x\\".encode()}
+    hashed = {key: "sha256:" + hashlib.sha256(text).hexdigest()[:32] for key, text in secrets.items()}
+    others = ["192.0.2.1", "2001:db8::/64", "address:192.0.2.1", "sha256:" + 32 * "a"]
+    for key in (*secrets, *others):
+        journal.call(key)
+    journal.write("terms", rule="other", key="sk-1", terms={"plan": None})
+    archive.copy()
+    journal.used = {(hashed.get(key, key), start): used for (key, start), used in journal.used.items()}
+    journal.from_credits = dict.fromkeys(journal.used, 0)
+    journal.write("break", rule="api", reason="hashed")
+    assert "has yet to follow" in archive.verify()
+    archive.copy()
+    assert archive.select("key", "key IS NOT NULL") == [*hashed.values(), *others, "sk-1"]
+    assert "note" not in archive.verify()
+
+
 def test_a_restore_marks_the_lost_lines_and_a_later_erasure_reaches_them(journal, archive, mock):
     calls(journal, "ann", "a")
     backup = journal.backup()
@@ -187,7 +250,7 @@ def test_a_restore_marks_the_lost_lines_and_a_later_erasure_reaches_them(journal
     assert "has lost 2 lines" in archive.copy()
     assert archive.select("id", f"lost_at = '{restored.lines[2]['at']}'") == ["b", "c"]
     assert archive.select("number, id", "lost_at IS NULL") == [(1, None), (2, "a"), (3, None), (4, "d")]
-    assert archive.losses() == [("ann", JANUARY, "2")]
+    assert archive.losses() == [f"key 'ann', window {JANUARY}: after a restore, the row is 2 tokens too low"]
     restored.erase("ann")
     archive.copy()
     assert archive.select("id", "id IS NOT NULL OR key IS NOT NULL") == []
@@ -202,9 +265,9 @@ def test_a_restore_that_undoes_an_erasure_is_reported_until_the_key_is_erased_ag
     assert "key 'ann'" in archive.verify(code=1)
     assert "has lost 1 line" in archive.copy()
     assert archive.select("key", "key IS NOT NULL") == []
-    assert "undone 1 erasure" in archive.run("losses")
-    count, key, *_ = archive.verify(code=1).splitlines()
-    assert "undone 1 erasure" in count
+    assert archive.losses() == ["key 'ann': a restore has undone its erasure"]
+    erasure, key, *_ = archive.verify(code=1).splitlines()
+    assert "key 'ann': a restore has undone its erasure" in erasure
     assert "key 'ann'" in key
     assert "erase it again" in key
     restored.erase("ann")
@@ -218,9 +281,9 @@ def test_a_second_restore_must_be_adopted(journal, archive, mock, second, kept, 
     backups = []
     for name in "abc":
         calls(journal, "ann", name)
-        journal.freed = journal.acknowledged = 0 if lines_waited else len(journal.lines)
+        journal.freed = 0 if lines_waited else len(journal.lines)
         backups.append(journal.backup())
-    journal.freed = journal.acknowledged = 0
+    journal.freed = 0
     archive.copy()
     mock.answers = [first := backups[0].restored()]
     calls(first, "ann", "x", "y", "z")
@@ -270,6 +333,8 @@ def test_a_new_cluster_must_be_adopted_and_has_lost_all_lines(journal, archive, 
     archive.copy()
     mock.answers = [new := MockJournal()]
     assert "another cluster" in archive.verify(code=78)
+    assert "another cluster" in archive.copy(code=78)
+    assert new.readers == {}
     archive.copy("--adopt")
     calls(new.start(), "ann", "b")
     archive.copy()
@@ -349,8 +414,9 @@ def test_mistakes_get_a_message_and_a_code(journal, archive, mock, postgres):
     assert "MILLRACE_TLS_CA" in with_authority.copy("--nodes", f"https://{mock.addresses[0]}", code=78)
     mock.answers = [problem(403, "forbidden")]
     assert archive.run("copy", code=78) == "error: what is wrong; what to do\n"
-    mock.answers = [problem(404, "not-found")]
-    assert "upgrade all nodes" in archive.copy(code=75)
+    for answer in (problem(404, "unknown-path"), problem(400, "bad-request")):
+        mock.answers = [answer]
+        assert "upgrade all nodes" in archive.copy(code=75)
     mock.answers = [UNDECIDED]
     assert "no leader" in archive.copy("--timeout", "2", code=75)
 

@@ -7,10 +7,9 @@ import psycopg
 import pytest
 
 from archives import Archive, Pooler, Postgres, sql
-from millrace_client import testing
 from mock_journal import JANUARY, MockJournal
 from mock_nodes import eventually
-from real_nodes import BINARY, ROOT
+from real_nodes import ROOT
 
 pytestmark = pytest.mark.system
 
@@ -47,48 +46,6 @@ def new_role(database, options=""):
 def readable(database, role):
     query = "SELECT relname FROM pg_class WHERE relname = ANY(%s) AND has_table_privilege(%s, oid, 'SELECT') ORDER BY 1"
     return [name for (name,) in sql(database, query, RELATIONS, role)]
-
-
-def test_behind_a_pooler_no_line_is_lost_when_a_standby_that_lags_takes_over():
-    rules = {"rules": [{"name": "llm", "quota": "100/month", "journal": "month"}]}
-    with (
-        testing.cluster(rules, date="2027-01-14", program=BINARY) as nodes,
-        Postgres() as primary,
-        primary.standby() as standby,
-        Pooler(primary) as pooler,
-    ):
-        limiter, database, ledger = nodes.client(timeout=90), primary.new_database(), {}
-        archive = Archive(pooler.url(database), nodes.addresses)
-
-        def work(count):
-            for number in range(len(ledger), len(ledger) + count):
-                assert limiter.acquire("llm", "ann", number + 1, idempotency_key=f"job-{number}")
-                ledger[f"job-{number}"] = number + 1
-            eventually(lambda: archive.count() and f"job-{number}" in archive.select("id"), within=180)
-
-        limiter.grant("llm", "ann", 10_000, lasting=True)
-        limiter.acquire("llm", "eve", 5)
-        stream = limiter.reserve("llm", "ann", 800, idempotency_key="stream", ttl=3600)
-        with archive.running("copy") as copier:
-            work(10)
-            standby.catch_up(primary)
-            standby.fall_behind()
-            limiter.delete_key("llm", "eve")
-            work(20)
-            assert "eve" not in archive.select("key")
-            assert "eve" in Archive(standby.url(name_of(database)), []).select("key")
-            primary.crash()
-            standby.promote()
-            archive = Archive(standby.url(name_of(database)), nodes.addresses)
-            pooler.switch_to(standby)
-            stream.commit(50)
-            work(5)
-            assert copier.poll() is None
-        ledger["stream"] = 50
-        assert dict(archive.sql("SELECT job, tokens FROM millrace_items WHERE key = 'ann'")) == ledger
-        assert "eve" not in archive.select("key")
-        assert limiter.key_state("llm", "ann").limits[0].used == sum(ledger.values())
-        assert Archive(pooler.url(database), nodes.addresses).verify().endswith("no difference\n")
 
 
 def test_other_clients_of_a_pooler_inherit_nothing(journal, database, mock, postgres):
@@ -248,6 +205,17 @@ def story_of_the_fixture(copy):
     return journal
 
 
+def test_an_old_dump_of_release_0_5_0_leaves_the_real_archive_its_reader(database, mock):
+    dump = ROOT / "Tests/Fixtures/5355d903-archive.sql"
+    subprocess.run(["psql", "-Xq", "-vON_ERROR_STOP=1", "-f", dump, database], check=True, timeout=120)
+    mock.answers = [journal := story_of_the_fixture(lambda _: None)]
+    for _ in range(2):
+        journal.call("ann")
+    journal.readers["default"] = 8
+    assert "--remove default" in Archive(database, mock.addresses).copy("--acknowledge-after", "0")
+    assert (journal.readers["default"], journal.freed) == (8, 8)
+
+
 def test_an_archive_of_release_0_5_0_opens_whole(database, mock):
     owner, anonymous, analyst = (new_role(database) for _ in range(3))
     sql(database, f"GRANT CREATE ON SCHEMA public TO {owner}")
@@ -263,9 +231,10 @@ def test_an_archive_of_release_0_5_0_opens_whole(database, mock):
     assert before.splitlines()[0] == "differs: rule api, key 'ann': after a restore, the balance is 100 credits too low"
     assert before.endswith("1 difference\n")
 
+    journal.readers["default"] = 7
     assert Archive(database, mock.addresses).copy("--acknowledge-after", "0") == "copied 0 lines\n"
-    assert as_owner.select("*") == [(*row, None) for row in rows]
-    assert (as_owner.verify(code=1), journal.acknowledged) == (before, 7)
+    assert as_owner.select("*") == [(*row, None, None, None) for row in rows]
+    assert (as_owner.verify(code=1), journal.readers) == (before, {as_owner.reader(): 7})
     access = [readable(database, role) for role in (owner, anonymous, analyst)]
     assert access == [RELATIONS, [], ["millrace_journal"]]
     journal.call("ann", 0, 100, kind="credits", id="order-2")

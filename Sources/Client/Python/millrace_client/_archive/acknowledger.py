@@ -25,22 +25,12 @@ def note_page(connection: Connection, position: int, cursor: str) -> None:
 class Acknowledger:
     def __init__(self, source: Source, database: Database, delay: float) -> None:
         self._source, self._database, self._delay = source, database, delay
-        self._sees_outbox = True
 
-    def run(self) -> None:
+    def run(self, outbox_used: float) -> None:
         self._acknowledge_through(_RIPE, self._delay)
-        while self._delay and self._is_crowded() and self._acknowledge_through(_OLDER_HALF):
-            pass
-
-    def _is_crowded(self) -> bool:
-        try:
-            return self._sees_outbox and self._source.outbox_used() >= CROWDED
-        except InvalidCall as error:
-            if error.status != 403:
-                raise
-            # The access token lacks `read`. That loses no line, since a full outbox drops the stored ones first.
-            self._sees_outbox = False
-            return False
+        if self._delay and outbox_used >= CROWDED:
+            while self._source.outbox_held() >= CROWDED and self._acknowledge_through(_OLDER_HALF):
+                pass
 
     def _acknowledge_through(self, choice: str, *values: float) -> bool:
         """`choice` selects the position of a page. Returns whether there was one."""

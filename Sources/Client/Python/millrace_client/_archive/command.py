@@ -11,6 +11,7 @@ import sys
 import traceback
 from contextlib import closing
 from datetime import UTC, datetime
+from functools import partial
 from typing import NoReturn
 
 from .._blocking import Client
@@ -20,11 +21,14 @@ from .source import Source
 from .text import counted, shown
 
 _NOTES = """\
-MILLRACE_TOKEN has the access token: give it the scopes 'journal' and 'read'. MILLRACE_TLS_CA names a file with the
-authority of the nodes' certificates. PostgreSQL's variables and files, such as PGPASSWORD, work as usual.
+MILLRACE_TOKEN has the access token. 'copy' needs the scope 'journal', 'verify' also 'read', and 'replay' 'admin'.
+MILLRACE_TLS_CA names a file with the authority of the nodes' certificates. PostgreSQL's variables and files, such as
+PGPASSWORD, work as usual.
 
-Exit codes: 0 done; 1 'verify' has found a difference; 64 wrong arguments; 70 a bug; 75 the nodes or the database did
-not answer; 78 wrong configuration, or the archive of another cluster."""
+Exit codes: 0 done; 1 'verify' has found a difference, or 'replay' has left one; 64 wrong arguments; 70 a bug; 75 the
+nodes or the database did not answer, or 'replay' must run again later; 78 wrong configuration, or the archive of
+another cluster."""
+_ACKNOWLEDGE_AFTER = 300
 
 
 class _Parser(argparse.ArgumentParser):
@@ -64,6 +68,7 @@ def _run(options: argparse.Namespace) -> Exit:
         from .address import address_of
         from .copier import Copier
         from .database import Database
+        from .replayer import Replayer
         from .verifier import Verifier
     except ImportError as error:
         raise Failure(
@@ -72,15 +77,21 @@ def _run(options: argparse.Namespace) -> Exit:
             f"({str(error).splitlines()[0]})",
         ) from None
     is_service = options.command == "copy" and not options.once
-    address = address_of(options.database, writes=options.command in ("copy", "accept"))
+    only_reads = options.command == "verify" or (options.command == "replay" and options.dry_run)
+    address = address_of(options.database, writes=not only_reads)
     with closing(Database(address, math.inf if is_service else options.timeout)) as database:
-        if options.command in ("losses", "accept"):
-            (restores.print_losses if options.command == "losses" else restores.accept)(database)
+        if options.command == "accept":
+            restores.accept(database)
             return Exit.DONE
         with _client(options.nodes, options.timeout) as client:
             source = Source(client)
             if options.command == "verify":
                 return database.patiently(lambda: Verifier(source, database, options.since).run())
+            if options.command == "replay" and options.dry_run:
+                return database.patiently(lambda: Replayer(source, database).rehearse())
+            if options.command == "replay":
+                copier = Copier(source, database, once=True, adopt=False, delay=_ACKNOWLEDGE_AFTER)
+                return database.patiently(partial(Replayer(source, database).run, copier))
             copier = Copier(source, database, once=options.once, adopt=options.adopt, delay=options.acknowledge_after)
             database.patiently(copier.run)
     print(f"copied {counted(copier.copied, 'line')}")
@@ -120,7 +131,7 @@ def _parser() -> argparse.ArgumentParser:
     copy.add_argument(
         "--acknowledge-after",
         type=_seconds,
-        default=300,
+        default=_ACKNOWLEDGE_AFTER,
         metavar="SECONDS",
         help="for how long the nodes keep stored lines, in case the database fails over to a replica that lacks them "
         "(default: 300)",
@@ -129,7 +140,8 @@ def _parser() -> argparse.ArgumentParser:
     verify.add_argument(
         "--since", type=_time, metavar="TIME", help="only windows that end after 2027-01-01, or 2027-01-01T09:30:00Z"
     )
-    command("losses", "lists as CSV the credits and tokens that restores have lost", asks_nodes=False)
+    replay = command("replay", "puts back the usage, credits, plans and erasures that a restored cluster has lost")
+    replay.add_argument("--dry-run", action="store_true", help="list what is lost, and change nothing")
     command("accept", "lets 'verify' pass in spite of the gaps and restores so far", asks_nodes=False)
     return parser
 

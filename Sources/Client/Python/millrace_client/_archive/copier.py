@@ -14,6 +14,7 @@ from .acknowledger import Acknowledger, note_page
 from .database import Connection, Database, log
 from .rows import Rows
 from .source import MANY_LINES, ForeignCursor, Line, Page, Source
+from .subscription import reader_name, subscribe
 from .tables import State
 from .text import counted
 
@@ -43,17 +44,22 @@ class Copier:
         """Returns only with `once`, when it has the lines that were waiting as it began."""
         with self._database.transaction() as connection:
             schema.migrate(connection, self._database.schema)
+            self._source.reader = reader_name(connection, tables.state(connection))
         end: str | None = None
-        wait = 0
+        wait, is_subscribed = 0, False
         while True:
             with self._database.transaction() as connection:
                 state = tables.state(connection)
             reading = self._read(state, wait)
+            lines = reading.page.lines
+            # A backup may be older than the reader.
+            if not is_subscribed or any(line.get("reason") == "restore" for line in lines):
+                subscribe(self._source, self._database, state, reading.page, says_name=not self._once)
+                is_subscribed = True
             if not self._store(state, reading):
                 continue
-            self._acknowledger.run()
+            self._acknowledger.run(reading.page.outbox_used)
             self._database.note_progress()
-            lines = reading.page.lines
             if not self._once:
                 wait = WAIT_SECONDS
                 time.sleep(PAUSE_SECONDS if len(lines) < MANY_LINES else 0)
@@ -106,13 +112,13 @@ class Copier:
         self.copied += len(lines)
         if lost:
             log.warning(
-                "the cluster has lost %s of the archive; their lost_at is %s. See 'millrace-archive losses'",
+                "the cluster has lost %s of the archive; their lost_at is %s. Run 'millrace-archive replay'",
                 *(counted(lost, "line"), rows[0]["at"]),
             )
         if len(rows) > len(lines):
             log.warning(
-                "lines before number %s are gone: the outbox was full, another reader has acknowledged them, or the "
-                "database has gone back in time. If keys were erased in that time, erase them again",
+                "lines before number %s are gone: the archive was no reader then, a full outbox has dropped them, or "
+                "the database has gone back in time. If keys were erased in that time, erase them again",
                 lines[0]["number"],
             )
         return True

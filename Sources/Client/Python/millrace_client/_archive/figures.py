@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .scratch import Row, Scratch
+from .scratch import Entry, Row, Scratch
 from .source import Source
 from .text import seconds, stored, utc
 
@@ -47,7 +47,8 @@ def load_figures(source: Source, scratch: Scratch, rule: dict[str, Any], since: 
 
 
 def _row(rule: str, key: str, window: float | None, used: int, credits: int, plan: str | None) -> Row:
-    return (rule, stored(key), 0, 0, "", window, used, used, credits, credits, None, None, plan, 0, None, False, False)
+    entry = Entry(0, 0, "", window, used, used, credits, credits, None, None, plan)
+    return (rule, stored(key), *entry, 0, None, False, False)
 
 
 def _periods_of_plans(rule: dict[str, Any]) -> Iterator[list[str]]:

@@ -1,21 +1,24 @@
-"""Works out what restores have cost a key, less what has come back since. It does no I/O.
+"""Works out what restores have cost a key, less what has come back since. It does no I/O."""
 
-The sum of the lost lines would be wrong. A reservation that was open in the backup ends a second time, and returns its
-credits again. And applications repeat calls and purchases that the restored cluster does not know.
-"""
-
+import itertools
+import json
 import re
-from collections import Counter, defaultdict
-from collections.abc import Iterable
-from dataclasses import dataclass, field
-from typing import NamedTuple
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
 
-from .schema import FURTHER_CHARGE
+from .jobs import Job, job_of, negated
 from .scratch import Entry
+from .terms import lost_terms
+from .text import counted, plan_text, sent
 
-_RESERVATION_ENDS = ("commit", "cancel", "expire")
 _REPAIR = re.compile(r"lost-(\d+)(-\d+)?")
 """The id of a grant that makes up for the lost line at this position, and perhaps for others of its key."""
+DOUBLE_QUOTA = "lost-quota"
+"""The id of the lines in which credits pay for quota that a restore has given twice."""
+_QUARTER_HOUR = 900
+"""In every time zone, days begin at a multiple of this."""
 
 
 class Grant(NamedTuple):
@@ -24,14 +27,56 @@ class Grant(NamedTuple):
     id: str
 
 
+class Correction(NamedTuple):
+    """What one row of the export lacks of one job."""
+
+    job: str | None
+    window: float
+    plan: str | None
+    at: float
+    tokens: int
+    credits: int
+    labels: dict[str, str]
+
+
 @dataclass(frozen=True, slots=True)
 class Loss:
     grants: list[Grant] = field(default_factory=list)
-    """They bring the balance back. Those that add credits come first, since a balance cannot fall below 0."""
-    tokens: dict[tuple[float, str], int] = field(default_factory=dict)
-    """For each window and plan, what its row lacks. Lines that name no plan count under the empty text."""
+    corrections: list[Correction] = field(default_factory=list)
+    """In the order in which the cluster must get them."""
+    terms: dict[str, Any] = field(default_factory=dict)
     is_pending: bool = False
-    """A reservation from the backup has yet to end again. Until then, only lost purchases are known."""
+    """More is known once a reservation has ended."""
+    spent_twice: int = 0
+    """Credits that the restore has brought back, and that the key has spent again before they could be taken."""
+    abandoned: list[Entry] = field(default_factory=list)
+    """Reservations that were lost while they were open."""
+    double_quota: dict[float, int] = field(default_factory=dict)
+    """For each window, the most credits that are due if the corrections have caused overage there."""
+    position: int = 0
+    """That of the last lost line."""
+    replays: int = 0
+    """The number of corrections that the cluster has got since then."""
+
+    @property
+    def needs_repair(self) -> bool:
+        return bool(self.grants or self.corrections or self.terms)
+
+    def differences(self) -> Iterator[tuple[float | None, str]]:
+        """Each with its window, if it has one."""
+        if self.is_pending:
+            yield None, "a reservation is still open, and the loss is known only once that has ended"
+        if self.terms:
+            yield None, f"it lacks the change {json.dumps(self.terms, sort_keys=True, ensure_ascii=False)}"
+        credits = sum(one.credits for one in self.grants) + sum(one.credits for one in self.corrections)
+        if credits or self.grants:
+            yield None, f"the balance {_off(credits, 'credit')}"
+        rows: Counter[tuple[float, str]] = Counter()
+        for correction in self.corrections:
+            rows[correction.window, correction.plan or ""] += correction.tokens
+        for (window, plan), tokens in sorted(rows.items()):
+            if tokens or not credits:
+                yield window, f"the row{plan and ' of ' + plan_text(plan)} {_off(tokens, 'token')}"
 
 
 def loss_of(lines: Iterable[Entry]) -> Loss:
@@ -39,98 +84,124 @@ def loss_of(lines: Iterable[Entry]) -> Loss:
     own = list(lines)
     if any(line.kind == "erase" and line.lost_at is None for line in own):  # It still waits in the outbox.
         return Loss()
-    own = [line for line in own if line.window is not None]
-    lost = {line.position for line in own if line.lost_at is not None}
-    jobs: defaultdict[str | None, _Job] = defaultdict(_Job)
-    repairs: list[Entry] = []
-    for line in own:
-        if (repair := _REPAIR.fullmatch(line.id or "")) and int(repair[1]) in lost:
-            repairs.append(line)
-        else:
-            jobs[_job_of(line)].add(line)
-    owed = [line for job in jobs.values() for line in job.owed()]
-    owed += [_negated(line) for line in repairs if line.lost_at is None]
-    # With its own id, a purchase counts once even if the shop repeats it too.
-    grants = [Grant(line.credits, line.id) for line in owed if _is_purchase(line) and line.id is not None]
-    if any(job.is_pending() for job in jobs.values()):
-        # The reservation may hold credits that are to be taken back.
-        return Loss([grant for grant in grants if grant.credits > 0], is_pending=True)
-    if rest := sum(line.credits for line in owed) - sum(grant.credits for grant in grants):
-        grants.append(Grant(rest, f"lost-{max(lost)}-{len(repairs) + 1}"))
-    tokens: Counter[tuple[float, str]] = Counter()
+    last = max((line.position for line in own if line.lost_at is not None), default=0)
+    counts = [line for line in own if line.window is not None]
+    jobs = _jobs(line for line in counts if line.kind != "credits")
+    usages = [_usage(name, job) for name, job in jobs.items() if not job.is_pending()]
+    loss = Loss(
+        grants=_grants(own, last),
+        corrections=[one for usage in usages for one in usage.corrections],
+        terms=lost_terms(line for line in own if line.kind == "terms"),
+        is_pending=len(usages) < len(jobs),
+        spent_twice=sum(usage.spent_twice for usage in usages),
+        abandoned=[line for job in jobs.values() for line in job.abandoned()],
+        double_quota=_double_quota([line for line in counts if line.position > last]),
+        position=last,
+        replays=sum(line.kind == "replay" and line.position > last for line in counts),
+    )
+    return _affordable(loss, _balance(counts), jobs.values())
+
+
+def _jobs(lines: Iterable[Entry]) -> dict[str | None, Job]:
+    jobs: defaultdict[str | None, Job] = defaultdict(Job)
+    for line in lines:
+        jobs[job_of(line)].add(line)
+    return jobs
+
+
+class _Usage(NamedTuple):
+    corrections: list[Correction]
+    spent_twice: int
+
+
+def _usage(name: str | None, job: Job) -> _Usage:
+    owed = job.owed()
+    credits = sum(line.credits for line in owed)
+    # The cluster may have chosen another window for a correction. What it lacked in credits has become overage.
+    if not owed or (job.replays and credits <= 0 and sum(line.tokens for line in owed) == 0):
+        return _Usage([], -credits)
+    details = [line.detail for line in job.lines if line.detail and name is not None]
+    labels = json.loads(details[-1]) if details else {}
+    rows: dict[tuple[float, str | None, float], Correction] = {}
     for line in owed:
-        tokens[line.window or 0, line.plan or ""] += line.tokens
-    grants.sort(key=lambda grant: grant.credits < 0)
-    return Loss(grants, {row: count for row, count in sorted(tokens.items()) if count})
+        window = line.window or 0
+        # The time chooses the day. A job stays in the day of its beginning.
+        at = line.at if name is None else next(first.at for first in job.lines if first.window == window)
+        place = window, line.plan, 0 if job.replays else at // _QUARTER_HOUR
+        row = rows.get(place) or Correction(name, window, line.plan, at, 0, 0, labels)
+        rows[place] = row._replace(tokens=row.tokens + line.tokens, credits=row.credits + line.credits)
+    return _Usage([row for row in rows.values() if row.tokens or row.credits], 0)
 
 
-@dataclass(slots=True)
-class _Version:
-    """A job's lines as one cluster has written them."""
-
-    old: list[Entry] = field(default_factory=list)
-    """They end what has begun before the backup."""
-    new: list[Entry] = field(default_factory=list)
-    open: int = 0
-    """The number of reservations without an id that `new` has begun and not ended."""
-
-    def add(self, line: Entry) -> None:
-        if line.id is not None:
-            is_old = not self.new and (line.kind in (*_RESERVATION_ENDS, "undo") or _job_of(line) != line.id)
-        else:  # Only their order tells such reservations apart.
-            is_end = line.kind in _RESERVATION_ENDS
-            is_old = is_end and not self.open
-            self.open = max(0, self.open + (line.kind == "reserve") - is_end)
-        (self.old if is_old else self.new).append(line)
-
-
-class _Job:
-    """The lines with one id, or all of a key's lines that have none."""
-
-    def __init__(self) -> None:
-        self._kept: Entry | None = None
-        """The last line before the first lost one."""
-        self._lost: defaultdict[float, _Version] = defaultdict(_Version)
-        self._present = _Version()
-
-    def add(self, line: Entry) -> None:
-        if line.lost_at is not None:
-            self._lost[line.lost_at].add(line)
-        elif self._lost:
-            self._present.add(line)
-        else:
-            self._kept = line
-
-    def is_pending(self) -> bool:
-        if not (old := self._old()):
-            return False
-        if old[0].id is None:
-            return len(self._present.old) < len(old)
-        was_open = old[0].kind in _RESERVATION_ENDS or (self._kept is not None and self._kept.kind == "reserve")
-        return was_open and not self._present.old
-
-    def owed(self) -> list[Entry]:
-        """Lines whose sum the cluster lacks. A job counts once, however many clusters have seen it."""
-        runs = [version.new for version in self._lost.values() if version.new]
-        if runs and runs[0][0].id is not None:
-            runs = [] if self._present.new else runs[-1:]
-        old = self._old()
-        return [*old, *map(_negated, self._present.old if old else []), *(line for run in runs for line in run)]
-
-    def _old(self) -> list[Entry]:
-        """The first ending is the true one."""
-        return next((version.old for version in self._lost.values() if version.old), [])
+def _grants(lines: list[Entry], last: int) -> list[Grant]:
+    """They repeat the lost changes of the balance that no usage has caused."""
+    lost = {line.position for line in lines if line.lost_at is not None}
+    changes, repairs = [], []
+    for line in lines:
+        if line.kind == "credits" and (repair := _REPAIR.fullmatch(line.id or "")) and int(repair[1]) in lost:
+            repairs.append(line)
+        elif line.kind == "credits":
+            changes.append(line)
+    owed = [line for job in _jobs(changes).values() for line in job.owed()]
+    owed += [negated(line) for line in repairs if line.lost_at is None]
+    credits: Counter[str] = Counter()
+    for line in owed:
+        # With its own id, a purchase counts once even if the shop repeats it too.
+        own_id = sent(line.id) if line.id and line.lost_at is not None else None
+        credits[own_id or f"lost-{last}-{len(repairs) + 1}"] += line.credits
+    return [Grant(count, name) for name, count in credits.items() if count]
 
 
-def _job_of(line: Entry) -> str | None:
-    """A late charge stands for a commit, so it belongs to its reservation."""
-    further = re.search(FURTHER_CHARGE, line.id) if line.id and line.kind == "charge" else None
-    return further.string[: further.start()] if further and further[1] == "late" else line.id
+def _double_quota(lines: list[Entry]) -> dict[float, int]:
+    """Calls between the restore and the corrections may have used quota that the lost calls had used already."""
+    latest = max((index for index, line in enumerate(lines) if line.kind == "replay"), default=None)
+    if latest is None or lines[latest].id == DOUBLE_QUOTA:
+        return {}
+    unpaid: Counter[tuple[float, str | None]] = Counter()
+    for line in lines[:latest]:
+        if line.kind not in ("credits", "replay"):
+            unpaid[line.window or 0, job_of(line)] += line.tokens + line.credits
+    due: Counter[float] = Counter()
+    balance = min(lines[latest].credits_after, lines[-1].credits_after)
+    for (window, _), tokens in (+unpaid).items():
+        due[window] += min(tokens, balance - due.total())
+    return +due
 
 
-def _is_purchase(line: Entry) -> bool:
-    return line.kind == "credits" and line.lost_at is not None and line.credits != 0
+def _balance(lines: list[Entry]) -> int:
+    present = [line.credits_after for line in lines if line.lost_at is None]
+    return present[-1] if present else sum(line.credits_after - line.credits for line in lines[:1])
 
 
-def _negated(line: Entry) -> Entry:
-    return line._replace(tokens=-line.tokens, credits=-line.credits)
+def _affordable(loss: Loss, balance: int, jobs: Iterable[Job]) -> Loss:
+    """Leaves out what would take credits that the key does not have now."""
+    gifts = [grant for grant in loss.grants if grant.credits > 0]
+    taken = -sum(grant.credits for grant in loss.grants if grant.credits < 0)
+    balance += sum(grant.credits for grant in gifts)
+    left = balance + sum(one.credits for one in loss.corrections)
+    if left < taken and (loss.is_pending or any(job.holds_credits() for job in jobs)):
+        return replace(loss, grants=gifts, corrections=[], is_pending=True)
+    loss = replace(loss, corrections=list(_in_order(loss.corrections, balance)))
+    return replace(loss, grants=gifts, spent_twice=loss.spent_twice + taken) if left <= 0 else loss
+
+
+def _in_order(corrections: list[Correction], balance: int) -> Iterator[Correction]:
+    """A row can give back only what it has, so returns come last, unless the balance needs them earlier."""
+    returns = deque(one for one in corrections if _is_return(one))
+    for one in itertools.filterfalse(_is_return, corrections):
+        while returns and balance + one.credits < 0:
+            balance += returns[0].credits
+            yield returns.popleft()
+        balance += one.credits
+        yield one
+    yield from returns
+
+
+def _is_return(correction: Correction) -> bool:
+    return correction.tokens < 0 or correction.credits > 0
+
+
+def _off(lacking: int, noun: str) -> str:
+    if lacking == 0:
+        return "lacks changes that add up to 0"
+    return f"is {counted(abs(lacking), noun)} too {'low' if lacking > 0 else 'high'}"

@@ -1,5 +1,6 @@
 """Reads the lines that the archive does not have yet, without acknowledging them."""
 
+import json
 from dataclasses import dataclass
 
 from . import tables
@@ -57,6 +58,7 @@ def _row(line: Line, position: int) -> Row:
             call and stored(call),
             None,
             (line["plan"] or "") if "plan" in line else None,
+            json.dumps(line["terms"]) if "terms" in line else None,
         ),
         *(line["number"], get("reason"), get("erased", False), False),
     )

@@ -4,14 +4,15 @@ from collections import Counter
 from collections.abc import Iterable
 
 from .audit import SWITCHES, Break, Finding
+from .erasures import Erasure
 from .losses import Loss
-from .restores import PENDING
-from .text import counted, plan_text, shown, utc
+from .text import counted, shown, utc
 
 _EXCUSES = {
     "gap": "lines are missing in a gap",
     "clock": "the cluster's clock was set",
     "restore": "the cluster was restored",
+    "hashed": "the rule's keys were hashed, and the archive has yet to follow",
     "window": "two windows began in one second",
     "erasure": "a key was erased during this check",
     "undone-erasure": "a restore has undone erasures; if this key was one of them, erase it again",
@@ -39,14 +40,21 @@ class Report:
         self._explained(f"lines are missing in a gap at position {gap.position}{until}", gap)
 
     def loss(self, rule: str, key: str, loss: Loss) -> None:
-        texts: list[tuple[float | None, str]] = [(None, PENDING)] * loss.is_pending
-        if loss.grants:
-            texts.append((None, f"the balance is {_off(sum(grant.credits for grant in loss.grants), 'credit')}"))
-        for (start, plan), tokens in loss.tokens.items():
-            texts.append((start, f"the row{plan and ' of ' + plan_text(plan)} is {_off(tokens, 'token')}"))
-        for window, text in texts:
-            self._has_losses = True
-            self.difference(f"{subject(rule, key, window)}: after a restore, {text}")
+        for window, text in loss.differences():
+            self._loss(f"{subject(rule, key, window)}: after a restore, {text}")
+        if loss.spent_twice:
+            credits = counted(loss.spent_twice, "credit")
+            self.note(f"{subject(rule, key, None)}: after a restore, it has spent {credits} a second time")
+
+    def erasures(self, undone: Iterable[Erasure], nameless: list[str]) -> None:
+        for rule, key, _, is_in_use in undone:
+            text = f"{subject(rule, key, None)}: a restore has undone its erasure"
+            if is_in_use:
+                self.note(f"{text}, but the name has been used since. Bill that usage, and erase the key yourself")
+            else:
+                self._loss(text)
+        for text in nameless:
+            self.difference(text)
 
     def findings(self, rule: str, key: str, findings: Iterable[Finding]) -> None:
         unjournaled: set[float | None] = set()
@@ -65,18 +73,16 @@ class Report:
         for (rule, noun), count in sorted(self._unjournaled.items()):
             self.note(f"rule {rule}: {counted(count, noun)} changed while the journal was off, or had another period")
         if self._has_losses:
-            self.note(
-                "repair what 'millrace-archive losses' lists, and give up the rest with 'millrace-archive accept'"
-            )
+            self.note("run 'millrace-archive replay', or give the loss up with 'millrace-archive accept'")
         verdict = counted(self.differences, "difference") if self.differences else "no difference"
         print(f"checked {counted(lines, 'line')} and {counted(rows, 'row')} of the export: {verdict}")
 
+    def _loss(self, text: str) -> None:
+        self._has_losses = True
+        self.difference(text)
+
     def _explained(self, text: str, cause: Break) -> None:
         (self.difference if cause.reason in _LOSSES and cause.at not in self._accepted else self.note)(text)
-
-
-def _off(lacking: int, noun: str) -> str:
-    return f"{counted(abs(lacking), noun)} too {'low' if lacking >= 0 else 'high'}"
 
 
 def subject(rule: str | None, key: str | None, window: float | None) -> str:

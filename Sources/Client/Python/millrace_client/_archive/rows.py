@@ -12,7 +12,7 @@ from .database import Connection, T
 from .source import Line
 from .stride import Stride
 from .tables import State
-from .text import stored
+from .text import fingerprint, stored
 
 _FIELDS = {
     "number": ("number", "bigint"),
@@ -30,6 +30,8 @@ _FIELDS = {
     "creditsAfter": ("credits_after", "bigint"),
     "reason": ("reason", "text"),
     "erased": ("is_erased", "boolean"),
+    "terms": ("terms", "jsonb"),
+    "fingerprint": ("fingerprint", "text"),
 }
 """The fields of a line but its labels, each with its column and type."""
 _SEPARATOR, _NULL = "\n", "\t"
@@ -38,7 +40,7 @@ _SEPARATOR, _NULL = "\n", "\t"
 _INSERT = f"""
     INSERT INTO millrace_journal
     SELECT {", ".join(tables.COLUMNS)}, {tables.checksum()},
-        lag(at, 1, %(previous)s::timestamptz) OVER (ORDER BY place), plan
+        lag(at, 1, %(previous)s::timestamptz) OVER (ORDER BY place), {", ".join(tables.LATER_COLUMNS)}
     FROM (
         SELECT %(position)s::bigint + place AS position, place, NULL::timestamptz AS lost_at,
             {", ".join(f"{column}::{kind}" for column, kind in _FIELDS.values())},
@@ -48,9 +50,22 @@ _INSERT = f"""
             jsonb_array_elements(%(labels)s::jsonb)
         ) WITH ORDINALITY AS line ({", ".join(column for column, _ in _FIELDS.values())}, labels, place)
         OFFSET 0) AS lines"""
-_FORMS: dict[str, Callable[[Any], str]] = {"key": stored, "id": stored, "by": stored, "plan": lambda plan: plan or ""}
-_NAMES = ("key", "id", "labels")
+_FORMS: dict[str, Callable[[Any], str]] = {
+    **dict.fromkeys(("key", "id", "by"), stored),
+    "plan": lambda plan: plan or "",
+    "terms": json.dumps,
+}
+_NAMES = ("key", "id", "labels", "terms")
+_BLANK = {"key": "NULL::text", "id": "NULL::text", "labels": "NULL::jsonb", "terms": "NULL::jsonb", "erased": "true"}
 _LOST = {"lost_at": "%(at)s::timestamptz"}
+_HASHED = {
+    "key": r"""(
+        SELECT 'sha256:' || left(encode(sha256(
+            string_agg(coalesce(decode(part[1], 'hex'), convert_to(part[2], 'UTF8')), '' ORDER BY place)), 'hex'), 32)
+        FROM regexp_matches(key, '\\x([0-9a-f]{2})|([^\\]+|.)', 'g') WITH ORDINALITY AS parts (part, place))"""
+}
+"""The name that the cluster gives a key that is a credential: the hash of its bytes."""
+_IS_SECRET = r"key !~ '^(sha256:[0-9a-f]{32}|address:.*|(([0-9a-fA-F]*:){2,8}[0-9a-fA-F.]*|\d+(\.\d+){3})(/\d+)?)?$'"
 _to_json = json.JSONEncoder(ensure_ascii=False, check_circular=False, separators=(",", ":")).encode
 
 
@@ -61,24 +76,27 @@ class Rows:
         self._strides: defaultdict[str, Stride] = defaultdict(Stride)
 
     def append(self, connection: Connection, lines: list[Line], state: State) -> None:
-        """Also takes the names of the keys that these lines erase out of all rows."""
+        """Also changes the names in all rows, if these lines say that keys were erased or hashed."""
         rows, erased = list(lines), set[tuple[str, str]]()
         for index, line in reversed(list(enumerate(lines))):
             if line["kind"] == "erase" and "key" in line:
                 erased.add((line["rule"], line["key"]))
             if erased and (line.get("rule"), line.get("key")) in erased:
                 rows[index] = {name: value for name, value in line.items() if name not in _NAMES} | {"erased": True}
+                if line["kind"] == "erase":
+                    rows[index]["fingerprint"] = fingerprint(state.salt, line["rule"], stored(line["key"]))
 
         def insert(after: int, through: int) -> int:
             previous = rows[after - 1]["at"] if after else state.at
             values = {**_columns(rows[after:through]), "position": state.position + after, "previous": previous}
             return connection.execute(_INSERT, values).rowcount
 
+        if hashed := [line["rule"] for line in lines if line.get("reason") == "hashed"]:
+            self._amend(connection, _HASHED, f"rule = ANY(%(rules)s) AND {_IS_SECRET}", 0, state.position, rules=hashed)
         if erased:
-            blank = {"key": "NULL::text", "id": "NULL::text", "labels": "NULL::jsonb", "erased": "true"}
             which = "key = ANY(%(keys)s) AND (rule, key) IN (SELECT * FROM unnest(%(rules)s::text[], %(keys)s::text[]))"
             rules, keys = [rule for rule, _ in erased], [stored(key) for _, key in erased]
-            self._amend(connection, blank, which, 0, state.position, rules=rules, keys=keys)
+            self._amend(connection, _BLANK, which, 0, state.position, rules=rules, keys=keys)
         sum(self._walk(connection, _INSERT, 0, len(rows), insert))
 
     def lose_from(self, connection: Connection, first: Line, state: State) -> int:

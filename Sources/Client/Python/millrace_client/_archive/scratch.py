@@ -28,12 +28,14 @@ class Entry(NamedTuple):
     lost_at: float | None
     plan: str | None
     """It is empty for the rule's own limits, and None if the line does not say."""
+    detail: str | None = None
+    """A line's terms as JSON, or an erasure's fingerprint, or else a lost line's labels as JSON."""
 
 
 Row = tuple[Any, ...]
 """The rule, the key, the fields of an `Entry`, the number, the reason, whether it is erased, and whether changed."""
 
-_ENTRY = 'position, at, kind, "window", tokens, used_after, credits, credits_after, id, lost_at, plan'
+_ENTRY = 'position, at, kind, "window", tokens, used_after, credits, credits_after, id, lost_at, plan, detail'
 
 
 class Scratch:
@@ -42,7 +44,7 @@ class Scratch:
         self._file.execute(f"CREATE TABLE lines (rule, key, {_ENTRY}, number, reason, erased, is_changed)")
 
     def add(self, rows: Iterable[Row]) -> None:
-        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join(17 * '?')})", rows)
+        self._file.executemany(f"INSERT INTO lines VALUES ({', '.join(18 * '?')})", rows)
 
     def run(self, query: str, *values: object) -> sqlite3.Cursor:
         return self._file.execute(query, values)

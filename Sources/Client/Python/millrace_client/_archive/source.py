@@ -23,6 +23,8 @@ class Page:
     lines: list[Line]
     next: str
     missed: bool
+    outbox_used: float
+    """The part of the outbox that lines fill. At 1, it is full."""
 
 
 class ForeignCursor(Failure):
@@ -37,8 +39,10 @@ class ForeignCursor(Failure):
 
 class Source:
     def __init__(self, client: Client) -> None:
+        self.reader: str | None = None
+        """The archive's name among the journal's readers."""
         self._client = client
-        self._reader = ThreadPoolExecutor(1)
+        self._fetcher = ThreadPoolExecutor(1)
         self._ahead: dict[str | None, Future[Page]] = {}
 
     def page_of_many(self, after: str | None, *, wait: float) -> Page:
@@ -46,18 +50,17 @@ class Source:
         ahead, self._ahead = self._ahead.get(after), {}
         page = ahead.result() if ahead else self.page(after, wait=wait)
         if len(page.lines) >= MANY_LINES:
-            self._ahead[page.next] = self._reader.submit(self.page, page.next)
+            self._ahead[page.next] = self._fetcher.submit(self.page, page.next)
         return page
 
-    def page(self, after: str | None, *, wait: float = 0, size: int = PAGE_SIZE) -> Page:
+    def page(self, after: str | None, *, wait: float = 0, size: int = PAGE_SIZE, reader: str | None = None) -> Page:
         """Raises `ForeignCursor`."""
+        path = target("journal", reader=reader or self.reader, after=after, top=size)
         try:
-            body = self._ask(Call("GET", target("journal", after=after, top=size), ("lines",), wait=wait))
+            body = self.ask(Call("GET", path, ("lines",), wait=wait))
         except InvalidCall as error:
-            if error.status == 404:  # The next node may have been upgraded.
-                raise Unavailable("a node has no journal: upgrade all nodes") from None
             raise ForeignCursor() if error.code == "foreign-cursor" else error from None
-        return Page(body["lines"], body["next"], body.get("missed", False))
+        return Page(body["lines"], body["next"], body.get("missed", False), body.get("outboxUsed", 0))
 
     def end(self) -> str:
         """The cursor behind the newest line."""
@@ -71,30 +74,50 @@ class Source:
         return True
 
     def acknowledge(self, cursor: str) -> None:
-        self._client.acknowledge_journal(cursor)
+        self._client.acknowledge_journal(cursor, reader=self.reader)
 
-    def outbox_used(self) -> float:
-        """The part of the outbox that lines fill, from 0 to 1."""
-        status = self._ask(Call("GET", target("cluster"), ("members",)))
-        return float(status.get("journal", {}).get("outboxUsed", 0))
+    def add_reader(self) -> None:
+        self.ask(Call("PUT", target("journal", "readers", str(self.reader)), ("name",)))
+
+    def remove_reader(self, name: str) -> None:
+        self.ask(Call("DELETE", target("journal", "readers", name), ("name",)))
+
+    def outbox_held(self) -> float:
+        """The part of the outbox that lines fill. It is 0 if another reader is further behind, and keeps them all."""
+        body = self.ask(Call("GET", target("journal", "readers"), ("readers",)))
+        waiting = {reader["name"]: reader["waiting"] for reader in body["readers"]}
+        return float(body["outboxUsed"]) if waiting.get(self.reader) == max(waiting.values(), default=0) else 0
 
     def now(self) -> float:
         """The cluster's time, in seconds since 1970."""
-        return float(self._ask(Call("GET", target("clock"), ("timeMs",)))["timeMs"]) / 1000
+        return float(self.ask(Call("GET", target("clock"), ("timeMs",)))["timeMs"]) / 1000
 
     def rules(self) -> list[dict[str, Any]]:
         """Those with a journal."""
-        rules = self._ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"]
-        return [rule for rule in rules if rule.get("journal")]
+        return [rule for rule in self._all_rules() if rule.get("journal")]
 
     def pages(self, rule: str, name: str, **query: str) -> Iterator[dict[str, Any]]:
         """The pages of the rule's list of `usage` or of `keys`."""
         after: str | None = None
         while True:
             path = target("rules", rule, name, **query, top=PAGE_SIZE, after=after)
-            yield (body := self._ask(Call("GET", path, (name,), is_large=True)))
+            yield (body := self.ask(Call("GET", path, (name,), is_large=True)))
             if (after := body["next"]) is None:
                 return
 
-    def _ask(self, call: Call) -> dict[str, Any]:
-        return self._client._driver.run(self._client._calls._cluster.ask(call)).checked()
+    def names(self, rule: str) -> Iterator[str]:
+        """The rule's keys, also those that have only past usage. A name may come more than once."""
+        if any(one["name"] == rule for one in self._all_rules()):
+            yield from (key["key"] for page in self.pages(rule, "keys") for key in page["keys"])
+            pages = self.pages(rule, "usage", per="all", since="1970-01-01", partial="true")
+            yield from (row["key"] for page in pages for row in page["usage"])
+
+    def ask(self, call: Call) -> dict[str, Any]:
+        answer = self._client._driver.run(self._client._calls._cluster.ask(call))
+        if answer.problem == "unknown-path" or (answer.status == 400 and "?reader=" in call.target):
+            # The next node may have been upgraded.
+            raise Unavailable("a node does not know the journal's readers: upgrade all nodes")
+        return answer.checked()
+
+    def _all_rules(self) -> list[dict[str, Any]]:
+        return list(self.ask(Call("GET", target("rules"), ("rules",), is_large=True))["rules"])

@@ -7,13 +7,15 @@ from .database import Connection
 from .failure import Exit, Failure
 from .source import Line
 
-VERSION = 3
+VERSION = 4
 
 COLUMNS = (
     *("position", "number", "at", "kind", "rule", "key", "id", "labels", "made_by", "window_start"),
     *("tokens", "used_after", "credits", "credits_after", "reason", "erased", "lost_at"),
 )
-"""Those that a checksum covers, but for `plan`."""
+"""Those of release 0.5.0 that a checksum covers."""
+LATER_COLUMNS = {"plan": 3, "terms": 4, "fingerprint": 4}
+"""The others, each with the version that has added it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +35,10 @@ class State:
     """Of the last row, even if that has been deleted."""
     accepted: list[datetime] = field(default_factory=list, compare=False)
     """The times of the gaps and restores that an operator has accepted."""
+    reader: str | None = field(default=None, compare=False)
+    """The name under which it has last read the journal."""
+    salt: str = ""
+    """For the fingerprints of erased keys."""
 
 
 def exist(connection: Connection) -> bool:
@@ -62,9 +68,10 @@ def times_of_losses(connection: Connection) -> list[datetime]:
 def checksum(**replaced: str) -> str:
     """SQL for a row's checksum, with other expressions in place of some columns. It finds mistakes, not forgeries."""
     row = ", ".join(replaced.get(name, name) for name in COLUMNS)
-    plan = replaced.get("plan", "plan")
-    # A row without a plan keeps the checksum that it had before there was such a column.
-    return f"({_hash(row)} # CASE WHEN {plan} IS NULL THEN 0 ELSE {_hash(plan)} END)"
+    later = (replaced.get(name, name) for name in LATER_COLUMNS)
+    # A row keeps the checksum that it had before there were such columns.
+    hashes = (f"CASE WHEN {value} IS NULL THEN 0 ELSE {_hash(value)} END" for value in later)
+    return f"({' # '.join((_hash(row), *hashes))})"
 
 
 def _hash(values: str) -> str:

@@ -1,5 +1,6 @@
 """Times and counts as text, and names that cannot act on a terminal."""
 
+import hmac
 import re
 from datetime import UTC, datetime
 
@@ -9,6 +10,24 @@ _CONTROL = re.compile(r"[\x00-\x1f\x7f-\x9f]")
 def stored(text: str) -> str:
     r"""A node's text with `\xNN` for control characters too, which stands for the same bytes."""
     return text if text.isprintable() else _CONTROL.sub(lambda match: _escaped(match[0]), text)
+
+
+def raw(text: str) -> bytes:
+    """The bytes that a stored text stands for."""
+    return re.sub(rb"\\x([0-9a-f]{2})", lambda match: bytes.fromhex(match[1].decode()), text.encode())
+
+
+def sent(text: str) -> str | None:
+    """A stored text as its caller has sent it. None if that was not UTF-8."""
+    try:
+        return raw(text).decode()
+    except UnicodeDecodeError:
+        return None
+
+
+def fingerprint(salt: str, rule: str, key: str) -> str:
+    """It recognises a stored key without naming it."""
+    return hmac.digest(salt.encode(), f"{rule} {key}".encode(), "sha256")[:16].hex()
 
 
 def shown(text: str) -> str:

@@ -38,6 +38,7 @@ class Verifier:
         self._reader = Reader(database, self._scratch)
         self._state = self._reader.state()
         """The archive's end, as far as it has been read."""
+        source.reader = self._state.reader
         self._report = Report({at.timestamp() for at in self._state.accepted})
 
     def run(self) -> Exit:
@@ -122,15 +123,15 @@ class Verifier:
         restores = Restores(self._scratch, self._state)
         for rule, key, loss in restores.losses():
             self._report.loss(rule, key, loss)
-        for text in restores.undone_erasures():
-            self._report.difference(text)
+        self._report.erasures(restores.erasures.undone(self._source), restores.erasures.nameless())
 
     def _breaks(self, settled: int, outbox: Outbox) -> defaultdict[str | None, list[Break]]:
         """By the rule that they concern. Those under None concern all rules."""
         query = """
             SELECT rule, position, at, kind, reason, lost_at IS NOT NULL FROM lines
             WHERE (kind = 'erase' AND lost_at IS NOT NULL) OR (key IS NULL AND lost_at IS NULL
-                AND (kind = 'gap' OR (kind = 'break' AND NOT erased) OR (kind = 'erase' AND position > ?)))
+                AND (kind = 'gap' OR (kind = 'break' AND NOT erased AND reason <> 'hashed')
+                    OR (coalesce(reason, kind) IN ('erase', 'hashed') AND position > ?)))
             ORDER BY position"""
         rows = self._scratch.run(query, settled).fetchall()
         if outbox.ends_in_gap:

@@ -1,0 +1,42 @@
+"""Works out which changes of a key's plan and terms restores have lost. It does no I/O."""
+
+import json
+import math
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from .scratch import Entry
+from .text import seconds
+
+_PLANNED_END = ("until", "then", "thenNewWindow")
+
+
+class _Term(NamedTuple):
+    value: Any
+    is_lost: bool
+
+
+def lost_terms(lines: Iterable[Entry]) -> dict[str, Any]:
+    """The fields whose latest change is a lost one. So a change after the restore stays."""
+    terms: dict[str, _Term] = {}
+    for line in lines:
+        change = json.loads(line.detail or "{}")
+        if "plan" in change or "until" in change:
+            terms = {name: term for name, term in terms.items() if name not in _PLANNED_END}
+        terms |= {name: _Term(value, line.lost_at is not None) for name, value in change.items()}
+    # A plan alone would cancel its end.
+    with_plan = _PLANNED_END if "plan" in terms and terms["plan"].is_lost else ()
+    return {name: term.value for name, term in terms.items() if term.is_lost or name in with_plan}
+
+
+def change_at(now: float, terms: dict[str, Any]) -> dict[str, Any]:
+    """The body that gives a key these terms now. A plan or a block may have ended meanwhile."""
+    change = dict(terms)
+    if change.get("until") and seconds(change["until"]) <= now:
+        change = {name: value for name, value in terms.items() if name not in _PLANNED_END} | {
+            "plan": terms.get("then")
+        }
+    if "blockedUntil" in change:
+        left = seconds(end) - now if (end := change.pop("blockedUntil")) else 0
+        change["blockFor"] = f"{math.ceil(left)}s" if left > 0 else None
+    return change
