@@ -165,3 +165,18 @@ def test_an_erased_name_that_is_in_use_again_is_left_to_the_operator(nodes, limi
     limiter.delete_key("api", "eve")
     archive.copy()
     assert "note" not in archive.verify()
+
+
+def test_a_new_cluster_is_filled_from_the_archive(limiter, archive, tmp_path_factory):
+    limiter.grant("api", "ann", 500, lasting=True)
+    limiter.acquire("api", "ann", 130)
+    limiter.set_key("api", "ann", plan="pro")
+    limiter.acquire("api", "ann", 900)
+    archive.copy()
+    with RealNodes(tmp_path_factory.mktemp("new"), 1, rules=RULES) as new, Client(new.addresses, timeout=90) as other:
+        new.wait_until_ready()
+        archive.addresses = new.addresses
+        archive.copy("--adopt")
+        archive.replay()
+        assert bill(other) == ({("ann", None): (130, 30), ("ann", "pro"): (900, 0)}, {"ann": ("pro", 470)})
+        archive.verify()
