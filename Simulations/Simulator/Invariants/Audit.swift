@@ -65,7 +65,10 @@ final class Audit {
         let snapshots = cluster.marks[.snapshotAdopted]
         cluster.run(for: 4 * Audit.second)
         // An owner that has fallen behind and gets a snapshot loses its notes.
-        let noted = cluster.marks[.snapshotAdopted] > snapshots ? Double(Audit.second / 2) : 0
+        func costOfSnapshots(since count: Int) -> Double {
+            cluster.marks[.snapshotAdopted] > count ? Double(Audit.second / 2) : 0
+        }
+        let (noted, snapshotsAtRest) = (costOfSnapshots(since: snapshots), cluster.marks[.snapshotAdopted])
         let rested = judge(quiet, "without a fault", since: calm) {
             Audit.expiring($1) + noted
         } inLog: { _, ledger in
@@ -81,7 +84,7 @@ final class Audit {
         // An outage must last longer than a fault may cost, or nobody would notice if it earned nothing.
         let single = SingleFault(cluster, longestOutage: 30 * Audit.second, .probes)
         let (fault, struck, isClean) = (single.fault, cluster.time, single.isClean)
-        let cost = suffer(single)
+        let cost: Double = costOfSnapshots(since: snapshotsAtRest) + suffer(single)
         let lostTime: Double = single.reboots ? Double(RefillClock.wallTolerance) : 0
         judge(quiet + probes.keys("new"), "after \(fault.text)", since: calm) { key, _ in
             cost + rested[key, default: 0]

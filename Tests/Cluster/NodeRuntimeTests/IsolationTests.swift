@@ -46,9 +46,11 @@ import Testing
             ("plain", .block(3_600 * second), 0),
         ]
         let keys: [String] = cases.enumerated().map { cluster.key("k\($0)-", rule: $1.rule, ownedBy: 1) }
+        cluster.scriptAnswers = ScriptAnswers()
         for (key, one) in zip(keys, cases) {
             _ = cluster.answer(to: KeyRequest(rule: one.rule, key: Array(key.utf8), action: one.action), at: 0)
         }
+        cluster.scriptAnswers = nil
         cluster.partition([[0], [1, 2]])
         cluster.run(for: 3 * second)
         for (key, one) in zip(keys, cases) {
