@@ -30,7 +30,7 @@ final class JournalReader: Sendable {
     }
 
     private func run(port: Int, onPage: (String) -> Void = { _ in }) throws {
-        let connection = try LatencyProbe(port: port)
+        let connection = try LatencyProbe(port: port, patience: 60)
         while true {
             let isLast: Bool = isStopping.load(ordering: .relaxed)
             let (status, page): (Int, String) = try connection.call("GET /v1/journal?top=10000")

@@ -4,7 +4,8 @@ import Foundation
 struct LatencyProbe: ~Copyable {
     private let descriptor: Int32
 
-    init(port: Int) throws {
+    /// A read fails after `patience` seconds without data.
+    init(port: Int, patience: Int = 5) throws {
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
@@ -12,7 +13,7 @@ struct LatencyProbe: ~Copyable {
         address.sin_addr.s_addr = UInt32(0x7f00_0001).bigEndian
         var on: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
-        var limit = timeval(tv_sec: 5, tv_usec: 0)
+        var limit = timeval(tv_sec: patience, tv_usec: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
         let result = withUnsafePointer(to: &address) { pointer in
             pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
@@ -56,7 +57,7 @@ struct LatencyProbe: ~Copyable {
         }
     }
 
-    /// Appends what has arrived, or waits up to five seconds for it.
+    /// Appends what has arrived, or waits for it.
     func read(into bytes: inout [UInt8]) throws {
         try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 16_384) { buffer in
             let count: Int = recv(descriptor, buffer.baseAddress, buffer.count, 0)

@@ -56,7 +56,7 @@ final class MillraceBiller: Biller {
 
     /// Gives credits under the rule `prepaid` to all customers with this prefix.
     func giveCredits(to customers: String) throws {
-        let connection = try LatencyProbe(port: ports[0])
+        let connection = try LatencyProbe(port: ports[0], patience: 60)
         let each: Int = 1_000
         for first in stride(from: 0, to: CallerLoad.customers, by: each) {
             let keys: [String] = (first..<first + each).map {

@@ -30,7 +30,7 @@ final class MillraceCaller: CallerLoad.Caller {
     init(port: Int, _ work: Work, key: String, depth: Int) throws {
         (self.work, self.depth) = (work, depth)
         form = MillraceCaller.form(work, key: key, depth: depth)
-        connection = try LatencyProbe(port: port)
+        connection = try LatencyProbe(port: port, patience: 60)
     }
 
     static func form(_ work: Work, key: String, depth: Int) -> RequestForm {

@@ -61,9 +61,10 @@ struct PostgresPeer {
 
     /// Runs one of PostgreSQL's programs against the primary, and returns its output.
     func client(_ name: String, _ arguments: [String]) throws -> String {
-        try InstalledProgram(at: folder.appending(path: name)).output(
-            address + arguments + ["postgres"], against: processes
-        ).trimmingCharacters(in: .newlines)
+        // A child inherits this thread's blocked signals, and `pgbench` needs SIGALRM to end.
+        let command: [String] = ["--default-signal", folder.appending(path: name).path] + address + arguments
+        return try CallerScript.env.output(command + ["postgres"], against: processes)
+            .trimmingCharacters(in: .newlines)
     }
 
     /// Ends the servers at once. Killed ones would leave their shared memory behind.

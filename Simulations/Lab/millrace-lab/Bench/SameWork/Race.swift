@@ -24,7 +24,11 @@ struct Race {
         for system in systems { try system.makeEarlyCalls() }
         for round in 0..<rounds {
             Bench.tell(title, round: round, of: rounds)
-            for (i, entrant) in entrants.enumerated() { results[i].append(try entrant.run(seconds)) }
+            for (i, entrant) in entrants.enumerated() {
+                do { results[i].append(try entrant.run(seconds)) } catch let error as POSIXError {
+                    throw StartFailure(.failed, "\(entrant.name) has not answered (\(title)): \(error)")
+                }
+            }
         }
     }
 

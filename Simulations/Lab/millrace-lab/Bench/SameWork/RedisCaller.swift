@@ -18,7 +18,7 @@ final class RedisCaller: CallerLoad.Caller {
     init(port: Int, _ wait: Wait, key: String, depth: Int) throws {
         lines = depth + (wait == .twoDisks ? 3 : 0)
         form = RedisCaller.form(wait, key: key, depth: depth)
-        connection = try LatencyProbe(port: port)
+        connection = try LatencyProbe(port: port, patience: 60)
     }
 
     static func form(_ wait: Wait, key: String, depth: Int) -> RequestForm {
