@@ -6,6 +6,7 @@ private let pictureFolder: String? = ProcessInfo.processInfo.environment["MILLRA
 
 extension SystemTests {
     /// `MILLRACE_PICTURES=docs/images` makes the pictures of the documentation again. `pngquant` makes them small.
+    /// They show errors and delays, so use a quiet machine.
     @Suite(.timeLimit(.minutes(10)), .enabled(if: pictureFolder != nil))
     struct PagePictureTests {
         private static let api: String = """
@@ -79,6 +80,8 @@ extension SystemTests {
                     }
                     try desk.skip(days: 1)
                 }
+                // Otherwise the page would warn of the skipped days.
+                try desk.send("POST /v1/clock/sync", "")
                 try desk.send("PUT /v1/rules/api", Self.api)
                 try desk.spend(7, of: "acme", in: "exports")
                 try desk.send("POST /v1/rules/llm/keys/acme/grant", #"{"tokens":250000,"lasting":true}"#)

@@ -46,7 +46,7 @@ extension SystemTests {
 
                 #expect(
                     try run("millrace rules apply -f web.yaml -f trial.yaml --dry-run", code: 1).contains(
-                        "would refuse"))
+                        "there must be a rule 'nothing'"))
                 _ = try run("millrace rules apply -f web.yaml -f trial.yaml", code: 1)
                 #expect(try run("millrace rules list").hasPrefix("no rules"))
                 #expect(
