@@ -59,7 +59,7 @@ extension NodeRuntime {
         if client != nil, request.items.contains(where: \.action.isReplay) {
             return tell(.refused("only an operator can replay lines: use POST /v1/journal/replay"), about: open)
         }
-        if let refusal = refusal(of: request) { return tell(refusal, about: open) }
+        if let refusal = refusal(of: request, now: now) { return tell(refusal, about: open) }
         let own: UInt64 = keyRequests.nextNumber
         keyRequests.nextNumber += 1
         keyRequests.open[own] = open
@@ -89,7 +89,7 @@ extension NodeRuntime {
         holder.submit(reset, sink: Holder.operatorSink, now: now)
     }
 
-    private func refusal(of request: KeyRequest) -> KeyAnswer? {
+    private func refusal(of request: KeyRequest, now: ClockTime) -> KeyAnswer? {
         if let fault = request.fault { return .refused(fault) }
         guard Rule.isName(request.rule) else { return .noSuchRule }
         guard directory != nil else { return .unavailable("the cluster has not been formed yet: try again") }
@@ -102,7 +102,8 @@ extension NodeRuntime {
         }
         let budget: AccountBudget = state.accounts.budget(of: accountRoom)
         if budget.hasPlaces(state.accounts.places(forNewKeysOf: request), forOneKey: request.onlyKey != nil) {
-            return state.accounts.shortage(forIDOf: request, in: budget).map { .unavailable($0) }
+            let recent: Int = accountBatcher.grants(of: state.accounts.hash(ofRule: request.rule), at: now)
+            return state.accounts.shortage(forIDOf: request, in: budget, recentGrants: recent).map { .unavailable($0) }
         }
         if request.idempotencyKey != nil {
             return .unavailable("the memory for keys is used up: try again, or raise --key-memory")

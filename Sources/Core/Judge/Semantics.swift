@@ -104,8 +104,8 @@ package struct Semantics: Equatable, Sendable {
     /// Gifts share a list with other changes, and those of a large request are in none.
     package var forgetsGifts: Bool = false
 
-    /// The journal has one reader without a name, and a full outbox drops lines. No line has a key's terms, and none can
-    /// be replayed.
+    /// The journal has one reader without a name, and a full outbox drops lines. No line has a key's terms, and none
+    /// can be replayed.
     package var lacksReaders: Bool = false
 
     // MARK: Bytes

@@ -99,6 +99,12 @@ struct RuleLossTests {
         #expect(losses.last?.examples == [Array("cy".utf8)])
     }
 
+    @Test func aGrantCountsBeforeItIsSpent() throws {
+        let log = Log(try Self.rule())
+        log.act(.grant(5_000))
+        #expect(try log.lost(by: .put(Self.rule([.duration(30 * Self.day)]))) == [.usage(Self.month)])
+    }
+
     @Test func onlyWhatIsTakenAwayCounts() throws {
         let log = Log(try Self.rule())
         log.call(["ann"])

@@ -103,10 +103,11 @@ final class BudgetTests {
     }
 
     @Test func grantsLeaveHalfOfTheIdsToCalls() {
-        func shortage(_ action: KeyRequest.Action, id: String) -> String? {
+        func shortage(_ action: KeyRequest.Action, id: String, recent: Int = 80) -> String? {
             var request = KeyRequest(rule: "api", key: Array("k".utf8), action: action)
             request.idempotencyKey = IdempotencyKey(id)
-            return log.ledger.table.shortage(forIDOf: request, in: log.ledger.table.budget(of: room))
+            return log.ledger.table.shortage(
+                forIDOf: request, in: log.ledger.table.budget(of: room), recentGrants: recent)
         }
         var warnedAt: Int?
         for i in 0..<300 where shortage(.credit(1), id: "\(i)") == nil {
@@ -115,7 +116,13 @@ final class BudgetTests {
         }
         #expect(log.credits == 80 && warnedAt == 60)
         #expect(shortage(.credit(1), id: "0") == nil && shortage(.plan("pro"), id: "upgrade") == nil)
+        #expect(shortage(.credit(1), id: "of a quiet rule", recent: 3) == nil)
         #expect((0..<80).allSatisfy { refusal(of: "k", id: "call \($0)") == nil })
+    }
+
+    @Test func twoBusyRulesLeaveIdsToAQuietOne() {
+        let budget = AccountBudget(room: .init(ids: 8_192), used: .init(ids: 9_216))
+        #expect([0, 31, 32, 250].map { budget.hasID(besides: $0) } == [true, true, false, false])
     }
 
     @Test func finishedWorkIsBilledWhileItsRuleGetsNoIds() {

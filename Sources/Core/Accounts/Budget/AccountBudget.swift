@@ -85,9 +85,12 @@ package struct AccountBudget: Sendable {
     package var isShortOfIDs: Bool { used.ids > 0 && used.ids >= room.ids - room.ids / 8 }
 
     /// Whether a rule that has lately stored `own` ids may have a new one. Any rule may fill the room, and the smaller
-    /// rules then share a further eighth.
+    /// rules then share a further eighth. Two busy rules can use that up, so a further 16th is for the quietest.
     func hasID(besides own: @autoclosure () -> Int) -> Bool {
-        used.ids < room.ids || own() < Self.timesFree * (room.ids + room.ids / Self.timesFree - used.ids)
+        guard used.ids >= room.ids else { return true }
+        let own: Int = own()
+        return own < Self.timesFree * (room.ids + room.ids / Self.timesFree - used.ids)
+            || own < room.ids / 256 && used.ids < room.ids + 3 * room.ids / 16
     }
 
     /// Whether a charge may have an id although its rule may not. It bills work that is done, such as the rest of a
@@ -97,7 +100,12 @@ package struct AccountBudget: Sendable {
     /// Whether a change of keys may have an id. Calls cannot take this room.
     var hasIDForChange: Bool { used.ids < room.ids + room.ids / 4 }
 
-    /// The maximum number of ids of purchases, gifts and refunds. They never go early, so they leave half of the room
-    /// to calls.
+    /// The room for the ids of purchases, gifts and refunds. They never go early, so they must leave room to calls.
     var roomForGrants: Int { room.ids / 2 }
+
+    /// Whether a rule that has lately stored `own` of the `grants` may have a new one. Any rule may fill their room.
+    /// A further 16th of all is for the rules that have had few, so that a flood under one stops no purchase under another.
+    func hasIDForGrant(among grants: Int, besides own: Int) -> Bool {
+        grants < roomForGrants || own < roomForGrants + room.ids / 16 - grants
+    }
 }

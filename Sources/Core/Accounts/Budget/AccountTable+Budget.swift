@@ -68,12 +68,13 @@ extension AccountTable {
     }
 
     /// Why there is no room for the id of a request; nil if there is, or if it needs none.
-    package func shortage(forIDOf request: KeyRequest, in budget: AccountBudget) -> String? {
+    /// Its rule has lately had `recentGrants`.
+    package func shortage(forIDOf request: KeyRequest, in budget: AccountBudget, recentGrants: Int) -> String? {
         guard let call = CallID(of: request) else { return nil }
         let key: [UInt8] = request.items[0].key
         let account: BucketID = books.now.account(of: key.span.bytes, rule: hash(ofRule: request.rule))
         guard calls.entry(of: call.key, in: account, at: books.now) == nil else { return nil }
-        if request.isLikeGrant, calls.ids.grantCount >= budget.roomForGrants {
+        if request.isLikeGrant, !budget.hasIDForGrant(among: calls.ids.grantCount, besides: recentGrants) {
             return "the last week's grants, refunds and new windows have used up their memory for idempotency keys: "
                 + "raise --key-memory"
         }

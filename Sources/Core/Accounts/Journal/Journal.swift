@@ -12,7 +12,7 @@ package struct Journal: Sendable {
         var by: String = ""
         /// The part of the new usage that was lent.
         var lent: Int64 = 0
-        /// When a reservation that ends was counted, or a line that is replayed. Each has a line even if nothing changes.
+        /// When an ending reservation or a replayed line was counted. Each has a line even if nothing changes.
         var counted: Int64?
         /// The plan that has counted it.
         var plan: PlanID?

@@ -99,7 +99,7 @@ extension Rule {
 }
 
 extension Account {
-    /// The end of the oldest window with usage that an export of this period has; nil if it has none.
+    /// The end of the oldest window with usage or a grant that an export of this period has; nil if it has none.
     fileprivate func oldestRow(per period: Period, at now: Moment) -> Int64? {
         let terms: CounterTerms? = counters(requesting: name?.plan ?? .none, at: now.time).first {
             $0.period?.counter == period.counter
@@ -109,7 +109,7 @@ extension Account {
         var ends: [Int64] = ((kept?.all ?? []) + tally.windows(displacedBy: window, at: now))
             .filter { $0.counter == period.counter && $0.used > 0 && policy.keeps($0, at: now.clock) }.map(\.billed.end)
         if window.counter.previousUsed > 0 { ends.append(tally.bill(of: window, at: now).previous.end) }
-        if window.counter.used > 0 { ends.append(window.counter.end) }
+        if window.counter.used > 0 || window.counter.granted > 0 { ends.append(window.counter.end) }
         return ends.min()
     }
 }

@@ -84,6 +84,7 @@ package struct AccountBatcher: Sendable {
     private var promised = AccountBudget.Amounts()
     private var newKey = AccountBudget.Amounts()
     private var recentIDs = RecentIDs()
+    private var recentGrants = RecentIDs()
     /// What the replica has said about the last request.
     private var ruling = Ruling()
     private let inPlace = InPlace()
@@ -122,6 +123,9 @@ package struct AccountBatcher: Sendable {
     /// The number of operations without an outcome.
     package var pendingCount: Int { inFlight.reduce(queue.count) { $0 + $1.pending.count } }
 
+    /// How many grants with an id this node has lately proposed for the rule with this hash.
+    package func grants(of rule: UInt64, at now: ClockTime) -> Int { recentGrants.count(of: rule, at: now) }
+
     /// Takes an operation. Returns its outcome if that is known at once.
     package mutating func submit(
         _ operation: AccountOperation, for caller: Caller, table: borrowing AccountTable, context: Context,
@@ -131,6 +135,9 @@ package struct AccountBatcher: Sendable {
             return submit(&request, for: caller, table: table, context: context, now: now)
         }
         var operation: AccountOperation = operation
+        if case .change(let request, _) = operation, request.idempotencyKey != nil, request.isLikeGrant {
+            recentGrants.add(1, to: table.hash(ofRule: request.rule), at: now)
+        }
         var takes = AccountBudget.Amounts()
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {

@@ -49,8 +49,8 @@ extension Account {
     }
 }
 
-/// What the journal's outbox still takes. The ends of reservations, undos and other returns always pass, since each call
-/// has only one.
+/// What the journal's outbox still takes. The ends of reservations, undos and other returns always pass, since each
+/// call has only one.
 package enum JournalRoom: Sendable {
     case forAll
     /// It is full. But a charge is for work that is done, and a purchase is paid for.

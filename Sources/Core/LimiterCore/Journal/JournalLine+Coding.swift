@@ -2,7 +2,7 @@ package import MillraceBasics
 
 // A line as the outbox and snapshots have it:
 //
-//     size: 4 | size of the names: 4 | mark of the key: 8 | erased: 1 | key, note, terms | kind, reason, time, rule, ...
+//     size: 4 | size of the names: 4 | mark of the key: 8 | erased: 1 | key, note, terms | kind, reason, time, ...
 //
 // An erasure overwrites the mark and the names with zeros, so the line keeps its size.
 

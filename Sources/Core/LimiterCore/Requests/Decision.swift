@@ -27,8 +27,8 @@ public struct Decision: Equatable, Sendable {
         /// The call has an idempotency key, and the memory for those is full.
         case idsFull
 
-        /// Whether the call was turned away for lack of room, so that it has certainly counted nothing. A flood can cause
-        /// that, so nobody may take it for an outage and let the call pass.
+        /// Whether the call was turned away for lack of room, so that it has certainly counted nothing. A flood can
+        /// cause that, so nobody may take it for an outage and let the call pass.
         package var isShortage: Bool { self == .overloaded || self == .journalFull || self == .idsFull }
     }
 

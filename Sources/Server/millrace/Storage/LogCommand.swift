@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import MillraceAdminAPI
 import MillraceCommandLineSupport
 import MillraceServer
 import NIOCore
@@ -24,8 +25,15 @@ struct LogCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await withExitCodes {
-                try await HTTPClient(target.http).stream("POST", "/v1/log/purge", silence: .minutes(30)) { _ in }
+                let client = try HTTPClient(target.http)
+                let status = try JSONDecoder().decode(ClusterStatus.self, from: await client.get("GET", "/v1/cluster"))
+                try await client.stream("POST", "/v1/log/purge", silence: .minutes(30)) { _ in }
                 say("purged: no node's data folder has a log entry or a snapshot from before this command")
+                guard status.journal?.waitingLines ?? 0 > 0 else { return }
+                warn(
+                    "lines of the journal were not acknowledged yet. If one is about an erasure, that name is still on "
+                        + "the disks: purge again once 'millrace journal readers' shows no reader as far behind as the erasure"
+                )
             }
         }
     }
