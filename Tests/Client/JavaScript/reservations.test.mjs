@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { eventually } from "./support/helpers.mjs";
 import { allowed, busy, mockNode, patient, problem, refused } from "./support/mock.mjs";
-import { Client, Refused, Unavailable } from "./support/package.mjs";
+import { Client, ClusterFull, Refused, Unavailable } from "./support/package.mjs";
 
 /** A client, and a node that answers each step as `answers` says. */
 async function setUp(t, answers = {}) {
@@ -116,6 +117,31 @@ test("the tokens above a reservation are charged even if its commit gets no verd
   const reservation = await client.reserve("llm", "ann", 900);
   await assert.rejects(reservation.commit(1_000, { timeoutMs: 1_000 }), Unavailable);
   assert.deepEqual(steps(), ["reserve", "charge", "commit"]);
+});
+
+test("a rest that finds the cluster full does not hold up its commit", async (t) => {
+  const { client, node, answers } = await setUp(t, { charge: problem(503, "ids-full") });
+  await assert.rejects((await client.reserve("llm", "ann", 900)).commit(1_000), ClusterFull);
+  const commits = () => node.calls.filter((call) => call.id === "commit-f1").map((call) => call.body);
+  assert.deepEqual(commits(), [{ actual: 900 }]);
+  delete answers.charge;
+  assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
+  assert.deepEqual([commits().length, node.calls.at(-1).body.cost], [1, 100]);
+});
+
+test("undos that find the cluster full hold up no commit", async (t) => {
+  const full = problem(503, "ids-full");
+  const { client, node, answers } = await setUp(t, { acquire: allowed(), undo: full, commit: full });
+  const decisions = [];
+  for (let i = 0; i < 200; i++) decisions.push(await client.acquire("llm", "ann", { exactlyOnce: true }));
+  const reservation = await client.reserve("llm", "ann", 900);
+  for (const decision of decisions) decision.undo().catch(() => {});
+  await eventually(() => node.calls.filter((call) => call.line === "POST /v1/undo").length > 200);
+  await assert.rejects(reservation.commit(5), ClusterFull);
+  await eventually(() => node.calls.filter((call) => call.id === "commit-f1").length > 1);
+  delete answers.commit;
+  answers.undo = { body: { outcome: "undone" } };
+  assert.equal(await client.close({ timeoutMs: 60_000 }), 0);
 });
 
 test("the rest of an open job is charged before its commit", async (t) => {

@@ -9,8 +9,8 @@ from decimal import Decimal
 
 import pytest
 
-from millrace_client import Client, ClusterFull, Decision, InvalidCall, Permit, Refused, Unavailable
-from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, RESERVED, SETTLED, UNDECIDED, eventually, problem
+from millrace_client import Client, ClusterFull, Decision, InvalidCall, Permit, Refused, Unavailable, _backlog
+from mock_nodes import ALLOWED, CHARGED, DROP, HANG, REFUSED, RESERVED, SETTLED, UNDECIDED, UNDONE, eventually, problem
 
 
 def test_a_refusal_is_a_false_decision_and_is_not_repeated(connect, mock):
@@ -52,6 +52,47 @@ def test_a_commit_that_finds_the_cluster_full_goes_on_in_the_background(connect,
     with pytest.raises(ClusterFull):
         connect(mock.addresses).reserve("api", "ann", 3).commit(1)
     eventually(lambda: [request.body for request in mock.requests[1:]] == 3 * [{"actual": 1}])
+
+
+def test_undos_that_find_the_cluster_full_hold_up_no_commit(connect, mock, monkeypatch):
+    monkeypatch.setattr(_backlog, "FULL_PAUSE_SECONDS", 3600)
+    monkeypatch.setattr(_backlog, "TURN_SECONDS", 3600)
+    full = problem(503, "ids-full")
+    mock.answers, mock.undo_answers = [*20 * [DROP, full], RESERVED, full, SETTLED], [full]
+    limiter = connect(mock.addresses)
+    for number in range(20):
+        with pytest.raises(ClusterFull):
+            limiter.acquire("api", "ann", idempotency_key=f"job-{number}")
+    eventually(lambda: len({undo.id for undo in mock.undos}) == 20)
+    mock.undo_answers = [UNDONE]
+    refused = len(mock.undos)
+    with pytest.raises(ClusterFull):
+        limiter.reserve("api", "ann", 3).commit(1)
+    eventually(lambda: [request.body for request in mock.requests[41:]] == 2 * [{"actual": 1}])
+    eventually(lambda: len({undo.id for undo in mock.undos[refused:]}) == 20)
+
+
+def test_a_rest_that_finds_the_cluster_full_does_not_hold_up_its_commit(connect, mock):
+    full = problem(503, "ids-full")
+    mock.answers = [RESERVED, full, SETTLED, full, CHARGED]
+    with pytest.raises(ClusterFull):
+        connect(mock.addresses).reserve("api", "ann", 3).commit(5)
+    eventually(lambda: len(mock.requests) == 5)
+    assert [request.body.get("actual") or -request.body["cost"] for request in mock.requests[1:]] == [-2, 3, -2, -2]
+
+
+def test_closing_names_a_commit_that_still_waits_for_room(connect, mock, monkeypatch, caplog):
+    monkeypatch.setattr(_backlog, "CLOSING_SECONDS", 0)
+    mock.answers = [RESERVED, problem(503, "ids-full")]
+    others, limiter = set(_backlog._open_crews()), connect(mock.addresses)
+    with pytest.raises(ClusterFull):
+        limiter.reserve("api", "ann", 3).commit(1)
+    (crew,) = set(_backlog._open_crews()) - others
+    close = crew.driver.close
+    # The threads are faster than the one that closes.
+    monkeypatch.setattr(crew.driver, "close", lambda: (close(), eventually(lambda: not crew.entries)))
+    limiter.close()
+    assert "no node has confirmed 1 calls, so the bill may differ: the commit of 1 tokens" in caplog.text
 
 
 def test_a_wrong_call_is_not_repeated(connect, mock):

@@ -1,4 +1,4 @@
-import { Unavailable, warnOnce } from "./errors.js";
+import { ClusterFull, Unavailable, warnOnce } from "./errors.js";
 import { pause } from "./signals.js";
 
 /** The number of chores that may wait. */
@@ -14,17 +14,48 @@ const [FIRST_PAUSE_MS, LONGEST_PAUSE_MS] = [50, 4_000];
 /**
  * Makes one attempt, with these options for `Cluster.ask`. It throws `Unavailable` if it must be repeated.
  * @typedef {(options: { once: true }) => Promise<unknown>} Chore
+ * @typedef {{ chore: Chore, until: number }} Entry
  */
 
 /**
  * The calls that make the bill agree with what the application was told, such as undos. Nobody awaits them, so they
  * are repeated in the background until a node answers.
- *
- * They go in rounds, with a common pause after a failure. If each had its own repeats, some request would always be
- * under way during an outage, and the process could never end.
  */
 export class Backlog {
-  /** @type {{ chore: Chore, until: number }[]} */
+  #warn = warnOnce();
+  /** Chores that a full cluster has refused wait apart, since it still takes others, such as commits. */
+  #noRoom = new Queue(this.#warn);
+  #others = new Queue(this.#warn, this.#noRoom);
+
+  /** The number of chores that no node has confirmed yet. */
+  get count() {
+    return this.#others.count + this.#noRoom.count;
+  }
+
+  /** @param {Chore} chore */
+  add(chore) {
+    if (this.count >= LIMIT) {
+      this.#warn(`${LIMIT} undos wait for the cluster already, so further calls that have failed may stay billed`);
+      return;
+    }
+    this.#others.add({ chore, until: performance.now() + LIFETIME_MS });
+  }
+
+  /**
+   * Waits until the queues have been empty, or for `ms`.
+   * @type {(ms: number) => Promise<void>}
+   */
+  async drain(ms) {
+    await Promise.all([this.#others.drain(ms), this.#noRoom.drain(ms)]);
+  }
+}
+
+/**
+ * Chores go in rounds, with a common pause after a failure. If each had its own repeats, some request would always be
+ * under way during an outage, and the process could never end.
+ */
+class Queue {
+  /** @type {Entry[]} */
   #waiting = [];
   /** This includes the chores of the current round. */
   #count = 0;
@@ -32,21 +63,26 @@ export class Backlog {
   /** @type {Promise<void>} */
   #emptied = Promise.resolve();
   #hurry = new AbortController();
-  #warn = warnOnce();
+  #warn;
+  #noRoom;
 
-  /** The number of chores that no node has confirmed yet. */
+  /**
+   * @param {(message: string) => void} warn
+   * @param {Queue} [noRoom] It takes over the chores that a full cluster refuses.
+   */
+  constructor(warn, noRoom) {
+    this.#warn = warn;
+    this.#noRoom = noRoom;
+  }
+
   get count() {
     return this.#count;
   }
 
-  /** @param {Chore} chore */
-  add(chore) {
-    if (this.#count === LIMIT) {
-      this.#warn(`${LIMIT} undos wait for the cluster already, so further calls that have failed may stay billed`);
-      return;
-    }
+  /** @param {Entry} entry */
+  add(entry) {
     this.#addedAt = performance.now();
-    this.#waiting.push({ chore, until: this.#addedAt + LIFETIME_MS });
+    this.#waiting.push(entry);
     if (++this.#count === 1) this.#emptied = this.#work();
   }
 
@@ -85,8 +121,8 @@ export class Backlog {
   }
 
   /**
-   * Whether the chore is over. A problem ends it too: a repeat would get the same one.
-   * @type {(entry: { chore: Chore, until: number }) => Promise<boolean>}
+   * Whether this queue is done with the chore. A problem ends it too: a repeat would get the same one.
+   * @type {(entry: Entry) => Promise<boolean>}
    */
   async #try({ chore, until }) {
     if (performance.now() > until) {
@@ -95,7 +131,11 @@ export class Backlog {
     }
     return chore({ once: true }).then(
       () => true,
-      (error) => !(error instanceof Unavailable),
+      (error) => {
+        if (!(error instanceof ClusterFull && this.#noRoom)) return !(error instanceof Unavailable);
+        this.#noRoom.add({ chore, until });
+        return true;
+      },
     );
   }
 }

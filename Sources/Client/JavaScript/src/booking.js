@@ -2,7 +2,7 @@
 /** @import { Answer, Cluster, Sending } from "./cluster.js" */
 /** @import { Receipt } from "./receipt.js" */
 import { bodyOf, chargeOf, decisionOf, reasonFor } from "./answers.js";
-import { Refused } from "./errors.js";
+import { ClusterFull, Refused } from "./errors.js";
 
 /**
  * `isShared` says that others may hold the reservation too, since the application has chosen its idempotency key.
@@ -26,6 +26,13 @@ export class Booking {
   #node;
   #isShared;
   #isRestCharged = false;
+  /** A full cluster has refused that charge. It may then not remember the commit either. */
+  #lackedRoom = false;
+  /**
+   * The answer to such a commit, which stands for its repeats.
+   * @type {Answer | undefined}
+   */
+  #accepted;
   /**
    * What has replaced it after another holder's cancel, or null if nothing could be reserved.
    * @type {Booking | null | undefined}
@@ -97,10 +104,18 @@ export class Booking {
     const chargeRest = async () => hasTokens(rest) && !this.#isRestCharged && this.#charge("rest", rest, options);
     // While it is open, the charge comes first: if the commit then fails, no used token is missing, and the node
     // ignores the charge of an erased key. Otherwise the commit may be rejected, and must then change nothing.
-    const chargesFirst = hasTokens(rest) && !this.#isRestCharged && (await this.#isOpen(options));
-    let above = chargesFirst && (await chargeRest());
+    let chargesFirst = hasTokens(rest) && !this.#isRestCharged && !this.#accepted && (await this.#isOpen(options));
+    let above;
+    try {
+      above = chargesFirst && (await chargeRest());
+    } catch (error) {
+      if (!(error instanceof ClusterFull)) throw error;
+      // The commit needs no room, so the reserved tokens need not wait.
+      [this.#lackedRoom, chargesFirst] = [true, false];
+    }
     this.#isRestCharged ||= chargesFirst && !above;
-    const answer = await this.#settle("commit", { actual: oneOrList(held) }, options);
+    const answer = this.#accepted ?? (await this.#settle("commit", { actual: oneOrList(held) }, options));
+    if (this.#lackedRoom && answer.status === 200) this.#accepted = answer;
     /**
      * If it has expired too long ago for this commit, only the progress that the cluster had heard is billed.
      * @type {number[] | undefined}

@@ -10,6 +10,7 @@ import ssl
 import sys
 import threading
 import weakref
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
@@ -62,6 +63,9 @@ class Crew:
         self.driver = Driver(tls, Bound(MAXIMUM_THREADS, nodes=1))
         # gevent replaces this class, perhaps after the import of this module. The original would block all its tasks.
         self._queue: queue.SimpleQueue[Entry] = queue.SimpleQueue()
+        self._no_room: deque[Entry] = deque()
+        """Those that a full cluster has refused. They wait apart, since it still takes others, such as commits."""
+        self._is_pausing = False
         self._threads = 0
         # The garbage collector may end an abandoned call, which adds its undo, while this is held.
         self._lock = threading.RLock()
@@ -89,9 +93,10 @@ class Crew:
             yield Sleep(0.01)
 
     def close(self) -> None:
+        names = [entry.name for entry in list(self.entries)]  # Once it is closed, the threads drop them.
         self.closed.set()
         self.driver.close()
-        if names := [entry.name for entry in list(self.entries)]:
+        if names:
             message = "the client ends, and no node has confirmed %d calls, so the bill may differ: %s"
             log.warning(message, len(names), "; ".join(names))
 
@@ -119,11 +124,29 @@ class Crew:
             raise
         except Exception as error:
             if isinstance(error, Unavailable) and now() < entry.ends_at:
-                if isinstance(error, ClusterFull):  # Unlike an outage, this comes at once.
-                    self.closed.wait(min(timeout, FULL_PAUSE_SECONDS))
-                return self._queue.put(entry)
+                return self._set_aside(entry, timeout) if isinstance(error, ClusterFull) else self._queue.put(entry)
             self._fail(entry, error)
+        self._bring_back(1)  # There may be room again.
         return self.entries.discard(entry)
+
+    def _set_aside(self, entry: Entry, timeout: float) -> None:
+        """Unlike an outage, the refusal comes at once. So one thread pauses for all, if no other entry needs it."""
+        with self._lock:
+            self._no_room.append(entry)
+            if self._is_pausing or not self._queue.empty():
+                return
+            self._is_pausing = True
+        try:
+            self.closed.wait(min(timeout, FULL_PAUSE_SECONDS))
+        finally:
+            with self._lock:
+                self._is_pausing = False
+                self._bring_back(MAXIMUM_THREADS)
+
+    def _bring_back(self, most: int) -> None:
+        with self._lock:
+            for _ in range(min(most, len(self._no_room))):
+                self._queue.put(self._no_room.popleft())
 
     def _fail(self, entry: Entry, error: Exception) -> None:
         log.warning("%s has failed, so the bill may differ: %s", entry.name, error)

@@ -6,7 +6,7 @@ from typing import Any, Literal, TypeAlias
 from ._answers import Decision, Refused, Settlement, decision_of, reason_for
 from ._cluster import Cluster
 from ._encoding import MAXIMUM_ID_BYTES, call_id, present, target
-from ._errors import InvalidCall
+from ._errors import ClusterFull, InvalidCall
 from ._exchange import Answer, Call, Lane
 from ._steps import Steps
 from ._undo import Invocation
@@ -37,6 +37,10 @@ class Booking:
         self._successor: Booking | None = None
         self._rest: Decision | None = None
         """The charge of the tokens above the reservation, if it has preceded the commit."""
+        self._lacked_room = False
+        """A full cluster has refused that charge. It may then not remember the commit either."""
+        self._accepted: Answer | None = None
+        """The answer to such a commit, which stands for its repeats."""
         only = {name: request[name] for name in ("rule", "key", "cost", "plan") if name in request}
         self._permits: list[dict[str, Any]] = request.get("permits", [only])
         self.reserved: list[int] = [permit["cost"] for permit in self._permits]
@@ -71,10 +75,15 @@ class Booking:
         # While it is open, the charge comes first: if the commit then fails, no used token is missing, and the node
         # ignores the charge of an erased key. Otherwise the commit may be rejected, and must then change nothing.
         rest = self._rest or None  # One that was refused is tried again.
-        if any(rests) and rest is None and (yield from self._is_open(timeout)):
-            rest = self._rest = yield from self._charge("rest", rests, timeout)
+        if any(rests) and rest is None and not self._accepted and (yield from self._is_open(timeout)):
+            try:
+                rest = self._rest = yield from self._charge("rest", rests, timeout)
+            except ClusterFull:  # The commit needs no room, so the reserved tokens need not wait.
+                self._lacked_room = True
         charges = []
-        answer = yield from self._settle("commit", {"actual": self._as_sent(committed)}, timeout)
+        answer = self._accepted or (yield from self._settle("commit", {"actual": self._as_sent(committed)}, timeout))
+        if self._lacked_room and answer.status == 200:
+            self._accepted = answer
         billed = answer.body.get("billed")
         if answer.problem == "idempotency-key-reused" or answer.body.get("reason") == "settled":
             if not (yield from self._is_cancelled_by_another(answer, timeout)):
