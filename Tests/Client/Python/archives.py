@@ -141,7 +141,8 @@ class Archive:
         return self.run("verify", *options, code=code)
 
     def replay(self, *options, code=0):
-        return self.run("replay", *options, code=code)
+        """Omits the progress, which only a slow run prints."""
+        return re.sub(r"(?m)^after \d+ s: .*\n", "", self.run("replay", *options, code=code))
 
     def losses(self):
         """What a dry run lists."""

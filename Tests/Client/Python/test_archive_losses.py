@@ -54,6 +54,17 @@ def test_a_reservation_from_the_backup_returns_its_credits_once(name, again, cre
     assert repairs(*before, present) == [("replay", name, credits)] * bool(credits)
 
 
+def test_an_open_reservation_ends_within_an_hour_of_the_restore_or_of_its_start():
+    def text(lines):
+        return next(loss_of(lines).differences())[1]
+
+    restore = seconds("2027-01-05T10:00:00Z")
+    reserve, commit, later = entries([[("reserve", "a", -8)], [("commit", "a", 5)], [("reserve", "b", -1)]])
+    lines = [reserve._replace(at=restore - 900), commit._replace(at=restore - 890, lost_at=restore)]
+    assert text(lines).endswith("by 2027-01-05T11:00:01Z at the latest")
+    assert text([*lines, later._replace(at=restore + 60)]).endswith("by 2027-01-05T11:01:01Z at the latest")
+
+
 def test_a_late_charge_stands_for_the_lost_commit():
     assert repairs([("reserve", "a", -80)], [("commit", "a", 30)], [("expire", "a", 70), ("charge", LATE, -40)]) == []
 

@@ -1,5 +1,6 @@
 """`millrace-archive replay`, with a real node. test_archive_disasters.py has the usual case."""
 
+import logging
 import re
 from concurrent.futures import ThreadPoolExecutor
 
@@ -7,6 +8,7 @@ import pytest
 
 from archives import Archive
 from millrace_client import Client
+from millrace_client._archive import ticker
 from mock_nodes import eventually
 from real_nodes import RealNodes
 
@@ -128,6 +130,44 @@ def test_calls_after_the_restore_get_no_quota_twice_and_no_credit_is_made(nodes,
     assert archive.replay().endswith("repaired 0 keys: nothing is left\n")
     assert bill(limiter)[1] == {"ann": (None, 430), "bob": (None, 7)}
     archive.verify()
+
+
+def test_keys_that_were_used_before_their_plan_or_credits_were_back_are_named(nodes, limiter, archive):
+    def named(output):
+        return dict(
+            re.findall(r"note: rule api, key '(\w+)': .* it was used \(20.*Z\) without its lost (.*?)\.", output)
+        )
+
+    nodes.back_up("backup")
+    for key in ("upgraded", "both", "patient"):
+        limiter.set_key("api", key, plan="pro")
+    for key in ("buyer", "both", "patient", "repeated"):
+        limiter.grant("api", key, 500, lasting=True, idempotency_key=f"order-{key}")
+    limiter.acquire("api", "plain", 5)
+    archive.copy()
+    nodes.restore("backup")
+    limiter.grant("api", "repeated", 500, lasting=True, idempotency_key="order-repeated")
+    for key in ("upgraded", "buyer", "both", "repeated", "plain"):
+        assert limiter.acquire("api", key, 14)
+    archive.copy()
+    early = {"upgraded": "change of plan or terms", "buyer": "credits", "both": "change of plan or terms and credits"}
+    assert named(archive.replay("--dry-run")) == early
+    assert named(archive.replay()) == early
+    assert limiter.acquire("api", "patient", 14)
+    archive.copy()
+    assert named(archive.verify()) == early
+    archive.run("accept")
+    assert named(archive.verify()) == {}
+
+
+def test_a_long_run_tells_its_state(monkeypatch, caplog):
+    monkeypatch.setattr(ticker, "SECONDS", 0.01)
+    caplog.set_level(logging.INFO)
+    state = "reading"
+    with ticker.ticking(lambda: state):
+        eventually(lambda: " s: reading" in caplog.text)
+        state = "repairing"
+        eventually(lambda: " s: repairing" in caplog.text)
 
 
 def test_a_plan_that_the_backup_lacks_holds_up_only_its_keys(nodes, limiter, archive):

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from .jobs import Job, job_of, negated
 from .scratch import Entry
 from .terms import lost_terms
-from .text import counted, plan_text, sent
+from .text import counted, plan_text, sent, utc
 
 _REPAIR = re.compile(r"lost-(\d+)(-\d+)?")
 """The id of a grant that makes up for the lost line at this position, and perhaps for others of its key."""
@@ -19,6 +19,8 @@ DOUBLE_QUOTA = "lost-quota"
 """The id of the lines in which credits pay for quota that a restore has given twice."""
 _QUARTER_HOUR = 900
 """In every time zone, days begin at a multiple of this."""
+_LONGEST_TTL = 3600
+"""No line has a reservation's own."""
 
 
 class Grant(NamedTuple):
@@ -39,6 +41,14 @@ class Correction(NamedTuple):
     labels: dict[str, str]
 
 
+class EarlyUse(NamedTuple):
+    """Usage that the restored cluster has billed by the backup's terms or credits. No repair bills it anew."""
+
+    first: float
+    last: float
+    lacked: list[str]
+
+
 @dataclass(frozen=True, slots=True)
 class Loss:
     grants: list[Grant] = field(default_factory=list)
@@ -47,6 +57,9 @@ class Loss:
     terms: dict[str, Any] = field(default_factory=dict)
     is_pending: bool = False
     """More is known once a reservation has ended."""
+    reserved_until: float = 0
+    """By then, the reservations that are open now have ended."""
+    early_use: EarlyUse | None = None
     spent_twice: int = 0
     """Credits that the restore has brought back, and that the key has spent again before they could be taken."""
     abandoned: list[Entry] = field(default_factory=list)
@@ -65,7 +78,8 @@ class Loss:
     def differences(self) -> Iterator[tuple[float | None, str]]:
         """Each with its window, if it has one."""
         if self.is_pending:
-            yield None, "a reservation is still open, and the loss is known only once that has ended"
+            end = f"when its ttl has passed, and by {utc(self.reserved_until + 1)} at the latest"
+            yield None, f"a reservation is still open, and the loss is known only once that has ended: {end}"
         if self.terms:
             yield None, f"it lacks the change {json.dumps(self.terms, sort_keys=True, ensure_ascii=False)}"
         credits = sum(one.credits for one in self.grants) + sum(one.credits for one in self.corrections)
@@ -93,6 +107,8 @@ def loss_of(lines: Iterable[Entry]) -> Loss:
         corrections=[one for usage in usages for one in usage.corrections],
         terms=lost_terms(line for line in own if line.kind == "terms"),
         is_pending=len(usages) < len(jobs),
+        reserved_until=_reserved_until(own),
+        early_use=_early_use(own, last),
         spent_twice=sum(usage.spent_twice for usage in usages),
         abandoned=[line for job in jobs.values() for line in job.abandoned()],
         double_quota=_double_quota([line for line in counts if line.position > last]),
@@ -150,6 +166,38 @@ def _grants(lines: list[Entry], last: int) -> list[Grant]:
         own_id = sent(line.id) if line.id and line.lost_at is not None else None
         credits[own_id or f"lost-{last}-{len(repairs) + 1}"] += line.credits
     return [Grant(count, name) for name, count in credits.items() if count]
+
+
+def _reserved_until(lines: list[Entry]) -> float:
+    """For a reservation from the backup, the time may have stood still until the restore."""
+    starts = (line.lost_at or line.at for line in lines if line.lost_at or line.kind == "reserve")
+    return max(starts, default=0) + _LONGEST_TTL
+
+
+def _early_use(lines: list[Entry], last: int) -> EarlyUse | None:
+    changes: list[Entry] = []
+    times: list[float] = []
+    lacked: set[str] = set()
+    is_known = False
+    for line in lines:
+        if line.kind in ("terms", "credits"):
+            changes.append(line)
+            is_known = False
+        elif line.position > last and line.kind in ("call", "charge", "reserve", "borrow") and line.tokens > 0:
+            if not is_known:
+                if not (lacking := set(_lacking(changes, last))):
+                    break
+                lacked, is_known = lacked | lacking, True
+            times.append(line.at)
+    return EarlyUse(times[0], times[-1], sorted(lacked)) if times else None
+
+
+def _lacking(changes: list[Entry], last: int) -> Iterator[str]:
+    """What is not back after these lines, and decides how a call is billed."""
+    if lost_terms(line for line in changes if line.kind == "terms").keys() - {"blockedUntil"}:
+        yield "change of plan or terms"
+    if any(grant.credits > 0 for grant in _grants(changes, last)):
+        yield "credits"
 
 
 def _double_quota(lines: list[Entry]) -> dict[float, int]:

@@ -23,6 +23,7 @@ from .restores import Restores
 from .scratch import Scratch
 from .source import Source
 from .text import counted
+from .ticker import ticking
 
 _MOST_ROUNDS = 4
 """Two repair a key. More are needed only if an application repeats a call in between."""
@@ -48,14 +49,17 @@ class Replayer:
         self._report = Report(set())
         self._changed: set[_Key] = set()
         self._refusals: dict[_Key, InvalidCall] = {}
+        self._step = "reading the archive"
 
     def run(self, copier: Copier) -> Exit:
-        for rounds in itertools.count():
-            copier.run()
-            restores = self._restores()
-            erasures = list(restores.erasures.undone(self._source))
-            if rounds == _MOST_ROUNDS or not self._send(self._repairs(restores, erasures)):
-                break
+        with ticking(lambda: f"{self._step}; {counted(len(self._changed), 'key')} changed so far"):
+            for rounds in itertools.count():
+                self._step = "copying the journal"
+                copier.run()
+                restores = self._restores()
+                erasures = list(restores.erasures.undone(self._source))
+                if rounds == _MOST_ROUNDS or not self._send(self._repairs(restores, erasures)):
+                    break
         pending = sum(loss.is_pending for _, loss in self._describe(restores, erasures))
         for key, error in sorted(self._refusals.items()):
             self._report.note(f"{subject(*key, None)}: the cluster has refused its repair: {error}")
@@ -69,14 +73,16 @@ class Replayer:
         state = Reader(self._database, Scratch()).state()
         if any(line["number"] <= state.number for line in self._source.page(state.cursor, size=1).lines):
             raise Failure(Exit.TRY_AGAIN, "the archive has not seen the restore yet: run 'copy --once' first")
-        restores = self._restores()
-        erasures = list(restores.erasures.undone(self._source))
+        with ticking(lambda: self._step):
+            restores = self._restores()
+            erasures = list(restores.erasures.undone(self._source))
         keys = {key for key, loss in self._describe(restores, erasures) if loss.needs_repair}
         keys.update(_Key(one.rule, one.key) for one in erasures if not one.is_in_use)
         print(f"would repair {counted(len(keys), 'key')}")
         return Exit.DONE
 
     def _restores(self) -> Restores:
+        self._step = "reading the archive"
         reader = Reader(self._database, scratch := Scratch())
         state = reader.state()
         if (first := reader.first_position_of_losses(state)) is not None:
@@ -99,12 +105,13 @@ class Replayer:
     def _send(self, work: Iterable[_Repair]) -> bool:
         """Returns whether it has changed a key."""
         waiting = (repair for repair in work if repair.key not in self._refusals)
-        changed: set[_Key] = set()
+        self._step, has_changed = "comparing and repairing keys", False
         with ThreadPoolExecutor(_THREADS) as pool:
             while batch := list(itertools.islice(waiting, _KEYS_AT_ONCE)):
-                changed.update(filter(None, pool.map(self._attempt, batch)))
-        self._changed |= changed
-        return bool(changed)
+                for key in filter(None, pool.map(self._attempt, batch)):
+                    self._changed.add(key)
+                    has_changed = True
+        return has_changed
 
     def _attempt(self, repair: _Repair) -> _Key | None:
         """Returns the key if it may have changed."""
@@ -127,6 +134,6 @@ class Replayer:
                 reservation = f"the reservation '{line.id}'" if line.id else "a reservation"
                 self._report.note(
                     f"{subject(rule, name, line.window)}: {reservation} of {counted(line.tokens, 'token')} was lost "
-                    "while it was open, and bills nothing"
+                    "while it was open, and bills nothing. Charge what it has used once the replay is done"
                 )
             yield _Key(rule, name), loss

@@ -45,6 +45,12 @@ class Report:
         if loss.spent_twice:
             credits = counted(loss.spent_twice, "credit")
             self.note(f"{subject(rule, key, None)}: after a restore, it has spent {credits} a second time")
+        if early := loss.early_use:
+            times = " to ".join(dict.fromkeys(map(utc, (early.first, early.last))))
+            self.note(
+                f"{subject(rule, key, None)}: after a restore, it was used ({times}) without its lost "
+                f"{' and '.join(early.lacked)}. Check that usage for a wrong plan and false overage"
+            )
 
     def erasures(self, undone: Iterable[Erasure], nameless: list[str]) -> None:
         for rule, key, _, is_in_use in undone:
