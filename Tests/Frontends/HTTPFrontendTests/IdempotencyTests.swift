@@ -121,7 +121,7 @@ import Testing
                 ("acquire", call(11)), ("reserve", call(11)), ("acquire", #"{"permits":[\#(call(11))]}"#),
             ] {
                 let answer: Answer = try await bench.call("POST", "/v1/" + path, body)
-                #expect(answer.status == 422 && answer.body.contains("cost-above-burst"), "\(answer)")
+                #expect(answer.status == 422 && answer.body.contains("cost-above-quota"), "\(answer)")
             }
             #expect(try await bench.acquire(call(10)).status == 200)
         }

@@ -91,8 +91,8 @@ struct GeneratedScriptTests {
             return fields[0].indices.filter { i in fields.allSatisfy { "\($0[i].value)" == "\(fields[0][i].value)" } }
                 .map { fields[0][$0].label! }
         }
-        // A trial gets the requests of another rule, and answers nobody.
-        #expect(constantFields(of: rules) == ["tries"])
+        // A trial gets the requests of another rule, and answers nobody. The model has no fingerprints.
+        #expect(constantFields(of: rules) == ["tries", "hasSecretKeys"])
         #expect(constantFields(of: rules.flatMap(\.plans)) == [])
         #expect(constantFields(of: rules.flatMap(\.quotas)) == [])
     }

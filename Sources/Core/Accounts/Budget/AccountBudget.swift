@@ -104,7 +104,7 @@ package struct AccountBudget: Sendable {
     var roomForGrants: Int { room.ids / 2 }
 
     /// Whether a rule that has lately stored `own` of the `grants` may have a new one. Any rule may fill their room.
-    /// A further 16th of all is for the rules that have had few, so that a flood under one stops no purchase under another.
+    /// A further 16th of all is for the rules that have had few, so that a flood stops no other rule's purchases.
     func hasIDForGrant(among grants: Int, besides own: Int) -> Bool {
         grants < roomForGrants || own < roomForGrants + room.ids / 16 - grants
     }
