@@ -11,6 +11,9 @@ final class BackupFile {
     private var check: Backup.Check = Backup.Check()
     private(set) var bytes: Int = 0
 
+    /// A node may share the disk. One sync of a whole large backup would hold up its log for seconds.
+    private static let bytesPerSync: Int = 2 << 20
+
     /// Throws if there is a file with this name.
     init(_ name: String) throws(StartFailure) {
         try BackupFile.checkIsNew(name)
@@ -23,8 +26,12 @@ final class BackupFile {
 
     func append(_ part: [UInt8]) throws(StartFailure) {
         check.add(part)
+        let syncs: Int = bytes / BackupFile.bytesPerSync
         bytes += part.count
-        try writing { try handle.write(contentsOf: part) }
+        try writing {
+            try handle.write(contentsOf: part)
+            if bytes / BackupFile.bytesPerSync > syncs { try handle.synchronize() }
+        }
     }
 
     /// Throws unless the parts are a whole backup.
