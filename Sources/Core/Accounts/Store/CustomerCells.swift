@@ -43,9 +43,11 @@ struct CustomerCells: Sendable {
         return shapes.use(shape)
     }
 
-    private mutating func release(_ shape: UInt32) {
-        count(-1, of: shapes[shape].counter?.limit)
-        shapes.release(shape)
+    private mutating func release(_ shape: UInt32) { add(-1, toUsersOf: shape) }
+
+    private mutating func add(_ cells: Int, toUsersOf shape: UInt32) {
+        count(cells, of: shapes[shape].counter?.limit)
+        shapes.add(cells, toUsersOf: shape)
     }
 
     private mutating func count(_ more: Int, of limit: LimitNumber?) {
@@ -71,33 +73,73 @@ struct CustomerCells: Sendable {
     }
 
     /// Follows a step of the clock, and removes the names and counters that have expired.
+    ///
+    /// Millions of cells share a few shapes, so each shape is moved once for each ``Fate`` of its cells.
     mutating func move(by step: Int64, from now: Moment) {
         var all: ShardedTable<CustomerCell> = ShardedTable()
         swap(&all, &cells)
-        all.replaceAll { moved($1, by: step, from: now) }
+        var moves = WorkTable<Fate, ShapeMove>()
+        all.replaceAll { _, old in
+            let fate = Fate(
+                shape: old.shape, isUnused: now.clock.isPast(old.usedUntil),
+                beganBeforeLeap: now.clock.part(of: step, forTimesFrom: old.start) == 0)
+            let at: Int = moves.place(of: fate) ?? moves.insert(move(fate, like: old, by: step, from: now), as: fate)
+            moves[at: at].cells += 1
+            let move: ShapeMove = moves[at: at]
+            if let rule = move.ruleOfExpiredName { smallRules.removeKey(of: rule) }
+            guard let shape = move.shape else {
+                names.remove(old.key)
+                return nil
+            }
+            var cell: CustomerCell = old
+            cell.shape = shape
+            cell.usedUntil = move.keepsName ? old.usedUntil.kept(after: step) : 0
+            if move.movesStart { cell.start = old.start.moved(by: step) }
+            return cell
+        }
         cells = all
+        for fate in moves.keys() {
+            let move: ShapeMove = moves[known: fate]
+            if let shape = move.shape { add(move.cells - 1, toUsersOf: shape) }
+            add(-move.cells, toUsersOf: fate.shape)
+        }
     }
 
-    private mutating func moved(_ old: CustomerCell, by step: Int64, from now: Moment) -> CustomerCell? {
-        var (cell, shape): Open = (old, shapes[old.shape])
-        if let name = shape.name, now.clock.isPast(max(cell.usedUntil, name.heldUntil)) {
-            smallRules.removeKey(of: name.rule)
-            (cell.usedUntil, shape.name) = (0, nil)
+    /// All that decides what a step of the clock does to a cell's shape.
+    private struct Fate: UnchosenKey {
+        let shape: UInt32
+        let isUnused: Bool
+        let beganBeforeLeap: Bool
+
+        var bits: UInt64 { UInt64(shape) << 2 | (isUnused ? 2 : 0) | (beganBeforeLeap ? 1 : 0) }
+    }
+
+    private struct ShapeMove {
+        /// Nil if nothing is left of the cells. It has one user so far.
+        var shape: UInt32?
+        var ruleOfExpiredName: UInt64?
+        var keepsName: Bool = false
+        var movesStart: Bool = false
+        var cells: Int = 0
+    }
+
+    private mutating func move(_ fate: Fate, like old: CustomerCell, by step: Int64, from now: Moment) -> ShapeMove {
+        var (cell, shape, move): (CustomerCell, CellShape, ShapeMove) = (old, shapes[old.shape], ShapeMove())
+        if let name = shape.name, fate.isUnused, now.clock.isPast(name.heldUntil) {
+            (move.ruleOfExpiredName, shape.name) = (name.rule, nil)
         } else if let name = shape.name {
-            cell.usedUntil = cell.usedUntil.kept(after: step)
+            move.keepsName = true
             shape.name?.heldUntil = name.heldUntil.kept(after: step)
         }
         if let counter = shape.counter(in: cell), let unit = shape.unit {
-            shape.put(counter.moved(by: step, from: now), per: unit, into: &cell)
+            let moved: Counter = counter.moved(by: step, from: now)
+            // A counter that the step leaves alone only notes that it has seen the step.
+            move.movesStart = moved.era == counter.era
+            shape.put(moved, per: unit, into: &cell)
             if counter.isOver(at: now.clock) { shape.removeCounter() }
         }
-        defer { release(old.shape) }
-        guard !shape.isEmpty else {
-            names.remove(cell.key)
-            return nil
-        }
-        cell.shape = use(shape)
-        return cell
+        if !shape.isEmpty { move.shape = use(shape) }
+        return move
     }
 
     // MARK: Names

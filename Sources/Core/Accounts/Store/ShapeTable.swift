@@ -19,9 +19,11 @@ struct ShapeTable: Sendable {
 
     mutating func use(_ number: UInt32) { users[at: Int(number)] += 1 }
 
-    /// Counts one user less. A shape goes with its last one.
-    mutating func release(_ number: UInt32) {
-        users[at: Int(number)] -= 1
+    mutating func release(_ number: UInt32) { add(-1, toUsersOf: number) }
+
+    /// A shape goes with its last user.
+    mutating func add(_ more: Int, toUsersOf number: UInt32) {
+        users[at: Int(number)] += more
         if users[at: Int(number)] == 0 { users.removeValue(forKey: self[number]) }
     }
 }
