@@ -42,7 +42,7 @@ extension Mutant {
         Mutant(
             "model.upgrade-arms-nothing",
             "A window that has had its notices gets none under a larger quota (statement 13).",
-            .expression("window.limit! > account[counter: window.terms.id].toldLimit", becomes: "false", in: notifier)),
+            .expression("limit > account[counter: window.terms.id].toldLimit", becomes: "false", in: notifier)),
     ]
 
     private static let lines: [Mutant] = [

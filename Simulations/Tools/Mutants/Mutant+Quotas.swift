@@ -102,7 +102,7 @@ extension Mutant {
             "quotas.plan-resets",
             "A key that gets another plan loses its usage.",
             .insert(
-                "if case .plan = item.action { _ = reset(&account, as: customer, counters) }",
+                "if case .plan = item.action { _ = reset(&account, as: customer, under: policy, counters) }",
                 before: "return [(done, now.semantics.resetsInPlace ? [] : forgotten)]",
                 in: accountChanges)),
     ]

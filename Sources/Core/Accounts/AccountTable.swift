@@ -377,7 +377,7 @@ package struct AccountTable: ~Copyable {
         guard let entry = books.store.planEnds[id], entry.end.until <= clock.time else { return }
         var account: Account = books.load(id, rule: entry.rule)
         let key: KeyBytes? = account.name?.key
-        KeyChanges(at: books.now).endPlan(of: &account)
+        KeyChanges(at: books.now).endPlan(of: &account, by: entry.end)
         books.notify(&account)
         books.save(account)
         guard account.setting.home == nil, let rule = account.policy?.name, let key else { return }

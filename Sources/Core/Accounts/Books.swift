@@ -124,9 +124,10 @@ struct Books: Sendable {
 
     /// Explains how a key differs from what the store has. An erasure has a line of its own.
     mutating func addLines(of account: Account, _ cause: Journal.Cause) {
-        guard account.policy?.journal != nil, cause.kind != .erase else { return }
+        guard let policy = account.policy, let period = policy.journal, cause.kind != .erase else { return }
         journal.add(
-            account, since: store.load(account.id, in: account.setting, counters: [], at: clock), cause,
+            account, since: store.load(account.id, in: account.setting, counters: [], at: clock), in: period,
+            under: policy, cause,
             lostPlans: store.details.planNames, at: now)
     }
 

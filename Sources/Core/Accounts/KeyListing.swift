@@ -101,9 +101,9 @@ struct KeyListing {
             if let figures = window.figures {
                 state.limits.append(LimitStanding(quota: figures, window.particulars, after: 0, at: now.time))
             }
-            guard let which = query.usage, query.wants(terms.period!) else { continue }
+            guard let which = query.usage, let period = terms.period, query.wants(period) else { continue }
             usage +=
-                windows(before: window, in: account, which).flatMap {
+                windows(before: window, per: period, in: account, which).flatMap {
                     rows(of: $0, present: window, in: account, showsEmpty: which == .current)
                 }.datedApart
         }
@@ -112,12 +112,14 @@ struct KeyListing {
     }
 
     /// The windows of one period that an export has, oldest first.
-    private func windows(before window: Window, in account: Account, _ which: KeyQuery.Window) -> [KeptWindow] {
-        let (counter, tally): (UInt64, Tally) = (window.terms.period!.counter, account[counter: window.terms.id])
+    private func windows(before window: Window, per period: Period, in account: Account, _ which: KeyQuery.Window)
+        -> [KeptWindow]
+    {
+        let (counter, tally): (UInt64, Tally) = (period.counter, account[counter: window.terms.id])
         let bill: Bill = tally.bill(of: window, at: now)
         var current = KeptWindow(counter: counter, used: window.counter.used, billed: bill.current)
         if window.isOpen, !now.semantics.billsWholeWindows {
-            current.billed = tally.recorded(window).billed
+            current.billed = tally.recorded(window, per: period).billed
             current.billed.start = bill.current.start
         }
         let previous = KeptWindow(counter: counter, used: window.counter.previousUsed, billed: bill.previous)

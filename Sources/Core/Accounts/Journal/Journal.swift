@@ -64,16 +64,20 @@ package struct Journal: Sendable {
 
     // MARK: Lines
 
-    /// Writes the lines that explain how a key differs from `old`. Its rule has a journal. `lostPlans` names the plans
-    /// that the rule may no longer have.
-    mutating func add(_ new: Account, since old: Account, _ cause: Cause, lostPlans: [PlanID: String], at now: Moment) {
+    /// Writes the lines that explain how a key differs from `old`. `period` is the ``AccountPolicy/journal`` of its
+    /// rule's `policy`. `lostPlans` names the plans that the rule may no longer have.
+    mutating func add(
+        _ new: Account, since old: Account, in period: UInt64, under policy: AccountPolicy, _ cause: Cause,
+        lostPlans: [PlanID: String], at now: Moment
+    ) {
         guard let key = (new.name ?? old.name)?.key else { return }
-        var line = JournalLine(cause.kind, at: now.time, rule: new.policy!.name)
+        var line = JournalLine(cause.kind, at: now.time, rule: policy.name)
         (line.keyBytes, line.note, line.by) = (key, cause.note, cause.by)
         // Credits that a take-back had missed come back whole, and then go in a line of their own.
         let balance: Int64 = new.credits + new.forfeited
         var credits: Int64 = balance - old.credits
-        for movement in new.movements(since: old, orIn: cause.counted ?? (credits == 0 ? nil : now.time), at: now) {
+        let counted: Int64? = cause.counted ?? (credits == 0 ? nil : now.time)
+        for movement in new.movements(since: old, in: period, under: policy, orIn: counted, at: now) {
             if movement.repeatsStart {
                 var warning = JournalLine(.break, at: now.time, rule: line.rule)
                 (warning.keyBytes, warning.reason) = (key, .window)
@@ -84,7 +88,7 @@ package struct Journal: Sendable {
                 window: movement.start, tokens: movement.tokens - lent, usedAfter: movement.usedAfter - lent,
                 credits: credits, creditsAfter: balance)
             if let own = movement.plan, case let plan = movement.tokens == 0 ? cause.plan ?? own : own {
-                line.figures?.plan = new.policy?.name(of: plan) ?? lostPlans[plan] ?? ""
+                line.figures?.plan = policy.name(of: plan) ?? lostPlans[plan] ?? ""
             }
             if lent == 0 || lent < movement.tokens || credits != 0 { add(line, of: new.id) }
             credits = 0

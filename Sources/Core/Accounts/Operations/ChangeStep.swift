@@ -100,13 +100,13 @@ struct ChangeStep {
         case .replay(let line):
             account.holds = books.holds.held(in: account)
             (cause.note, cause.counted) = (line.note, min(line.window, books.now.time))
-            cause.plan = account.plan(of: line, at: books.now.time)
+            cause.plan = account.plan(of: line, under: policy, at: books.now.time)
         case .plan, .until, .erase: books.skippedEnds.forget(id)
         default: break
         }
         let changes = KeyChanges(at: books.now)
         let records: [KeyChanges.Record] = changes.apply(
-            item, to: &account, requesting: changes.plan(of: item, in: request, policy), other: other)
+            item, to: &account, under: policy, requesting: changes.plan(of: item, in: request, policy), other: other)
         if updatesBills { Bookkeeper(at: books.now).update(&account, as: Customer(key: KeyBytes(item.key))) }
         books.save(account, as: cause)
         guard item.action == .erase else { return records }

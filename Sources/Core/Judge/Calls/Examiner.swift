@@ -31,6 +31,7 @@ package struct Examiner {
         _ permit: Permit, of account: Account, rateCost: (own: Int64, earlier: Int64)? = nil, into ruling: inout Ruling
     ) {
         let request: AccountRequest = permit.request
+        assert(request.account == account.id, "a permit is judged by the account of another key")
         // Clients charge what a commit has used beyond its reservation. That must not bring an erased name back.
         if account.setting.outlivesErasure, account.name == nil, request.purpose == .charge, request.cost > 0 {
             var look: Permit = permit
@@ -76,6 +77,8 @@ package struct Examiner {
             let extends: Bool = quotas.options.contains(.extends) && ruling.answer.admitted > 0
             ruling.keepWindowsOpen(opening: opens, extending: extends && request.purpose != .reset, at: now.time)
         }
+        precondition(ruling.answer.admitted <= request.count, "more requests are admitted than were made")
+        assert(ruling.answer.lent <= request.want, "more is lent than the holder wants")
         ruling.count(request, keepsPlaces: account.setting.keepsPledges, at: now, drift: drift)
 
         if let blockFor = rule.blockFor, earnsBlock(request, room: quotas.room, ruling: ruling) {
@@ -106,14 +109,14 @@ package struct Examiner {
                 policy.forEachCounter(
                     of: account.id, in: tier, limit: LimitNumber(request.limits), own: account.ownTerms
                 ) {
-                    if $0.isFree ? !$0.period!.isSliding : $0.tokens != nil || !ruling.windows.isEmpty {
+                    if $0.isFree ? !$0.isSliding : $0.tokens != nil || !ruling.windows.isEmpty {
                         ruling.windows.append(account.window($0, at: now))
                     }
                 }
             }
             if request.cost > 0 || request.want > 0, !ruling.windows.isEmpty {
                 let isAll: Bool = ruling.windows.count == policy.counters.count
-                ruling.answer.counters = isAll ? policy.counters : ruling.windows.map { $0.terms.period!.counter }
+                ruling.answer.counters = isAll ? policy.counters : ruling.counters
             }
             return (policy.blockFor, lends || now.semantics.lendsAnyQuota)
         }
@@ -126,12 +129,12 @@ package struct Examiner {
         let blockEnd: Int64 = ruling.answer.blockedUntil > 0 ? ruling.answer.blockedUntil : .max
         ruling.hasPlanEnd = planEnd != .max
         // Only the log begins the window that comes with the next plan.
-        if planEnd <= now.time, account.planEnd!.end.beginsWindow { ruling.needsLog = true }
+        if planEnd <= now.time, account.planEnd?.end.beginsWindow == true { ruling.needsLog = true }
         ruling.answer.life = Examiner.life(
             until: min(quotas.end, planEnd > now.time ? planEnd : .max, blockEnd), at: now.time)
         ruling.returnsUntil = quotas.returnsUntil
         ruling.answer.borrowed = account.waitingCalls?.tokens(at: now.time) ?? 0
-        if ruling.answer.borrowed > 0 { ruling.answer.lastTurn = account.waitingCalls!.lastEnd }
+        if ruling.answer.borrowed > 0, let last = account.waitingCalls?.lastEnd { ruling.answer.lastTurn = last }
         if quotas.returnsUntil > 0 {
             let lent: Int64? = account.loans?.tokens(since: quotas.lentSince, at: now.clock.steady)
             ruling.answer.borrowed += min(lent ?? .max, .max - ruling.answer.borrowed)
@@ -141,19 +144,19 @@ package struct Examiner {
 
     /// Notes the key's bucket, if it has one. Returns false if something keeps the log from judging the rate.
     private func findRate(of request: AccountRequest, _ account: Account, into ruling: inout Ruling) -> Bool {
-        guard request.terms != nil else { return true }
+        guard let call = request.terms else { return true }
         guard !now.semantics.leavesRatesToOwners else {
             ruling.stop(.notUpgraded)
             return false
         }
-        switch KeyRate.open(for: request, under: ruling.answer.plan, of: account, at: now) {
+        switch KeyRate.open(for: request, call, under: ruling.answer.plan, of: account, at: now) {
         case .none: return true
         case .open(let rate):
             (ruling.rate, ruling.answer.rate) = (rate, rate.standing)
             return true
         case .moving: ruling.stop(.notYet)
         case .atOwners where account.policy == nil: ruling.stop(.noRule)
-        case .atOwners where account.policy!.staysWithOwners: ruling.stop(.staysWithOwners)
+        case .atOwners where account.policy?.staysWithOwners == true: ruling.stop(.staysWithOwners)
         case .atOwners: ruling.stop(.notYet, as: .movesRule)
         }
         return false
@@ -204,8 +207,10 @@ package struct Examiner {
         let (room, first, options) = (quotas.room, quotas.first, quotas.options)
         let all: Int64 = min(Quota.maximumTokens, (Amount(request.cost) * Int64(request.count)).value)
         answer.admitted = request.count
-        if options.contains(.isBounded), request.count == 1, request.purpose != .reset, let limit = first?.limit {
-            let used: Int64 = min(first!.used, 2 * Quota.maximumTokens)
+        if options.contains(.isBounded), request.count == 1, request.purpose != .reset, let first,
+            let limit = first.limit
+        {
+            let used: Int64 = min(first.used, 2 * Quota.maximumTokens)
             let wanted: Int64 = used + (request.purpose == .giveBack ? -all : all)
             guard (0...limit).contains(wanted) || options.contains(.saturates) else {
                 answer.admitted = 0
@@ -248,7 +253,7 @@ package struct Examiner {
             ruling.answer.admitted == request.count
             || ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: 0) }
         ruling.rate?.judge(
-            request, request.terms!, cost: cost.own, earlier: cost.earlier, keepsPlaces: account.setting.keepsPledges,
+            request, cost: cost.own, earlier: cost.earlier, keepsPlaces: account.setting.keepsPledges,
             capsDebt: capsDebt)
         let rateNeverPasses: Bool = ruling.rate?.neverPasses == true
         ruling.neverPasses = !quotasMayPass || rateNeverPasses
@@ -271,8 +276,8 @@ package struct Examiner {
         let ofQuotas: Int64 = min(request.want, max(0, room - max(0, ruling.answer.counted)) / Examiner.lendingDivisor)
         guard let rate = ruling.rate else { return ofQuotas }
         guard account.setting.keepsPledges else { return 0 }
-        let callsWait: Bool = request.terms!.maximumWait > 0 || account.policy?.delaysCalls == true
-        let ofRate: Int64 = rate.lendable(to: request.terms!, after: ruling.answer.admitted, callsWait: callsWait)
+        let callsWait: Bool = rate.call.maximumWait > 0 || account.policy?.delaysCalls == true
+        let ofRate: Int64 = rate.lendable(after: ruling.answer.admitted, callsWait: callsWait)
         return min(ofQuotas, ofRate, Quota.maximumTokens)
     }
 
@@ -314,8 +319,7 @@ package struct Examiner {
             guard permit.request.purpose != .reset else { return bookkeeper.remove(window, of: customer, in: &account) }
             bookkeeper.store(window, of: customer, in: &account)
         }
-        if ruling.rate?.isChanged == true {
-            var bucket: LoggedBucket = ruling.rate!.bucket
+        if ruling.rate?.isChanged == true, var bucket = ruling.rate?.bucket {
             if let place = permit.place, ruling.answer.admitted > 0, account.setting.keepsPledges {
                 bucket.keepPlace(as: place)
             }
@@ -349,11 +353,12 @@ package struct Examiner {
     /// Lets the usage of a refused permit's key drain at that permit's rate, unless it is above the burst.
     func putRateInForce(for request: AccountRequest, under plan: PlanID, in account: inout Account) {
         guard let terms = request.terms,
-            case .open(let rate) = KeyRate.open(for: request, under: plan, of: account, at: now),
+            case .open(let rate) = KeyRate.open(for: request, terms, under: plan, of: account, at: now),
             !rate.isNew, rate.standing.terms.time(of: request.cost, for: terms.priority) != nil
         else { return }
-        account.bucket = rate.bucket
-        account.bucket!.cell = rate.bucket.stored
+        var bucket: LoggedBucket = rate.bucket
+        bucket.cell = bucket.stored
+        account.bucket = bucket
     }
 }
 

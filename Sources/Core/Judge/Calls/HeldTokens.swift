@@ -84,15 +84,19 @@ package struct HeldTokens: Sendable {
         } else {
             shares.insert((share, true), at: at)
         }
+        precondition(at + 1 == shares.count || share.time <= shares[at + 1].share.time, "the shares are out of order")
     }
 
     /// Returns how many shares remain.
     package mutating func remove(_ share: Share) -> Int {
         sums.add(share, times: -1)
         openCount -= 1
-        let at: Int = shares[place(of: share.time)...].firstIndex { $0.isOpen && $0.share == share }!
+        guard let at = shares[place(of: share.time)...].firstIndex(where: { $0.isOpen && $0.share == share }) else {
+            preconditionFailure("a reservation ends with a share that it has not added: \(share)")
+        }
         shares[at].isOpen = false
         if shares.count > 2 * openCount { shares.removeAll { !$0.isOpen } }
+        assert(openCount > 0 || sums.total == (0, 0), "tokens are held without a reservation")
         return openCount
     }
 

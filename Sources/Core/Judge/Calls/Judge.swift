@@ -70,9 +70,11 @@ package struct Judge {
     /// All permits count, or none does. The accounts of a refused call get only its penalties: a block, or tokens that
     /// a quota counts although it has refused them.
     package func decide(_ permits: [Permit], on accounts: inout [Account]) -> Decision {
+        assert(!permits.isEmpty, "a call has no permits")
         // A request that stands alone (`call` is 0) may be a group, of which only a part passes. So it changes its
         // account directly, and nothing is dropped.
         let isAlone: Bool = permits[0].request.call == 0
+        assert(!isAlone || permits.count == 1, "a request that stands alone has come with others")
         // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
         var tried: [Account] = isAlone ? accounts.takeAll() : accounts
         var rulings: [Ruling] = []

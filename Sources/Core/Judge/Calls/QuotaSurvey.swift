@@ -32,7 +32,7 @@ struct QuotaSurvey {
         let (credits, lentUntil): (Int64, Int64) = (window.terms.credits ?? 0, window.stored?.lentUntil ?? 0)
         options.formUnion(window.terms.options)
         room = min(room, window.room.map { $0 + credits + window.overageLeft } ?? .max)
-        end = min(end, window.slide?.firstEnd ?? window.counter.end)
+        end = min(end, window.slide?.usage.firstEnd ?? window.counter.end)
         if window.isOpen, lentUntil > 0, steady < lentUntil + AccountAnswer.returningTime {
             returnsUntil = max(returnsUntil, lentUntil + AccountAnswer.returningTime)
             lentSince = min(lentSince, window.counter.start)

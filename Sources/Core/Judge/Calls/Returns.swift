@@ -56,8 +56,8 @@ package struct Returns {
     package func putBack(_ returned: AccountReturn, to account: inout Account, returnsWhatItPaid: Bool = false)
         -> [BucketID]
     {
-        if account.loans != nil { account.loans!.end(lentAt: returned.time) }
-        if account.waitingCalls != nil { account.waitingCalls!.end(lentAt: returned.time) }
+        if account.loans != nil { account.loans?.end(lentAt: returned.time) }
+        if account.waitingCalls != nil { account.waitingCalls?.end(lentAt: returned.time) }
         if returned.time < account.erasedAt ?? 0 { return [] }
         // The clock was set back since, so nobody knows their window.
         if returned.time > now.time, !now.semantics.returnsFutureTokens { return returned.counterIDs }
@@ -105,14 +105,14 @@ package struct Returns {
     /// Takes a call off the bill. Its rate gets back only a turn that still waits. Call
     /// ``Account/noteHolds(at:credits:_:)`` first.
     package func undo(_ receipt: Receipt, of account: inout Account) -> UndoOutcome {
-        if account.bucket?.hasTurns == true { account.bucket!.giveUp(turn: UInt64(receipt.time)) }
+        if account.bucket?.hasTurns == true { account.bucket?.giveUp(turn: UInt64(receipt.time)) }
         guard receipt.tokens > 0 else { return .undone }
         var (outcome, credits): (UndoOutcome, Int64) = (.reset, receipt.credits)
         let tokens = Tokens(count: receipt.tokens, time: receipt.time, plan: receipt.plan)
         let plan: PlanID = account.policy?.tiers.first { $0.id.number == receipt.plan }?.id ?? .none
         for terms in account.counters(under: .rule(account.setting.rule, plan: plan), at: now.clock)
         where account.setting.had(terms, at: receipt.time)
-            && !(terms.isFree && receipt.plan != 0 && terms.period!.isSliding)
+            && !(terms.isFree && receipt.plan != 0 && terms.isSliding)
         {
             holdTurns(in: terms, of: &account)
             let paid: Credits = .paidByTurn(receipt.mayHavePaid(in: terms.id) ? credits : 0)
@@ -123,10 +123,10 @@ package struct Returns {
             case .final: if outcome == .reset { outcome = .final }
             case .gone:
                 // A sliding quota has taken the tokens back, unless they have slid out by themselves.
-                if terms.period!.isSliding {
+                if case .sliding(let length)? = terms.period {
                     let hasCounted: Bool = account[counter: terms.id].counter?.start ?? .max <= receipt.time
                     let hasSlidOut: Bool =
-                        now.time - receipt.time >= terms.period!.length
+                        now.time - receipt.time >= length
                         && !account.wasReset(terms.id, after: receipt.time, before: .max)
                     if hasCounted || hasSlidOut { outcome = .undone }
                 } else if outcome == .reset, isClosed(terms.end(ofWindowAt: receipt.time), terms, to: .paidByTurn(0)) {
@@ -147,7 +147,7 @@ package struct Returns {
             guard let counted = turn.counted, account.setting.had(terms, at: Int64(clamping: turn.id)) else { continue }
             let which: WritableKeyPath<Tally, Held> = turn.id >= window.counter.start ? \.held : \.heldBefore
             let held: Held = account[counter: terms.id][keyPath: which]
-            let credits: Int64 = counted.payer == terms.period!.counter ? counted.credits : 0
+            let credits: Int64 = counted.payer == terms.period?.counter ? counted.credits : 0
             account[counter: terms.id][keyPath: which] = (
                 (Amount(held.tokens) + counted.tokens).value, (Amount(held.credits) + credits).value
             )
@@ -168,9 +168,11 @@ package struct Returns {
         guard !all.isEmpty else { return }
         all.swapAt(0, all.firstIndex(where: \.takesCredits) ?? 0)
         (part.limits, part.counters) = (limits, all.map(\.id))
-        guard part.credits > 0, all[0].takesCredits, !now.semantics.billsWholeWindows else { return }
+        guard part.credits > 0, all[0].takesCredits, !now.semantics.billsWholeWindows, let period = all[0].period else {
+            return
+        }
         let old: Account = before()
-        part.earlierOverage = Splitter(at: now).rows(of: old.window(all[0], at: now), in: old).all.last!.overage
+        part.earlierOverage = Splitter(at: now).rows(of: old.window(all[0], at: now), per: period, in: old).last.overage
     }
 
     /// Puts the rest of each part back into the rate and the windows that have counted it. `keys` has the place of
@@ -179,6 +181,7 @@ package struct Returns {
         -> [EndedReservation.Result]
     {
         let parts: [Reserved.Part] = reserved.parts
+        precondition(keys.count == parts.count, "a part of a reservation has no account")
         for (i, part) in parts.enumerated() where part.cost > 0 {
             accounts[keys[i]].updateBucket { $0.takeBack(max(0, part.cost - actual[i]), of: reserved.place(ofPart: i)) }
         }
@@ -237,11 +240,11 @@ package struct Returns {
         if let terms, counter.era != now.steps.era { counter = tally.datedAgain(counter, by: terms, now.steps) }
         if let length = tally.slide?.length {
             if time >= counter.start {
-                account[counter: id].slide!.usage.giveBack(tokens, takenAt: time, for: length, now: now.time)
+                account[counter: id].slide?.usage.giveBack(tokens, takenAt: time, for: length, now: now.time)
             }
             return .gone
         }
-        var bill: Bill? = tally.bill(of: counter)
+        let bill: Bill? = tally.bill(of: counter)
         let isLatest: Bool = time >= counter.start
         guard isLatest || isPrevious(time, to: counter, bill, terms) else {
             return putBack(returned, toKept: terms, credits, &account)
@@ -281,9 +284,11 @@ package struct Returns {
                 returned, paid: credits.paid, from: before, since: isLatest ? counter.start : billed.start, &account)
             (rest, freed) = (after.used, billed.fromCredits - after.billed.fromCredits)
         }
+        assert(rest <= used, "tokens that come back have raised a usage from \(used) to \(rest)")
+        assert(freed <= 0 || bill != nil, "credits come back from a window without a bill")
         if isLatest { counter.used = rest } else { counter.previousUsed = rest }
-        if freed > 0 {
-            if isLatest { bill!.current.fromCredits -= freed } else { bill!.previous.fromCredits -= freed }
+        if freed > 0, var bill {
+            if isLatest { bill.current.fromCredits -= freed } else { bill.previous.fromCredits -= freed }
             account[counter: id].ownBill = bill
             counter.outdateBill()
         }

@@ -39,6 +39,16 @@ package struct Ruling: Sendable {
         !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat || hasPlanEnd
     }
 
+    /// The ``Period/counter``s of its windows.
+    var counters: [UInt64] {
+        var all: [UInt64] = []
+        all.reserveCapacity(windows.count)
+        windows.span.forEachInPlace { _, window in
+            if let counter = window.terms.period?.counter { all.append(counter) }
+        }
+        return all
+    }
+
     /// Forgets the last request.
     mutating func begin(at time: Int64) {
         windows.removeAll(keepingCapacity: true)
@@ -82,14 +92,14 @@ package struct Ruling: Sendable {
             windows[i].isChanged = isChanged || request.purpose == .reset
         }
         if request.id != nil, !windows.isEmpty, windows.allSatisfy(\.isSpared) { answer.counted = 0 }
-        rate?.carryOut(answer, to: request, request.terms!, keepsPlaces: keepsPlaces, drift: drift)
+        rate?.carryOut(answer, to: request, keepsPlaces: keepsPlaces, drift: drift)
         answer.rate = rate?.standing
         guard answer.rate?.dueIn ?? 0 > 0, !now.semantics.spendsWaitingCalls else { return }
         let payer: UInt64 = windows.first(where: \.terms.takesCredits)?.terms.period?.counter ?? 0
         // Under a shadow rule, the caller does not wait, so its tokens are spent at once.
-        let waits: Bool = !windows.isEmpty && request.terms!.need == .required
+        let waits: Bool = !windows.isEmpty && rate?.call.need == .required
         var taken = Pledges.Counted(tokens: waits ? counted : 0, credits: waits ? paid : 0, payer: payer)
         if !now.semantics.billsWholeWindows { taken.plan = answer.plan.number }
-        rate!.note(taken, of: answer)
+        rate?.note(taken, of: answer)
     }
 }

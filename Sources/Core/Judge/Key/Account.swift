@@ -99,7 +99,10 @@ package struct Account: Sendable {
     }
 
     /// Nil unless its plan is still to end.
-    package func endOfPlan(after time: Int64) -> PlanEnd? { planEnd?.end.until ?? 0 > time ? planEnd!.end : nil }
+    package func endOfPlan(after time: Int64) -> PlanEnd? {
+        guard let end = planEnd?.end, end.until > time else { return nil }
+        return end
+    }
 
     /// Whether tokens of this time were forgotten in a window that has ended since. A counter knows only of resets in
     /// its latest window.
@@ -148,11 +151,13 @@ package struct Account: Sendable {
     }
 
     package func window(_ terms: CounterTerms, at now: Moment) -> Window {
+        assert(terms.account == id, "the terms are those of another key")
         var window: Window = self[counter: terms.id].window(terms, at: now)
         guard window.counter.used > 0, window.hasRows, !now.semantics.billsWholeWindows,
-            splits != nil || terms.overage != nil || !self[counter: terms.id].hasPlanAndLimit(of: window)
+            splits != nil || terms.overage != nil || !self[counter: terms.id].hasPlanAndLimit(of: window),
+            let period = terms.period
         else { return window }
-        let rows: WindowRows = Splitter(at: now).rows(of: window, in: self)
+        let rows: WindowRows = Splitter(at: now).rows(of: window, per: period, in: self)
         (window.exempt, window.overage) = (rows.exempt, rows.overage)
         return window
     }
@@ -177,11 +182,9 @@ package struct Account: Sendable {
 
     /// Gives credits back; a negative number spends some. A key without terms has no credits, and gets none.
     package mutating func addCredits(_ tokens: Int64) {
-        guard tokens != 0, terms != nil else { return }
-        let owed: Int64 = min(terms!.owed, max(0, tokens))
-        terms!.owed -= owed
+        // Even a change of absent terms would mark them as changed.
+        guard tokens != 0, terms != nil, let owed = terms?.addCredits(tokens) else { return }
         forfeited += owed
-        terms!.terms.credits = min(Quota.maximumTokens, (Amount(credits) + (tokens - owed)).value)
     }
 
     /// Lets its requests pass however full the journal's outbox is.
@@ -189,8 +192,8 @@ package struct Account: Sendable {
 
     /// Changes its bucket, if it has one. A key whose bucket is full has none.
     package mutating func updateBucket(_ change: (inout LoggedBucket) -> Void) {
-        guard bucket != nil else { return }
-        change(&bucket!)
+        // Even a change of an absent bucket would mark it as changed.
+        if bucket != nil { bucket?.update(change) }
     }
 
     /// Notes that a window's usage is forgotten. The last reset of the window before it stays known.
@@ -269,6 +272,10 @@ package struct Account: Sendable {
     func hasChanged(_ part: Part) -> Bool { changedParts & 1 << part.rawValue != 0 }
 
     private mutating func mark(_ part: Part) { changedParts |= 1 << part.rawValue }
+}
+
+extension LoggedBucket {
+    fileprivate mutating func update(_ change: (inout LoggedBucket) -> Void) { change(&self) }
 }
 
 extension AccountPolicy {

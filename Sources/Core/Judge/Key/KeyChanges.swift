@@ -17,24 +17,27 @@ package struct KeyChanges {
         return request.onlyKey.map(policy.formerPlan) ?? .none
     }
 
-    /// Makes one change of a key whose requests name `plan`. A reset and an erasure need the tallies of the `other`
-    /// periods in which the key may have counters, and a refund, credits, a usage or a replay need
-    /// ``Account/noteHolds(at:credits:_:)``.
-    package func apply(_ item: KeyRequest.Item, to account: inout Account, requesting plan: PlanID, other: [Period])
-        -> [Record]
-    {
+    /// Makes one change of a key whose requests name `plan`. `policy` is the one that the check has gone by.
+    ///
+    /// A reset and an erasure need the tallies of the `other` periods in which the key may have counters, and a refund,
+    /// credits, a usage or a replay need ``Account/noteHolds(at:credits:_:)``.
+    package func apply(
+        _ item: KeyRequest.Item, to account: inout Account, under policy: AccountPolicy, requesting plan: PlanID,
+        other: [Period]
+    ) -> [Record] {
+        assert(account.policy === policy || item.action == .erase, "only an erasure can do without the key's rule")
         let customer = Customer(key: KeyBytes(item.key))
         let counters: ShortList<CounterTerms> = account.counters(requesting: plan, at: now.time)
         var (done, forgotten): (KeyRequest.Item, [Quota]) = (item, [])
         switch item.action {
         case .show: break
-        case .reset: forgotten = reset(&account, as: customer, counters)
+        case .reset: forgotten = reset(&account, as: customer, under: policy, counters)
         case .plan(let name): setPlan(name, of: &account, key: item.key)
         case .until(let time, let then):
-            account.planEnd = time.map { end(at: $0, then: then, of: account, requesting: plan) }
+            account.planEnd = time.flatMap { end(at: $0, then: then, of: account, under: policy, requesting: plan) }
             // The key's time zone may change later, so the history has the time that a date has meant.
-            if case .date? = time { done.action = .until(.at(account.planEnd!.end.until), then: then) }
-        case .thenNewWindow, .thenSameWindow: account.planEnd!.end.beginsWindow = item.action == .thenNewWindow
+            if case .date? = time, let end = account.planEnd?.end { done.action = .until(.at(end.until), then: then) }
+        case .thenNewWindow, .thenSameWindow: account.planEnd?.end.beginsWindow = item.action == .thenNewWindow
         case .block(let time):
             account.block = time.map { Block(until: now.time + $0, limit: LimitNumber(rule: account.setting.rule)) }
         case .grant(let tokens):
@@ -43,11 +46,13 @@ package struct KeyChanges {
                 window.counter.granted = min(Quota.maximumTokens, window.counter.granted + tokens)
                 bookkeeper.store(window, of: customer, in: &account)
             }
-        case .credit, .setCredits, .startDay, .timeZone, .quotas, .cap: changeTerms(of: &account, by: item.action)
+        case .credit, .setCredits, .startDay, .timeZone, .quotas, .cap:
+            changeTerms(of: &account, by: item.action, under: policy)
         case .used(let tokens, let period):
-            let named: UInt64? = period.flatMap(account.policy!.period)?.counter
-            for terms in counters where named == nil ? terms.hasWindows : terms.period?.counter == named {
-                if let replaced = setUsage(of: &account, as: customer, in: terms, to: tokens) {
+            let named: UInt64? = period.flatMap(policy.period)?.counter
+            for (terms, period) in counters.withWindows where named == nil ? terms.hasWindows : period.counter == named
+            {
+                if let replaced = setUsage(of: &account, as: customer, in: terms, per: period, to: tokens) {
                     forgotten.append(replaced)
                 }
             }
@@ -58,7 +63,7 @@ package struct KeyChanges {
             if done.action == .refund(0), account.name == nil, !now.semantics.erasesInPart { return [] }
         case .erase: return erase(&account, other: other)
         case .replay(let line):
-            Replayer(line, of: customer, at: now).apply(to: &account)
+            Replayer(line, of: customer, under: policy, at: now).apply(to: &account)
             // The journal has it, and a repair would push all other changes out of the history.
             return []
         }
@@ -75,30 +80,35 @@ package struct KeyChanges {
         KeyRate.follow(plan ?? account.policy?.plan(ofAddress: key) ?? .none, &account, at: now)
     }
 
-    private func end(at time: PlanEnd.Time, then: String?, of account: Account, requesting plan: PlanID) -> PlannedEnd {
+    /// Nil if the plan is to end with its window, and has none. The check refuses that, but it goes by a draft of the
+    /// key, which does not know if an earlier item's end has come already.
+    private func end(
+        at time: PlanEnd.Time, then: String?, of account: Account, under policy: AccountPolicy, requesting plan: PlanID
+    ) -> PlannedEnd? {
         let (until, isDuration): (Int64, Bool)
         switch time {
         case .after(let length): (until, isDuration) = (now.time + length, true)
         case .at(let time): (until, isDuration) = (time, false)
         case .date(let date):
-            let tier: AccountPolicy.Tier = account.tier(in: account.policy!, requested: plan, at: now.time).tier
-            (until, isDuration) = (account.policy!.zone(of: tier, account.ownTerms).beginning(ofDate: date), false)
+            let tier: AccountPolicy.Tier = account.tier(in: policy, requested: plan, at: now.time).tier
+            (until, isDuration) = (policy.zone(of: tier, account.ownTerms).beginning(ofDate: date), false)
         case .windowEnd:
-            let quotas: [CounterTerms] = account.counters(requesting: plan, at: now.time).filter(\.hasWindows)
-            let longest: CounterTerms = quotas.max { $0.period!.length < $1.period!.length }!
+            let quotas = account.counters(requesting: plan, at: now.time).filter(\.hasWindows).withWindows
+            guard let longest = quotas.max(by: { $0.period.length < $1.period.length })?.terms else { return nil }
             (until, isDuration) = (account.window(longest, at: now).counter.end, !longest.isFixed)
         }
         var end = PlanEnd(until: until, then: then)
         // Otherwise a trial's usage would leave nothing of the next plan's quota.
         end.beginsWindow =
             !now.semantics.keepsWindowAtPlanEnd && time != .windowEnd
-            && !account.policy!.periods.allSatisfy(\.isSliding)
+            && !policy.periods.allSatisfy(\.isSliding)
         return PlannedEnd(end: end, rule: account.setting.rule, isDuration: isDuration)
     }
 
     /// Writes down a planned end that has come, as if an operator had stored the next plan.
-    package func endPlan(of account: inout Account) {
-        let (customer, end): (Customer, PlanEnd) = (Customer(key: account.name?.key), account.planEnd!.end)
+    package func endPlan(of account: inout Account, by end: PlanEnd) {
+        precondition(end.until <= now.time, "a plan would end before its time")
+        let customer = Customer(key: account.name?.key)
         setPlan(end.then, of: &account, key: customer.key?.array ?? [])
         if end.beginsWindow {
             let counters = account.counters(requesting: account.name?.plan ?? .none, at: now.time)
@@ -111,9 +121,9 @@ package struct KeyChanges {
     package func undo(_ end: PlannedEnd, of plan: StoredPlan?, in account: inout Account) {
         (account.plan, account.planEnd) = (plan, end)
         KeyRate.follow(plan?.plan ?? account.name?.plan ?? .none, &account, at: now)
-        for terms in account.counters(requesting: account.name?.plan ?? .none, at: now.time)
-        where end.end.beginsWindow && !terms.period!.isSliding {
-            bookkeeper.undoWindow(begunAt: end.end.until, terms, in: &account)
+        for (terms, period) in account.counters(requesting: account.name?.plan ?? .none, at: now.time).withWindows
+        where end.end.beginsWindow {
+            bookkeeper.undoWindow(begunAt: end.end.until, terms, per: period, in: &account)
         }
         bookkeeper.update(&account, as: Customer(key: account.name?.key))
     }
@@ -123,12 +133,12 @@ package struct KeyChanges {
         let rule: UInt64 = account.setting.rule
         if account.plan?.rule == rule { account.plan = nil }
         (account.terms, account.planEnd) = (nil, nil)
-        if account.name?.heldUntil == .max { account.name!.heldUntil = 0 }
+        if account.name?.heldUntil == .max { account.name?.heldUntil = 0 }
     }
 
-    private func changeTerms(of account: inout Account, by action: KeyRequest.Action) {
+    private func changeTerms(of account: inout Account, by action: KeyRequest.Action, under policy: AccountPolicy) {
         var own: StoredTerms = account.terms ?? StoredTerms(rule: account.setting.rule)
-        own.terms.apply(action, account.policy!)
+        own.terms.apply(action, policy)
         own.hasHadCredits = own.hasHadCredits || own.terms.credits > 0
         account.newCredits += own.terms.credits - account.credits
         if own.terms.credits > account.credits, !now.semantics.notifiesOnlyOnce {
@@ -156,8 +166,8 @@ package struct KeyChanges {
     // MARK: Usage
 
     private func beginWindows(_ counters: ShortList<CounterTerms>, of customer: Customer, in account: inout Account) {
-        for terms in counters where !terms.period!.isSliding {
-            bookkeeper.beginWindow(terms, of: customer, in: &account)
+        for (terms, period) in counters.withWindows {
+            bookkeeper.beginWindow(terms, per: period, of: customer, in: &account)
         }
     }
 
@@ -171,15 +181,15 @@ package struct KeyChanges {
 
     /// Sets the usage of a window, and returns the one that it replaces. What was lent or reserved before does not come
     /// back to it.
-    private func setUsage(of account: inout Account, as customer: Customer, in terms: CounterTerms, to used: Int64)
-        -> Quota?
-    {
+    private func setUsage(
+        of account: inout Account, as customer: Customer, in terms: CounterTerms, per period: Period, to used: Int64
+    ) -> Quota? {
         var window: Window = account.window(terms, at: now)
         let replaced: Quota? = window.usage
         if now.semantics.billsWholeWindows {
             window.fromCredits = max(0, window.fromCredits - max(0, window.counter.used - used))
         } else if window.isOpen {
-            let before: KeptWindow = record(&window, as: customer, in: &account)
+            let before: KeptWindow = record(&window, per: period, as: customer, in: &account)
             let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
             let after: KeptWindow = Splitter(at: now).replace(usageOf: before, by: used, holds: holds, in: &account)
             (window.fromCredits, window.exempt) = (
@@ -193,10 +203,12 @@ package struct KeyChanges {
     }
 
     /// Puts the key's present plan and limit on the bill of an open window, and returns that.
-    private func record(_ window: inout Window, as customer: Customer, in account: inout Account) -> KeptWindow {
+    private func record(_ window: inout Window, per period: Period, as customer: Customer, in account: inout Account)
+        -> KeptWindow
+    {
         bookkeeper.store(window, of: customer, in: &account)
         window = account.window(window.terms, at: now)
-        return account[counter: window.terms.id].recorded(window)
+        return account[counter: window.terms.id].recorded(window, per: period)
     }
 
     /// Whether it is known how much of a key's usage may still come back by itself. A refund needs that.
@@ -221,7 +233,7 @@ package struct KeyChanges {
         _ tokens: Int64, to account: inout Account, as customer: Customer, _ counters: ShortList<CounterTerms>
     ) -> Int64 {
         var (returned, credits): (Int64, Int64) = (0, 0)
-        for terms in counters where !terms.period!.isSliding {
+        for (terms, period) in counters.withWindows {
             var window: Window = account.window(terms, at: now)
             let open = Unsettled(in: window, of: account, at: now)
             let taken: Int64 = min(tokens, open.spent(of: window.counter.used))
@@ -229,7 +241,7 @@ package struct KeyChanges {
             // Under plans with different periods, several windows may have spent credits.
             var freed: Int64 = max(0, min(taken, tokens - credits, window.fromCredits - open.credits))
             if !now.semantics.billsWholeWindows {
-                let before: KeptWindow = record(&window, as: customer, in: &account)
+                let before: KeptWindow = record(&window, per: period, as: customer, in: &account)
                 let holds: [PlanHold] = account.holds(in: before, from: window.counter.start)
                 let after: KeptWindow = Splitter(at: now).takeOff(
                     taken, of: nil, paid: max(0, tokens - credits), earlierOverage: 0, from: before, holds: holds,
@@ -246,10 +258,12 @@ package struct KeyChanges {
     }
 
     /// Ends a key's windows, its grants and its block. Returns the usage that it forgets: that of sliding quotas.
-    private func reset(_ account: inout Account, as customer: Customer, _ counters: ShortList<CounterTerms>) -> [Quota]
-    {
+    private func reset(
+        _ account: inout Account, as customer: Customer, under policy: AccountPolicy,
+        _ counters: ShortList<CounterTerms>
+    ) -> [Quota] {
         // A rule without rates resets none, so that of an earlier version still needs its rest.
-        if account.policy!.hasRates {
+        if policy.hasRates {
             account.effects.append(.changeHolds(.forgetRate))
             KeyRate.reset(&account, at: now)
         }
@@ -257,16 +271,15 @@ package struct KeyChanges {
         let isInPlace: Bool = now.semantics.resetsInPlace
         let own: ShortList<CounterTerms> =
             isInPlace ? account.counters(under: .rule(account.setting.rule, plan: .none), at: now.clock) : counters
-        for id in CallerWindow.endsInRules.map({ CounterTerms.id(of: $0.period!, in: account.id) })
+        for id in CallerWindow.endsInRules.compactMap(\.period).map({ CounterTerms.id(of: $0, in: account.id) })
         where !own.contains(where: { $0.id == id }) {
             reset(foreignCounter: id, of: &account)
         }
         var forgotten: [Quota] = []
         for terms in own where account[counter: terms.id].counter != nil {
             var window: Window = account.window(terms, at: now)
-            if window.hasRows, window.counter.used > 0, !now.semantics.resetsDropUsage {
-                bookkeeper.beginWindow(terms, of: customer, mayJoin: true, in: &account)
-                account[counter: terms.id].counter!.isReset = true
+            if window.hasRows, window.counter.used > 0, !now.semantics.resetsDropUsage, let period = terms.period {
+                bookkeeper.beginWindow(terms, per: period, of: customer, isReset: true, in: &account)
                 continue
             }
             if let usage = window.usage { forgotten.append(usage) }
@@ -292,7 +305,7 @@ package struct KeyChanges {
 
     /// Resets a counter of a caller's window, or of a period that the rule has lost. Its ended windows stay.
     private func reset(foreignCounter id: BucketID, of account: inout Account) {
-        var counter: Counter? = now.semantics.resetsEndedWindows ? nil : account[counter: id].counter
+        let counter: Counter? = now.semantics.resetsEndedWindows ? nil : account[counter: id].counter
         guard now.time < counter?.end ?? .max else { return }
         account.effects.append(.changeHolds(.forgetCounter(id, since: counter?.start ?? 0)))
         if let all = account.splits?.all, let open = counter.flatMap(account[counter: id].bill)?.current {
@@ -300,12 +313,12 @@ package struct KeyChanges {
             account.splits = SplitWindows(
                 all.filter { $0.start < open.start || CounterTerms.id(ofCounter: $0.counter, in: key) != id })
         }
-        if counter?.previousUsed ?? 0 > 0 {
-            (counter!.used, counter!.granted, counter!.start, counter!.isReset) = (0, 0, now.time, true)
+        if var kept = counter, kept.previousUsed > 0 {
+            (kept.used, kept.granted, kept.start, kept.isReset) = (0, 0, now.time, true)
+            account[counter: id].counter = kept
         } else {
-            counter = nil
+            account[counter: id].counter = nil
         }
-        account[counter: id].counter = counter
     }
 
     /// Forgets a key and its name. The ids of its calls stay: they are hashes, and keep repeats from counting.
@@ -315,7 +328,7 @@ package struct KeyChanges {
             let counter: Counter? = account[counter: CounterTerms.id(of: period, in: account.id)].counter
             let start = Amount(counter?.used ?? 0) + (counter?.previousUsed ?? 0)
             let used: Int64 = kept.filter { $0.counter == period.counter }.map(\.used).reduce(start, +).value
-            return used > 0 ? try! Quota(tokens: min(used, Quota.maximumTokens), per: period.plain) : nil
+            return Quota(usage: used, per: period)
         }
         let hasUsed: Bool = !kept.isEmpty || account.resets != nil || account.tallies.contains { $0.counter != nil }
         account = account.erased(at: now.time)
@@ -339,9 +352,11 @@ extension KeyTerms {
         case .timeZone(let zone): timeZone = zone?.withoutOffsets
         case .quotas(let own):
             var seen: Set<Period> = []
-            quotas = own.map { $0.with(policy.period(like: $0.period)!.plain, countsRefused: false) }.filter {
-                seen.insert($0.period).inserted
+            let known: [Quota] = own.compactMap { quota in
+                policy.period(like: quota.period).map { quota.with($0.plain, countsRefused: false) }
             }
+            precondition(known.count == own.count, "the check has let a quota pass whose period the rule lacks")
+            quotas = known.filter { seen.insert($0.period).inserted }
         case .show, .reset, .block, .plan, .grant, .used, .until, .thenNewWindow, .thenSameWindow, .newWindow, .refund,
             .erase, .replay:
             break

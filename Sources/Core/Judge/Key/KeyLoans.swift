@@ -43,6 +43,7 @@ package struct KeyLoans: Sendable {
         if earlierUntil > until || loans.count >= maximum {
             loans = [Loan(time: .max, tokens: .max, until: max(earlierUntil, until))]
         }
+        precondition(loans.count < KeyLoans.maximumCount, "a key would have more loans than a snapshot can hold")
         return KeyLoans(open: loans + [loan], until: max(loan.until, earlierUntil, until))
     }
 

@@ -70,6 +70,14 @@ package struct StoredTerms: Sendable {
     package var isOnlyCalendar: Bool {
         !hasHadCredits && terms.credits == 0 && terms.quotas.isEmpty && terms.cap == nil
     }
+
+    /// Adds credits, or spends some if the number is negative. Returns those that have paid what was ``owed``.
+    mutating func addCredits(_ tokens: Int64) -> Int64 {
+        let paid: Int64 = min(owed, max(0, tokens))
+        owed -= paid
+        terms.credits = min(Quota.maximumTokens, (Amount(terms.credits) + (tokens - paid)).value)
+        return paid
+    }
 }
 
 /// Says that a key's usage was forgotten or replaced.
@@ -103,5 +111,6 @@ package struct Block: Hashable, Sendable, BitwiseCopyable {
 }
 
 extension TimeZoneRules {
+    /// It cannot fail, since the name is that of a valid zone.
     package var withoutOffsets: TimeZoneRules { try! TimeZoneRules(name: name, offset: 0, changes: []) }
 }

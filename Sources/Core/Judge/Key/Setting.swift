@@ -28,7 +28,9 @@ extension Account {
         package init() {}
 
         /// Whether the rule had one of its present periods at this time, and so has counted the calls of then in it.
-        func had(_ terms: CounterTerms, at time: Int64) -> Bool { had(counter: terms.period!.counter, at: time) }
+        func had(_ terms: CounterTerms, at time: Int64) -> Bool {
+            formerPeriods.first { time <= $0.until }?.counters.contains { $0 == terms.period?.counter } ?? true
+        }
 
         func had(counter: UInt64, at time: Int64) -> Bool {
             formerPeriods.first { time <= $0.until }?.counters.contains(counter) ?? true

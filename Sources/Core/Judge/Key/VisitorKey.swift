@@ -24,9 +24,10 @@ package enum VisitorKey: Sendable {
 }
 
 extension Account {
-    /// The policy whose spans say how long its windows are kept. `end` is that of its latest one.
-    mutating func policy(keeping end: Int64, as key: KeyBytes?) -> AccountPolicy? {
-        guard let brief = policy?.ofVisitors, let kind = (key ?? name?.key).flatMap(VisitorKey.init) else {
+    /// The policy whose spans say how long its windows are kept: that of its rule, or the one for the rule's visitors.
+    /// `end` is that of its latest window.
+    mutating func policy(_ policy: AccountPolicy, keeping end: Int64, as key: KeyBytes?) -> AccountPolicy {
+        guard let brief = policy.ofVisitors, let kind = (key ?? name?.key).flatMap(VisitorKey.init) else {
             return policy
         }
         if kind == .address { effects.append(.keepBriefly(until: end)) }

@@ -27,6 +27,7 @@ struct ChunkedList<Element: Sendable>: Sendable, RandomAccessCollection, Mutable
         if part > 0 { chunks[whole].removeSubrange(part...) }
         chunks.removeSubrange((part > 0 ? whole + 1 : whole)...)
         endIndex = range.lowerBound
+        precondition(chunks.count == (endIndex + Self.chunkSize - 1) / Self.chunkSize, "a chunk is missing or empty")
         for element in rest { append(element) }
     }
 

@@ -18,11 +18,11 @@ package enum KeyRate {
         return policy.standing(under: limit)
     }
 
-    /// Opens the bucket of a request that has terms. `plan` is the plan that decides the request.
-    static func open(for request: AccountRequest, under plan: PlanID, of account: Account, at now: Moment) -> Opening {
-        let (call, home, time): (CallTerms, RuleHome?, Int64) = (
-            request.terms!, account.setting.home, now.clock.refill.time
-        )
+    /// Opens the bucket of a request whose terms are `call`. `plan` is the plan that decides the request.
+    static func open(
+        for request: AccountRequest, _ call: CallTerms, under plan: PlanID, of account: Account, at now: Moment
+    ) -> Opening {
+        let (home, time): (RuleHome?, Int64) = (account.setting.home, now.clock.refill.time)
         var (standing, awaited, rule): (RateStanding?, UInt64, UInt64) = (nil, home?.awaited ?? 0, account.setting.rule)
         switch request.limits {
         case .window, .windowInRule: return .none
@@ -41,7 +41,8 @@ package enum KeyRate {
         let full = RateCell(tat: time, rate: TokenTime(standing.terms), rule: rule, plan: plan.number)
         return .open(
             RateRuling(
-                account.bucket, or: full, under: standing, inherited: inherited, at: now.clock.refill, now.semantics))
+                account.bucket, or: full, for: call, under: standing, inherited: inherited, at: now.clock.refill,
+                now.semantics))
     }
 
     /// A bucket whose usage drains at the rate of its key's stored plan, or else of `plan`. Without a rate, it drains
@@ -69,8 +70,9 @@ package enum KeyRate {
     /// Converts a key's bucket to the plan that it has after an operator has stored or removed one.
     static func follow(_ plan: PlanID, _ account: inout Account, at now: Moment) {
         guard let old = account.bucket else { return }
-        account.bucket = bucket(old, of: account, following: plan.number, at: now)
-        account.bucket!.cell.plan = plan.number
+        var new: LoggedBucket = bucket(old, of: account, following: plan.number, at: now)
+        new.cell.plan = plan.number
+        account.bucket = new
     }
 
     /// Fills a key's bucket. While the key may still inherit usage from the owners, a cell must remember the reset.
@@ -79,9 +81,9 @@ package enum KeyRate {
         guard let home = account.setting.home, home.mayInherit(at: now.clock) else { return }
         let time: Int64 = now.clock.refill.time
         let full = RateCell(tat: time, rate: TokenTime(interval: 1, unit: 1), rule: account.setting.rule, plan: 0)
-        account.bucket = LoggedBucket(full, at: time)
-        account.bucket!.reset(
-            rememberedUntil: max(home.inheritsUntil, home.awaited == 0 ? 0 : time + Rule.maximumDelay))
+        var new = LoggedBucket(full, at: time)
+        new.reset(rememberedUntil: max(home.inheritsUntil, home.awaited == 0 ? 0 : time + Rule.maximumDelay))
+        account.bucket = new
     }
 
     /// Takes over what a key has used at its owner: so much virtual `time` from now on, at `rate`. Turns may wait in

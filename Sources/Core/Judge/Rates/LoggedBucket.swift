@@ -146,6 +146,7 @@ package struct LoggedBucket: Sendable {
     }
 
     mutating func revive(turn: Int, as id: UInt64) {
+        precondition(pledges.turns[turn].isDead, "two calls would have the same turn")
         if let at = pledges.places.firstIndex(where: { $0.id == pledges.turns[turn].id }) { pledges.places[at].id = id }
         pledges.turns[turn].id = id
         pledges.turns[turn].isDead = false
@@ -153,6 +154,7 @@ package struct LoggedBucket: Sendable {
 
     mutating func lend(_ loan: Pledges.Loan) {
         precondition(!hasTurns, "a loan could be spent ahead of a turn")
+        precondition(pledges.loans.count < Pledges.maximumLoans, "a key would have more loans than a snapshot can hold")
         pledges.loans.append(loan)
     }
 

@@ -8,6 +8,8 @@ package struct RateRuling: Sendable {
     package private(set) var bucket: LoggedBucket
     /// The figures for the answer.
     package private(set) var standing: RateStanding
+    /// The terms of the requests.
+    let call: CallTerms
     /// How many of the requests the rate admits.
     private(set) var fitting: UInt32 = 0
     /// Whether they cost more than the bucket can ever hold.
@@ -31,11 +33,12 @@ package struct RateRuling: Sendable {
 
     /// Opens a key's bucket under a rate. `full` is its cell if it has used nothing.
     package init(
-        _ known: LoggedBucket?, or full: RateCell, under rate: RateStanding, inherited: Int64, at clock: RefillClock,
+        _ known: LoggedBucket?, or full: RateCell, for call: CallTerms, under rate: RateStanding, inherited: Int64,
+        at clock: RefillClock,
         _ semantics: Semantics
     ) {
         bucket = known ?? LoggedBucket(full, at: clock.time)
-        (standing, isNew, now, run) = (rate, known == nil, clock.time, clock.run)
+        (self.call, standing, isNew, now, run) = (call, rate, known == nil, clock.time, clock.run)
         isOtherRate = (bucket.cell.rate, bucket.cell.rule, bucket.cell.plan) != (full.rate, full.rule, full.plan)
         bucket.putInForce(full.rate, semantics)
         (bucket.cell.rule, bucket.cell.plan) = (full.rule, full.plan)
@@ -47,7 +50,7 @@ package struct RateRuling: Sendable {
     /// Finds out how many requests fit. Each asks for `cost` tokens, on top of `earlier` ones of its call. If it
     /// `capsDebt`, a charge always fits, and the key owes no more than it can.
     package mutating func judge(
-        _ request: AccountRequest, _ call: CallTerms, cost: Int64, earlier: Int64, keepsPlaces: Bool,
+        _ request: AccountRequest, cost: Int64, earlier: Int64, keepsPlaces: Bool,
         capsDebt: Bool = false
     ) {
         let (terms, total): (BucketTerms, Int64) = (standing.terms, (Amount(cost) + earlier).value)
@@ -84,7 +87,7 @@ package struct RateRuling: Sendable {
     }
 
     /// How many tokens the key can lend after so many requests have passed.
-    func lendable(to call: CallTerms, after admitted: UInt32, callsWait: Bool) -> Int64 {
+    func lendable(after admitted: UInt32, callsWait: Bool) -> Int64 {
         guard !bucket.hasTurns, bucket.pledges.loans.count < Pledges.maximumLoans else { return 0 }
         let room: Int64 = standing.terms.room(for: .normal)
         let closed: Int64 = bucket.pledges.shares.closed(to: call.borrower, room: room)
@@ -95,8 +98,9 @@ package struct RateRuling: Sendable {
 
     /// Makes the changes that follow from the answer. `keepsPlaces` says whether there is memory for pledges.
     mutating func carryOut(
-        _ answer: AccountAnswer, to request: AccountRequest, _ call: CallTerms, keepsPlaces: Bool, drift: DriftBound
+        _ answer: AccountAnswer, to request: AccountRequest, keepsPlaces: Bool, drift: DriftBound
     ) {
+        precondition(answer.admitted <= fitting, "more requests are admitted than the rate has room for")
         switch request.purpose {
         case .reset: bucket.reset(rememberedUntil: bucket.cell.keptUntil)
         case .giveBack:
@@ -140,6 +144,7 @@ package struct RateRuling: Sendable {
         let tolerance: Int64 = standing.terms.tolerance
         standing.dueIn = max(0, standing.usage + Int64(answer.admitted) * time - tolerance)
         if standing.dueIn > 0, request.purpose == .take {
+            assert(answer.admitted == 1, "a group of requests would share one turn")
             return bucket.addTurn(.init(id: id, time: time, tolerance: tolerance, due: now + standing.dueIn, run: run))
         }
         let taken: Int64 = Int64(answer.admitted) * time

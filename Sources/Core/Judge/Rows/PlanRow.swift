@@ -38,6 +38,7 @@ package struct PlanRow: Equatable, Sendable {
         free -= take(upTo: free)
         credits += take(upTo: fromCredits - credits)
         fromCredits -= credits
+        assert(rest <= 0 || used == 0, "a row has kept tokens that were to go")
         return credits
     }
 }

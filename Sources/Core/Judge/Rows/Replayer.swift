@@ -6,30 +6,35 @@ package import MillraceLimiterCore
 struct Replayer {
     private let line: LostLine
     private let customer: Customer
+    private let policy: AccountPolicy
+    /// The period that the rule's journal explains.
+    private let journal: Period
     private let now: Moment
 
-    init(_ line: LostLine, of customer: Customer, at now: Moment) {
-        (self.line, self.customer, self.now) = (line, customer, now)
+    init(_ line: LostLine, of customer: Customer, under policy: AccountPolicy, at now: Moment) {
+        guard let journal = policy.periods.first(where: { $0.counter == policy.journal }) else {
+            preconditionFailure("the check has let a line pass for rule '\(policy.name)', which has no journal")
+        }
+        (self.line, self.customer, self.policy, self.journal, self.now) = (line, customer, policy, journal, now)
     }
 
-    /// The key's rule must have a journal, and the key its ``Account/holds``.
+    /// The key must have its ``Account/holds``.
     func apply(to account: inout Account) {
-        let (policy, plan): (AccountPolicy, PlanID) = (account.policy!, account.plan(of: line, at: now.time))
+        let plan: PlanID = account.plan(of: line, under: policy, at: now.time)
         // A key without a stored plan has that of its last request.
         let customer = Customer(key: customer.key, plan: account.name == nil ? plan : nil)
         let credits: Int64 = changeBalance(of: &account)
         let counters: ShortList<CounterTerms> = account.counters(
             under: .rule(account.setting.rule, plan: plan), at: now.clock)
-        let journal: Period = policy.periods.first { $0.counter == policy.journal }!
         let payer: BucketID? = counters.first(where: \.takesCredits)?.id
         var spent: Int64 = 0
         Bookkeeper(at: now).update(&account, as: Customer(key: customer.key))
-        for terms in counters where !terms.period!.isSliding {
-            let isOfJournal: Bool = terms.period!.counter == journal.counter
-            let isLonger: Bool = terms.period!.length >= journal.length
+        for (terms, period) in counters.withWindows {
+            let isOfJournal: Bool = period.counter == journal.counter
+            let isLonger: Bool = period.length >= journal.length
             guard let time = isOfJournal ? line.window : line.at ?? (isLonger ? line.window : nil) else { continue }
             let paid: Int64 = terms.id == payer || payer == nil && isOfJournal ? -credits : 0
-            let windows = PastWindows(terms, of: customer, at: now)
+            let windows = PastWindows(terms, per: period, of: customer, under: policy, at: now)
             windows.change(at: min(time, now.time), opens: line.tokens > 0, in: &account) { window, start, account in
                 spent += count(paying: paid, in: &window, since: start, terms, &account)
             }
@@ -56,15 +61,15 @@ struct Replayer {
         var rows: WindowRows = Splitter.rows(of: window, in: account)
         guard line.tokens > 0 || rows.all.contains(where: { $0.plan == terms.plan }) else { return 0 }
         let isOpen: Bool = now.time < window.billed.end
-        rows.addRow(
+        let row: Int = rows.addRow(
             of: terms.plan, limit: isOpen ? account.window(terms, at: now).limit : terms.tokens,
             at: min(max(line.at ?? .max, window.billed.start + 1), window.billed.end, now.time), isOpen: isOpen)
-        if let last = rows.all.last, last.plan != window.billed.plan {
+        if case let last = rows.last, last.plan != window.billed.plan {
             (window.billed.plan, window.billed.limit) = (last.plan, last.limit ?? -1)
             (window.billed.granted, window.billed.isFree) = (0, terms.isFree)
         }
         let spent: Int64 = rows.replay(
-            line.tokens, paid: paid, inRowOf: terms.plan, isFree: terms.isFree,
+            line.tokens, paid: paid, inRow: row, isFree: terms.isFree,
             holds: account.holds(in: window, from: start))
         window.used = rows.used
         window.billed.fromCredits += spent
@@ -75,10 +80,10 @@ struct Replayer {
 
 extension Account {
     /// The plan whose row gets the tokens of a line.
-    package func plan(of line: LostLine, at time: Int64) -> PlanID {
+    package func plan(of line: LostLine, under policy: AccountPolicy, at time: Int64) -> PlanID {
         switch line.row {
         case .ofPlan(let name): name.map(PlanID.init(name:)) ?? .none
-        case .ofPresentPlan: tier(in: policy!, requested: name?.plan ?? .none, at: time).tier.id
+        case .ofPresentPlan: tier(in: policy, requested: name?.plan ?? .none, at: time).tier.id
         }
     }
 }

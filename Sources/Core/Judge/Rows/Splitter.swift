@@ -12,16 +12,18 @@ package struct Splitter {
     }
 
     /// The rows of the present window under the key's present plan, which its bill may not have yet.
-    func rows(of window: Window, in account: borrowing Account) -> WindowRows {
-        var rows: WindowRows = Splitter.rows(of: account[counter: window.terms.id].recorded(window), in: account)
+    func rows(of window: Window, per period: Period, in account: borrowing Account) -> WindowRows {
+        let recorded: KeptWindow = account[counter: window.terms.id].recorded(window, per: period)
+        var rows: WindowRows = Splitter.rows(of: recorded, in: account)
         rows.follow(window.terms.plan, limit: window.limit, at: now.time)
         return rows
     }
 
     /// Stores the rows of a window that has their totals, unless they follow from those.
     func store(_ rows: WindowRows, of window: KeptWindow, in account: inout Account) {
+        assert(rows.used == window.used, "rows with \(rows.used) tokens for a window with \(window.used)")
         var filled: [PlanRow] = rows.all.filter { $0.used > 0 }
-        if rows.all[rows.all.count - 1].used > 0 { filled[filled.count - 1].leftAt = now.time }
+        if rows.last.used > 0 { filled[filled.count - 1].leftAt = now.time }
         let follows: Bool =
             WindowRows(of: window, stored: []).all.filter { $0.used > 0 } == rows.all.filter { $0.used > 0 }
         store(follows ? [] : filled, of: window, in: &account)
@@ -29,6 +31,7 @@ package struct Splitter {
 
     /// Makes one window of two that follow each other. Each row keeps what has paid for it.
     func join(_ earlier: KeptWindow, _ later: KeptWindow, in account: inout Account) -> KeptWindow {
+        precondition(earlier.counter == later.counter, "windows of two periods would be joined")
         var rows: [PlanRow] = []
         for window in [earlier, later] {
             rows += Splitter.rows(of: window, in: account).all

@@ -36,6 +36,7 @@ package struct WindowRows: Equatable, Sendable {
             last.overage += others
         }
         append(last, limit: window.billed.limit < 0 ? nil : window.billed.limit)
+        assert(used == window.used, "the rows have \(used) of their window's \(window.used) tokens")
     }
 
     /// Takes a plan's row out of the list, or else makes an empty one.
@@ -56,11 +57,13 @@ package struct WindowRows: Equatable, Sendable {
 
     // MARK: Figures
 
+    /// The row of the window's plan. Every window has it.
+    var last: PlanRow { all[all.count - 1] }
     var used: Int64 { all.reduce(0) { $0 + $1.used } }
     var overage: Int64 { all.reduce(0) { $0 + $1.overage } }
 
     /// See ``LimitStanding/exempt``.
-    var exempt: Int64 { all.reduce(0) { $0 + $1.free + $1.overage } - all[all.count - 1].overage }
+    var exempt: Int64 { all.reduce(0) { $0 + $1.free + $1.overage } - last.overage }
 
     // MARK: Changes
 
@@ -88,23 +91,26 @@ package struct WindowRows: Equatable, Sendable {
         return credits
     }
 
-    /// Makes sure that a plan has a row, for calls that a restore has lost.
+    /// Makes sure that a plan has a row, for calls that a restore has lost. Returns the row's place in ``all``.
     ///
     /// In an ended window, they are the last calls. An open window's last row stays that of the key's present plan,
     /// and may have calls from before and after them. Those count as earlier if their plan's quota is smaller.
-    mutating func addRow(of plan: PlanID, limit: Int64?, at time: Int64, isOpen: Bool) {
-        guard !all.contains(where: { $0.plan == plan }) else { return }
-        guard isOpen else { return follow(plan, limit: limit, at: time) }
-        var (row, last): (PlanRow, PlanRow) = (PlanRow(plan: plan, limit: limit), all[all.count - 1])
+    mutating func addRow(of plan: PlanID, limit: Int64?, at time: Int64, isOpen: Bool) -> Int {
+        if let known = all.firstIndex(where: { $0.plan == plan }) { return known }
+        guard isOpen else {
+            follow(plan, limit: limit, at: time)
+            return all.count - 1
+        }
+        var row = PlanRow(plan: plan, limit: limit)
         row.leftAt = time
         if last.limit ?? .max < limit ?? .max { row.preceding = min(Quota.maximumTokens, last.included) }
         all.insert(row, at: all.count - 1)
+        return all.count - 2
     }
 
-    /// Changes the usage of a plan's row by `tokens`, and the part that credits have paid by `paid`. What reservations
+    /// Changes the usage of a row by `tokens`, and the part that credits have paid by `paid`. What reservations
     /// hold stays. Returns the change of that part.
-    mutating func replay(_ tokens: Int64, paid: Int64, inRowOf plan: PlanID, isFree: Bool, holds: [PlanHold]) -> Int64 {
-        let i: Int = all.firstIndex { $0.plan == plan }!
+    mutating func replay(_ tokens: Int64, paid: Int64, inRow i: Int, isFree: Bool, holds: [PlanHold]) -> Int64 {
         let (old, held): (PlanRow, Held) = (all[i], held(inRow: i, by: holds))
         let used: Int64 = max(min(held.tokens, old.used), old.used + min(tokens, .max - self.used))
         let credits: Int64 = min(used, max(min(held.credits, old.fromCredits), (Amount(old.fromCredits) + paid).value))
@@ -120,6 +126,7 @@ package struct WindowRows: Equatable, Sendable {
         }
         all[i].fromCredits = credits
         for k in all.indices { _ = settle(row: k, credits: 0) }
+        assert(all[i].used == used, "a replay has left \(all[i].used) tokens in a row, and not \(used)")
         return credits - old.fromCredits
     }
 

@@ -72,6 +72,7 @@ package struct ClusterClock: Hashable, Sendable {
     /// If the wall clocks were set back, the time runs a tenth slower until they have caught up. Standing still would
     /// keep all windows shut for that long.
     package mutating func follow(_ reading: ClockReading) {
+        assert(reading.passed >= 0, "steady time would run backwards")
         steady = min(Period.latestTime, (Amount(steady) + reading.passed).value)
         time = min(Period.latestTime, max(reading.wall, (Amount(time) + reading.passed / 10 * 9).value))
     }

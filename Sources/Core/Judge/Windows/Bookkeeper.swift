@@ -26,6 +26,7 @@ package struct Bookkeeper {
     /// Stores a window that has changed. Most requests change only its counter. A caller's window has no `customer`.
     func store(_ window: Window, of customer: Customer?, in account: inout Account) {
         let terms: CounterTerms = window.terms
+        precondition(customer == nil || !terms.limit.isOfCaller, "a caller's window would get onto a bill")
         let isSame: Bool = window.counter.end == window.stored?.end && window.stored?.isReset == false
         var counter: Counter = isSame ? window.counter : dated(window.counter, by: terms, of: customer, in: &account)
         if !isSame { keep(displacedBy: window, of: customer, in: &account) }
@@ -33,9 +34,9 @@ package struct Bookkeeper {
             let stamp: UInt64 = window.stamp(requested: customer.plan)
             let isOutdated: Bool = counter.stamp != stamp || !isSame
             if isOutdated { counter.stamp = name(&account, as: customer, usedUntil: counter.keptUntil) ? stamp : 0 }
-            if let usage = window.slide {
+            if let slide = window.slide {
                 account[counter: terms.id].slide = Slide(
-                    usage: usage, length: terms.period!.length, keptUntil: counter.keptUntil)
+                    usage: slide.usage, length: slide.length, keptUntil: counter.keptUntil)
             } else if isOutdated {
                 if isSame { closeRow(before: window, in: &account) }
                 writeBill(of: window, as: counter, in: &account)
@@ -46,14 +47,14 @@ package struct Bookkeeper {
 
     /// Keeps what a window has counted so far under the plan and the limit on its bill, if those are about to change.
     private func closeRow(before window: Window, in account: inout Account) {
-        guard !now.semantics.billsWholeWindows, window.hasRows, window.stored!.used > 0,
-            !account[counter: window.terms.id].hasPlanAndLimit(of: window)
+        guard !now.semantics.billsWholeWindows, window.hasRows, window.stored?.used ?? 0 > 0,
+            !account[counter: window.terms.id].hasPlanAndLimit(of: window), let period = window.terms.period
         else { return }
-        var next: KeptWindow = account[counter: window.terms.id].recorded(window)
+        var next: KeptWindow = account[counter: window.terms.id].recorded(window, per: period)
         (next.billed.plan, next.billed.limit) = (window.terms.plan, window.limit ?? -1)
         next.billed.isFree = window.terms.isFree
         let splitter = Splitter(at: now)
-        splitter.store(splitter.rows(of: window, in: account), of: next, in: &account)
+        splitter.store(splitter.rows(of: window, per: period, in: account), of: next, in: &account)
     }
 
     private func writeBill(of window: Window, as counter: Counter, in account: inout Account) {
@@ -62,7 +63,7 @@ package struct Bookkeeper {
         if account[counter: terms.id].told?.limit == 0, !now.semantics.notifiesOnlyOnce,
             case let limit = account[counter: terms.id].toldLimit, limit != bill.current.limit
         {
-            account[counter: terms.id].told!.limit = limit
+            account[counter: terms.id].told?.limit = limit
         }
         account[counter: terms.id].ownBill = bill
         if terms.isFixed, terms.credits == nil, counter.granted == 0, bill.previous.granted == 0,
@@ -78,8 +79,8 @@ package struct Bookkeeper {
         -> Counter
     {
         var counter: Counter = terms.stored(new, keepsEnds: !now.semantics.movesWindowEnds)
-        guard !now.semantics.keepsOneWindow, let period = terms.period, !period.isSliding,
-            let span = account.policy(keeping: counter.end, as: customer?.key)?.span(ofCounter: period.counter)
+        guard !now.semantics.keepsOneWindow, let period = terms.period, !period.isSliding, let policy = account.policy,
+            let span = account.policy(policy, keeping: counter.end, as: customer?.key).span(ofCounter: period.counter)
         else { return counter }
         counter.keptUntil = max(counter.keptUntil, UInt32(keeping: counter.end, for: span))
         return counter
@@ -99,7 +100,9 @@ package struct Bookkeeper {
         guard !now.semantics.keepsNoNames, var name = account.name ?? newName(of: account, as: customer) else {
             return false
         }
-        if account.plan?.rule == 0 { account.plan!.rule = account.setting.rule }
+        if let old = account.plan, old.rule == 0 {
+            account.plan = StoredPlan(plan: old.plan, rule: account.setting.rule)
+        }
         let isHeld: Bool = account.plan != nil || account.terms != nil || account.planEnd != nil
         name.heldUntil = isHeld ? .max : UInt32((account.block?.until ?? 0) >> 31)
         (name.usedUntil, name.plan) = (max(name.usedUntil, usedUntil), customer.plan ?? name.plan)
@@ -140,8 +143,8 @@ package struct Bookkeeper {
 
     /// Adds windows to those of a key, unless its rule keeps none that old.
     func keep(_ windows: [KeptWindow], of customer: Customer?, in account: inout Account) {
-        guard let last = windows.last, let customer,
-            let policy = account.policy(keeping: last.billed.end, as: customer.key),
+        guard let last = windows.last, let customer, let ofRule = account.policy,
+            case let policy = account.policy(ofRule, keeping: last.billed.end, as: customer.key),
             windows.contains(where: { policy.span(ofCounter: $0.counter) != nil && policy.keeps($0, at: now.clock) })
         else { return }
         account.kept = KeptWindows((account.kept?.all ?? []) + windows, under: policy, at: now.clock)
@@ -150,9 +153,12 @@ package struct Bookkeeper {
 
     /// Ends an open window, and begins a whole one. The bill of the ended window stays as it was recorded.
     ///
-    /// An application may reset a key at each login. So if the key has many windows already, one that `mayJoin` extends
-    /// the window before it, unless that is final.
-    func beginWindow(_ terms: CounterTerms, of customer: Customer, mayJoin: Bool = false, in account: inout Account) {
+    /// If it `isReset`, the new window stays closed until a request opens it. An application may reset a key at each
+    /// login. So if the key has many windows already, the ended one extends the window before it, unless that is final.
+    func beginWindow(
+        _ terms: CounterTerms, per period: Period, of customer: Customer, isReset: Bool = false,
+        in account: inout Account
+    ) {
         let (tally, old): (Tally, Window) = (account[counter: terms.id], account.window(terms, at: now))
         guard old.isOpen || terms.hasWindows else { return }
         var bill: Bill = tally.bill(of: old, at: now)
@@ -161,10 +167,10 @@ package struct Bookkeeper {
         (counter.previousUsed, counter.era, counter.stamp) = (old.counter.previousUsed, now.steps.era, 1)
         // A window without usage has no row, and does not push the one before it out of its export.
         if old.counter.used > 0 {
-            let before = KeptWindow(counter: terms.period!.counter, used: counter.previousUsed, billed: bill.previous)
-            var ended: KeptWindow = tally.recorded(old)
+            let before = KeptWindow(counter: period.counter, used: counter.previousUsed, billed: bill.previous)
+            var ended: KeptWindow = tally.recorded(old, per: period)
             ended.billed.end = now.time
-            if mayJoin, before.used > 0, account.kept?.bytes.count ?? 0 > Bookkeeper.crowdedBytes,
+            if isReset, before.used > 0, account.kept?.bytes.count ?? 0 > Bookkeeper.crowdedBytes,
                 !before.billed.hasRoundEnd, !now.closing.isClosed(before.billed.end, of: terms.period, at: now.clock)
             {
                 ended = Splitter(at: now).join(before, ended, in: &account)
@@ -178,6 +184,7 @@ package struct Bookkeeper {
         bill.current.start = now.time
         keep(leaving, of: customer, in: &account)
         name(&account, as: customer, usedUntil: counter.keptUntil)
+        counter.isReset = isReset
         account[counter: terms.id].ownBill = bill
         account[counter: terms.id].counter = counter
         // The next window has its own notices, even if it has the same end.
@@ -185,14 +192,14 @@ package struct Bookkeeper {
     }
 
     /// Takes back the window that has begun at `time`, because the clock was set back before that.
-    func undoWindow(begunAt time: Int64, _ terms: CounterTerms, in account: inout Account) {
+    func undoWindow(begunAt time: Int64, _ terms: CounterTerms, per period: Period, in account: inout Account) {
         let window: Window = account.window(terms, at: now)
         guard window.isOpen, var bill = account[counter: terms.id].bill(of: window.counter) else { return }
         var counter: Counter = window.counter
         if counter.previousUsed > 0, bill.previous.end == time {
-            let before = KeptWindow(counter: terms.period!.counter, used: counter.previousUsed, billed: bill.previous)
+            let before = KeptWindow(counter: period.counter, used: counter.previousUsed, billed: bill.previous)
             let both: KeptWindow = Splitter(at: now).join(
-                before, account[counter: terms.id].recorded(window), in: &account)
+                before, account[counter: terms.id].recorded(window, per: period), in: &account)
             (counter.used, counter.previousUsed, counter.start) = (both.used, 0, both.billed.start)
             counter.granted = min(Quota.maximumTokens, counter.granted + before.billed.granted)
             if !terms.isFixed { counter.end = terms.end(ofWindowAt: counter.start) }
@@ -209,9 +216,9 @@ package struct Bookkeeper {
     /// Gives a key's counters back the windows that a leap of the clock has displaced. Call it when the leap is undone.
     package func reopenKeptWindows(of account: inout Account) {
         guard let name = account.name, let policy = account.policy, var rest = account.kept?.all else { return }
-        for terms in account.counters(requesting: name.plan, at: now.time) where terms.isFixed {
+        for (terms, period) in account.counters(requesting: name.plan, at: now.time).withWindows where terms.isFixed {
             func take(ending end: Int64) -> KeptWindow? {
-                let place: Int? = rest.firstIndex { $0.counter == terms.period!.counter && $0.billed.end == end }
+                let place: Int? = rest.firstIndex { $0.counter == period.counter && $0.billed.end == end }
                 return place.map { rest.remove(at: $0) }
             }
             let window: Window = account.window(terms, at: now)

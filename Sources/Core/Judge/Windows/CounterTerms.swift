@@ -61,7 +61,9 @@ package struct CounterTerms {
 
     /// The counter of a rule's period, under a caller's window. It keeps the rule's time zone and start day.
     package init(_ window: CallerWindow, of account: BucketID, rule: UInt64, _ policy: AccountPolicy?) {
-        let asked: Period = window.end.period!
+        guard let asked = window.end.period else {
+            preconditionFailure("a window with a fixed end has replaced a rule's limits: decoding refuses that")
+        }
         self.init(
             policy?.periods.first { $0.counter == asked.counter } ?? asked, quota: nil, of: account,
             limit: LimitNumber(.windowInRule(rule, window)))
@@ -71,8 +73,10 @@ package struct CounterTerms {
     /// Whether it is a quota that can take a grant.
     var hasWindows: Bool { tokens != nil && period?.isSliding == false }
 
+    var isSliding: Bool { if case .sliding? = period { true } else { false } }
+
     /// Whether requests count in it. `first` is the first of their key's counters.
-    package func counts(after first: CounterTerms) -> Bool { isFree ? !period!.isSliding : first.tokens != nil }
+    package func counts(after first: CounterTerms) -> Bool { isFree ? !isSliding : first.tokens != nil }
 
     /// Whether its windows are there without a request.
     package var isFixed: Bool {
@@ -93,14 +97,16 @@ package struct CounterTerms {
     /// Until when a window with this end is the previous one, if no other opens. Under another calendar, the next
     /// window may be over already, and must not take the bill with it.
     private func end(ofExportAfter last: Int64) -> Int64 {
-        let isOtherCalendar: Bool = period?.unit != nil && end(ofWindowAt: max(0, last - 1)) != last
-        return max(end(ofWindowAfter: last), isOtherCalendar ? last + period!.length : 0)
+        let next: Int64 = end(ofWindowAfter: last)
+        guard let period, period.unit != nil, end(ofWindowAt: max(0, last - 1)) != last else { return next }
+        return max(next, last + period.length)
     }
 
-    /// The beginning of a whole window of a rule's period.
+    /// The beginning of a whole window. A window with a fixed end is the only one, so it has all earlier times.
     package func start(ofWindowEnding last: Int64) -> Int64 {
-        guard period!.unit != nil else { return max(0, last - period!.length) }
-        var begin: Int64 = max(0, last - period!.length / 2 * 3)
+        guard let period else { return 0 }
+        guard period.unit != nil else { return max(0, last - period.length) }
+        var begin: Int64 = max(0, last - period.length / 2 * 3)
         while case let next = end(ofWindowAt: begin), next < last { begin = next }
         return begin
     }
@@ -133,8 +139,8 @@ package struct CounterTerms {
     package func stored(_ counter: Counter, keepsEnds: Bool) -> Counter {
         var counter: Counter = counter
         var last: Int64 = counter.end
-        if !limit.isOfCaller, !period!.isSliding {
-            last = keepsEnds && period?.unit != nil ? last + period!.length / 4 * 5 : end(ofWindowAt: last)
+        if !limit.isOfCaller, let period, !period.isSliding {
+            last = keepsEnds && period.unit != nil ? last + period.length / 4 * 5 : end(ofWindowAt: last)
         }
         counter.keptUntil = UInt32(max(0, last) >> 31)
         return counter
@@ -143,14 +149,14 @@ package struct CounterTerms {
     /// The counter of the window that `time` lies in, and whether that is open already.
     package func current(_ known: Counter?, at time: Int64, keepsEnds: Bool) -> (counter: Counter, isOpen: Bool) {
         var known: Counter? = known
-        if options.contains(.followsEnd), let start = known?.start, time < known!.end {
-            known!.end = end(ofWindowAt: start)
+        if options.contains(.followsEnd), let old = known, time < old.end {
+            known?.end = end(ofWindowAt: old.start)
         }
         // The oldest entries move an open window's end to the nearest boundary of the request's calendar.
-        if !keepsEnds, case .calendar(let unit, _, _)? = period, unit.seconds >= CalendarUnit.day.seconds,
+        if !keepsEnds, let period, let unit = period.unit, unit.seconds >= CalendarUnit.day.seconds,
             !limit.isOfCaller, let last = known?.end
         {
-            known!.end = end(ofWindowAt: max(0, last - period!.length / 2))
+            known?.end = end(ofWindowAt: max(0, last - period.length / 2))
         }
         if let known, time < known.end, !known.isReset { return (known, true) }
         var new = Counter(start: time, end: end(ofWindowAt: time), limit: limit)
@@ -172,6 +178,13 @@ package struct CounterTerms {
         counter.extraMinutes = Int16(clamping: (counter.end - begin - period.length) / CounterTerms.minute)
         guard tokens != 0 && limit(of: counter) == 0 || 10 * (counter.end - last) < counter.end - begin else { return }
         (counter.end, counter.minutes, counter.extraMinutes) = (end(ofWindowAt: counter.end), 0, 0)
+    }
+}
+
+extension Sequence<CounterTerms> {
+    /// The counters whose windows follow each other, each with its period. A sliding quota has no windows.
+    var withWindows: [(terms: CounterTerms, period: Period)] {
+        compactMap { terms in terms.period.flatMap { $0.isSliding ? nil : (terms, $0) } }
     }
 }
 

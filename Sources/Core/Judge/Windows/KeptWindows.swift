@@ -14,6 +14,7 @@ package struct KeptWindows: Sendable {
         guard !windows.isEmpty else { return nil }
         bytes = KeptWindow.packed(KeptWindow.ordered(windows)).withUnsafeBytes { KeyBytes(copying: $0) }
         (self.keptUntil, areFixed) = (keptUntil, windows.allSatisfy(\.isFixed))
+        assert((try? KeptWindow.unpacked(bytes.array)) != nil, "kept windows cannot be unpacked again")
     }
 
     /// Those of these windows that a rule keeps; nil if it keeps none.
@@ -29,7 +30,7 @@ package struct KeptWindows: Sendable {
         (self.bytes, self.keptUntil) = (bytes, keptUntil)
     }
 
-    /// By period and end.
+    /// By period and end. Its bytes were either packed here, or checked when a snapshot was read.
     package var all: [KeptWindow] { try! KeptWindow.unpacked(bytes.array) }
 
     package func moved(by step: Int64, from clock: ClusterClock) -> KeptWindows? {

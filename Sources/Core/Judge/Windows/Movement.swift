@@ -34,12 +34,17 @@ package struct Movement: Sendable {
 
 extension Account {
     /// The rows whose usage differs from that of `old`. If there are none, the window that has the
-    /// time `counted` comes with a change of 0.
-    package func movements(since old: Account, orIn counted: Int64?, at now: Moment) -> [Movement] {
-        var (before, after): ([KeptWindow], [KeptWindow]) = (old.latestRows(at: now), latestRows(at: now))
-        let lacksRow: Bool = before.last!.used == 0 || after.last!.used == 0
+    /// time `counted` comes with a change of 0. `journal` is the ``AccountPolicy/journal`` of its rule's `policy`.
+    package func movements(
+        since old: Account, in journal: UInt64, under policy: AccountPolicy, orIn counted: Int64?, at now: Moment
+    ) -> [Movement] {
+        precondition(old.id == id, "the movements of two keys would be mixed")
+        var (before, usedBefore) = old.latestRows(in: journal, under: policy, at: now)
+        var (after, usedAfter) = latestRows(in: journal, under: policy, at: now)
+        let lacksRow: Bool = usedBefore == 0 || usedAfter == 0
         if hasChanged(.kept) || lacksRow || counted ?? .max < after[0].billed.start {
-            (before, after) = (old.keptRows(at: now) + before, keptRows(at: now) + after)
+            before = old.keptRows(in: journal, under: policy, at: now) + before
+            after = keptRows(in: journal, under: policy, at: now) + after
         }
         var moved: [Movement] = Account.movements(from: before, to: after, orIn: counted)
         guard !now.semantics.billsWholeWindows else { return moved }
@@ -83,26 +88,38 @@ extension Account {
         return [all[...at].last { $0.usedAfter > 0 && JournalLine.Figures.rounded($0.start) == second } ?? all[at]]
     }
 
-    private func keptRows(at now: Moment) -> [KeptWindow] {
-        (kept?.all ?? []).filter { $0.counter == policy!.journal && $0.used > 0 && policy!.keeps($0, at: now.clock) }
+    private func keptRows(in journal: UInt64, under policy: AccountPolicy, at now: Moment) -> [KeptWindow] {
+        (kept?.all ?? []).filter { $0.counter == journal && $0.used > 0 && policy.keeps($0, at: now.clock) }
     }
 
-    /// The windows of the journal's period that its counter has, as an export shows them. The present one comes last.
-    private func latestRows(at now: Moment) -> [KeptWindow] {
-        let period: UInt64 = policy!.journal!
-        let terms: CounterTerms = counters(requesting: name?.plan ?? .none, at: now.time).first {
-            $0.period!.counter == period
-        }!
+    /// The windows of the journal's period that its counter has, as an export shows them. The present one comes last,
+    /// and has `used` so many tokens.
+    private func latestRows(in journal: UInt64, under policy: AccountPolicy, at now: Moment) -> (
+        rows: [KeptWindow], used: Int64
+    ) {
+        let all: ShortList<CounterTerms> = counters(requesting: name?.plan ?? .none, at: now.time)
+        // A snapshot may give a key two quotas for one period. Then its counters can lack another one.
+        let found: CounterTerms? =
+            all.first { $0.period?.counter == journal }
+            ?? policy.periods.first { $0.counter == journal }.map {
+                CounterTerms($0, quota: nil, of: id, limit: LimitNumber(rule: setting.rule))
+            }
+        guard let terms = found, let period = terms.period else {
+            preconditionFailure("the journal of rule '\(policy.name)' explains a period that the rule lacks")
+        }
         let (tally, window): (Tally, Window) = (self[counter: terms.id], window(terms, at: now))
         var bill: Bill = tally.bill(of: window, at: now)
         // The tokens belong to the plan on the stored bill.
-        if window.isOpen, !tally.hasPlanAndLimit(of: window) { bill.current.plan = tally.recorded(window).billed.plan }
+        if window.isOpen, !tally.hasPlanAndLimit(of: window) {
+            bill.current.plan = tally.recorded(window, per: period).billed.plan
+        }
         var rows: [KeptWindow] = tally.windows(displacedBy: window, at: now)
         if window.counter.previousUsed > 0 {
-            rows.append(KeptWindow(counter: period, used: window.counter.previousUsed, billed: bill.previous))
+            rows.append(KeptWindow(counter: journal, used: window.counter.previousUsed, billed: bill.previous))
         }
         // That a window expires is no movement.
-        rows.removeAll { !policy!.keeps($0, at: now.clock) }
-        return rows + [KeptWindow(counter: period, used: window.counter.used, billed: bill.current)]
+        rows.removeAll { !policy.keeps($0, at: now.clock) }
+        let used: Int64 = window.counter.used
+        return (rows + [KeptWindow(counter: journal, used: used, billed: bill.current)], used)
     }
 }

@@ -9,14 +9,18 @@ struct PastWindows {
     private let terms: CounterTerms
     private let customer: Customer
     private let now: Moment
-    private var period: UInt64 { terms.period!.counter }
+    /// The ``Period/counter`` of its windows.
+    private let period: UInt64
+    private let policy: AccountPolicy
 
-    init(_ terms: CounterTerms, of customer: Customer, at now: Moment) {
-        (self.terms, self.customer, self.now) = (terms, customer, now)
+    init(_ terms: CounterTerms, per period: Period, of customer: Customer, under policy: AccountPolicy, at now: Moment)
+    {
+        (self.terms, self.period, self.customer, self.policy, self.now) = (terms, period.counter, customer, policy, now)
     }
 
     /// If the key has no window at `time`, one `opens`, unless the rule would no longer keep it.
     func change(at time: Int64, opens: Bool, in account: inout Account, _ change: Change) {
+        precondition(time <= now.time, "a window would open in the future")
         var windows: [KeptWindow] = all(of: account)
         if !windows.contains(where: { $0.contains(time) }) {
             guard opens, let new = missingWindow(at: time, among: windows, of: &account) else { return }
@@ -31,8 +35,11 @@ struct PastWindows {
         }
         guard var window = windows.last(where: { $0.contains(time) }) else { return }
         let (stored, old): ((counter: Counter, bill: Bill)?, KeptWindow) = (stored(in: account), window)
-        let isLatest: Bool = stored?.counter.isReset == false && stored?.bill.current == old.billed
-        change(&window, isLatest ? stored!.counter.start : window.billed.start, &account)
+        let latest: Counter? = stored.flatMap {
+            !$0.counter.isReset && $0.bill.current == old.billed ? $0.counter : nil
+        }
+        let isLatest: Bool = latest != nil
+        change(&window, latest?.start ?? window.billed.start, &account)
         if var (counter, bill) = stored, isLatest || counter.previousUsed > 0 && bill.previous == old.billed {
             if isLatest {
                 (counter.used, bill.current) = (window.used, window.billed)
@@ -80,7 +87,8 @@ struct PastWindows {
             if other.start > time { billed.end = min(billed.end, other.start) }
         }
         let window = KeptWindow(counter: period, used: 0, billed: billed)
-        return account.policy(keeping: billed.end, as: customer.key)!.keeps(window, at: now.clock) ? window : nil
+        let keeping: AccountPolicy = account.policy(policy, keeping: billed.end, as: customer.key)
+        return keeping.keeps(window, at: now.clock) ? window : nil
     }
 
     /// Adds a window that lies before the counter's.

@@ -12,7 +12,7 @@ package struct Review {
         guard var name = account.name, let policy = account.policy, !policy.periods.isEmpty else { return [] }
         let (dropped, lostCounter) = cut > 0 ? dropWindows(until: cut, of: &account, name.plan, policy) : ([], false)
         let end: Int64 = account.tallies.reduce(0) { max($0, $1.counter?.end ?? 0) }
-        let keeping: AccountPolicy = account.policy(keeping: end, as: name.key) ?? policy
+        let keeping: AccountPolicy = account.policy(policy, keeping: end, as: name.key)
         Splitter.extend(in: &account)
         name.usedUntil = max(extendWindows(of: &account, keeping), lostCounter ? 0 : name.usedUntil)
         if name != account.name { account.name = now.clock.isPast(name.keptUntil) ? nil : name }
@@ -24,13 +24,14 @@ package struct Review {
         account.kept = KeptWindows(account.kept?.all ?? [], under: policy, at: now.clock)
         for (period, span) in zip(policy.periods, policy.spans) where !period.isSliding {
             let id: BucketID = CounterTerms.id(of: period, in: account.id)
-            guard let counter = account[counter: id].counter, case let wanted = UInt32(keeping: counter.end, for: span),
+            guard var counter = account[counter: id].counter, case let wanted = UInt32(keeping: counter.end, for: span),
                 wanted > counter.keptUntil
             else { continue }
-            account[counter: id].counter!.keptUntil = wanted
+            counter.keptUntil = wanted
+            account[counter: id].counter = counter
             for bill in [\Tally.ownBill, \.sharedBill]
             where account[counter: id][keyPath: bill]?.keptUntil ?? .max < wanted {
-                account[counter: id][keyPath: bill]!.keptUntil = wanted
+                account[counter: id][keyPath: bill]?.keptUntil = wanted
             }
         }
         return account.tallies.reduce(account.kept?.keptUntil ?? 0) { max($0, $1.counter?.keptUntil ?? 0) }
@@ -48,7 +49,7 @@ package struct Review {
         var (dropped, lostCounter): ([KeptWindow], Bool) = (all.filter(goes), false)
         account.kept = KeptWindows(all.filter { !goes($0) }, under: policy, at: now.clock)
         for terms in account.counters(under: .rule(account.setting.rule, plan: plan), at: now.clock) {
-            guard !terms.period!.isSliding, let end = account[counter: terms.id].counter?.end, end <= cut,
+            guard !terms.isSliding, let end = account[counter: terms.id].counter?.end, end <= cut,
                 case let window = account.window(terms, at: now), let stored = window.stored,
                 terms.stored(stored, keepsEnds: true).isOver(at: now.clock), window.counter.previousUsed == 0
             else { continue }

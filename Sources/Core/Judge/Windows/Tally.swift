@@ -76,10 +76,10 @@ package struct Tally: Sendable {
         var (current, isOpen) = terms.current(stored, at: now.time, keepsEnds: !now.semantics.movesWindowEnds)
         current.era = now.steps.era
         var window = Window(terms: terms, stored: stored, counter: current, isOpen: isOpen, held: held.tokens)
-        if case .sliding? = terms.period {
+        if case .sliding(let length)? = terms.period {
             var usage: SlidingUsage = (isOpen ? slide?.usage : nil) ?? SlidingUsage()
             usage.expire(at: now.time)
-            (window.slide, window.isOpen) = (usage, usage.lastEnd != nil)
+            (window.slide, window.isOpen) = (Window.Sliding(usage: usage, length: length), usage.lastEnd != nil)
             (window.counter.used, window.counter.previousUsed) = (usage.used, 0)
             window.counter.end = min(usage.lastEnd ?? terms.end(ofWindowAt: now.time), current.end)
         } else if terms.credits != nil, isOpen {
@@ -118,12 +118,14 @@ package struct Tally: Sendable {
     }
 
     /// An open window as it is stored, before any tokens that `window` has counted since.
-    package func recorded(_ window: Window) -> KeptWindow {
+    package func recorded(_ window: Window, per period: Period) -> KeptWindow {
+        assert(window.terms.id == id, "the window is that of another counter")
+        assert(window.terms.period?.counter == period.counter, "the window is that of another period")
         let counter: Counter = window.isOpen ? window.stored ?? window.counter : window.counter
         let billed: Bill.Window =
             window.isOpen && window.stored != nil
             ? recordedBill(of: counter, window.terms).current : window.terms.billed(counter, end: counter.end)
-        return KeptWindow(counter: window.terms.period!.counter, used: counter.used, billed: billed)
+        return KeptWindow(counter: period.counter, used: counter.used, billed: billed)
     }
 
     /// Whether the bill of an open window has the key's present plan and limit.

@@ -20,11 +20,12 @@ package struct Unsettled {
         var tokens = Amount(account.waitingCalls?.tokens(since: counter.start, at: now.time) ?? 0)
         // The credits of a turn that an owner has given are not known.
         var paid: Amount = now.semantics.spendsWaitingCalls ? .zero : tokens
-        for turn in account.bucket?.pledges.turns ?? [] where !turn.isDead && turn.id >= counter.start {
-            guard account.setting.had(window.terms, at: Int64(clamping: turn.id)) else { continue }
-            let rate: TokenTime = account.bucket!.cell.rate
-            tokens += turn.counted?.tokens ?? (Amount(turn.time / rate.interval) * rate.unit).value
-            if let counted = turn.counted, counted.payer == window.terms.period?.counter { paid += counted.credits }
+        if let turns = account.bucket?.pledges.turns, let rate = account.bucket?.cell.rate {
+            for turn in turns where !turn.isDead && turn.id >= counter.start {
+                guard account.setting.had(window.terms, at: Int64(clamping: turn.id)) else { continue }
+                tokens += turn.counted?.tokens ?? (Amount(turn.time / rate.interval) * rate.unit).value
+                if let counted = turn.counted, counted.payer == window.terms.period?.counter { paid += counted.credits }
+            }
         }
         (reserved, waiting, credits) = (held.tokens, tokens.value, (paid + held.credits).value)
     }

@@ -2,6 +2,20 @@ package import MillraceLimiterCore
 
 /// One counter at one moment, under the terms of one request.
 package struct Window: Sendable {
+    /// The tokens of a sliding quota, and how long each of them counts.
+    struct Sliding: Sendable {
+        private(set) var usage: SlidingUsage
+        let length: Int64
+
+        /// Returns when all of its tokens have come back.
+        fileprivate mutating func take(_ tokens: Int64, at time: Int64) -> Int64 {
+            let end: Int64 = max(time + length, usage.lastEnd ?? 0)
+            usage.take(tokens, at: time, for: length)
+            assert(usage.lastEnd == end, "the newest tokens do not come back last")
+            return end
+        }
+    }
+
     package let terms: CounterTerms
     /// The counter as it was. It may be that of an earlier window.
     package let stored: Counter?
@@ -12,7 +26,7 @@ package struct Window: Sendable {
     /// Whether it counts nothing, because an earlier window has the call.
     package var isSpared: Bool = false
     var fromCredits: Int64 = 0
-    var slide: SlidingUsage?
+    var slide: Sliding?
     /// What reservations hold of it. Only their own ends take that off its usage.
     var held: Int64 = 0
 
@@ -37,9 +51,7 @@ package struct Window: Sendable {
     var room: Int64? { limit.map { max(0, $0 - max(0, counted - fromCredits)) } }
 
     /// What a rule's window has used, for the history; nil if that is nothing.
-    var usage: Quota? {
-        counter.used > 0 ? try! Quota(tokens: min(counter.used, Quota.maximumTokens), per: terms.period!.plain) : nil
-    }
+    var usage: Quota? { terms.period.flatMap { Quota(usage: counter.used, per: $0) } }
 
     /// Whether this window or a later one can have so many tokens. A prepaid key is only ever short of credits.
     package func mayEverHave(_ cost: Int64, afterPaying paid: Int64) -> Bool {
@@ -59,7 +71,7 @@ package struct Window: Sendable {
     package var particulars: AccountAnswer.Particulars? {
         guard let tokens = terms.tokens else { return nil }
         var known = AccountAnswer.Particulars(tokens: tokens, countsRefused: terms.options.contains(.countsRefused))
-        (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide)
+        (known.fromCredits, known.credits, known.slide) = (fromCredits, terms.credits ?? 0, slide?.usage)
         (known.exempt, known.overage) = (exempt, terms.overage.map { Overage(used: overage, allowed: $0) })
         return known
     }
@@ -77,14 +89,23 @@ package struct Window: Sendable {
 
     /// Counts tokens. Returns how many of them credits have paid for.
     mutating func count(_ tokens: Int64, at time: Int64) -> Int64 {
+        precondition(isOpen, "tokens count in a window that has not opened")
         if isSpared { return 0 }
         let paid: Int64 = terms.credits.map { min($0, max(0, max(0, tokens) - (room ?? 0))) } ?? 0
         counter.used = max(min(held, counter.used), (Amount(counter.used) + tokens).value)
         fromCredits = (Amount(fromCredits) + paid).value
-        if slide != nil, tokens > 0 {
-            slide!.take(tokens, at: time, for: terms.period!.length)
-            counter.end = min(slide!.lastEnd!, Period.latestTime + Period.lengths.upperBound)
+        if tokens > 0, let end = slide?.take(tokens, at: time) {
+            counter.end = min(end, Period.latestTime + Period.lengths.upperBound)
         }
         return paid
+    }
+}
+
+extension Quota {
+    /// A usage as the history shows it; nil if nothing was used.
+    init?(usage: Int64, per period: Period) {
+        guard usage > 0 else { return nil }
+        // The tokens are in range, and the period is that of a rule's quota or of a caller's valid window.
+        self = try! Quota(tokens: min(usage, Quota.maximumTokens), per: period.plain)
     }
 }
