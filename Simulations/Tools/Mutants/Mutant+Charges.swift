@@ -1,6 +1,6 @@
 extension Mutant {
     private static let charge = "Sources/Core/LimiterCore/Requests/AllowanceStore+Calls.swift"
-    private static let requests = "Sources/Cluster/Holders/Holder+Requests.swift"
+    private static let requests = "Sources/Cluster/Holders/Callers/Callers.swift"
     private static let records = "Sources/Cluster/Owners/Tenure/Tenure+Records.swift"
     private static let grants = "Sources/Cluster/Owners/Tenure/Tenure+Granting.swift"
     private static let returns = "Sources/Cluster/Owners/Tenure/Tenure+Returns.swift"
@@ -35,7 +35,9 @@ extension Mutant {
             "A node that cannot reach the owner says that the bucket was charged.",
             .expression(
                 ".unavailable(cause, limit: waiting.request.bucket.burst)",
-                becomes: "Decision(outcome: .allowed, limit: bucket.burst)", in: requests)),
+                becomes: "Decision(outcome: .allowed, limit: bucket.burst)",
+                within: "return decide(waiting, .unavailable(cause, limit: waiting.request.bucket.burst))", in: requests
+            )),
         Mutant(
             "charges.allowance-pays-nothing",
             "An allowance pays for a charge with a single token.",

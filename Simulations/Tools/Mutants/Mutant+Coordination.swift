@@ -2,9 +2,9 @@ extension Mutant {
     private static let anchors = "Sources/Cluster/Owners/Owner/Anchors.swift"
     private static let assigner = "Sources/Cluster/Owners/Assigner/Assigner.swift"
     private static let conversations = "Sources/Cluster/Owners/Conversations.swift"
-    private static let answers = "Sources/Cluster/Holders/Holder+Answers.swift"
-    private static let holderRequests = "Sources/Cluster/Holders/Holder+Requests.swift"
-    private static let holderTime = "Sources/Cluster/Holders/Holder+Time.swift"
+    private static let answers = "Sources/Cluster/Holders/Rates/OwnerConversations.swift"
+    private static let callers = "Sources/Cluster/Holders/Callers/Callers.swift"
+    private static let conversation = "Sources/Cluster/Holders/Rates/Conversation.swift"
     private static let notes = "Sources/Cluster/Owners/Tenure/Tenure+Notes.swift"
     private static let owner = "Sources/Cluster/Owners/Owner/Owner.swift"
     private static let ownerLog = "Sources/Cluster/Owners/Owner/Owner+Log.swift"
@@ -12,7 +12,7 @@ extension Mutant {
     private static let range = "Sources/Cluster/ClusterState/RangeState.swift"
     private static let returned = "Sources/Cluster/Owners/Tenure/ReturnedSpans.swift"
     private static let tenureReturns = "Sources/Cluster/Owners/Tenure/Tenure+Returns.swift"
-    private static let reports = "Sources/Cluster/Holders/Holder+Reports.swift"
+    private static let reports = "Sources/Cluster/Holders/Rates/ReportDraft.swift"
     private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
     private static let serving = "Sources/Cluster/Owners/Owner/Owner+Serving.swift"
     private static let image = "Sources/Cluster/ClusterState/Formats/StateImage.swift"
@@ -133,7 +133,7 @@ extension Mutant {
             "Spans and brackets stay although the clock is no longer trusted (section 4).",
             .insert(
                 "return", before: "discardAllowances(in: store) for i in all.indices",
-                in: "Sources/Cluster/Holders/Brackets.swift")),
+                in: "Sources/Cluster/Holders/Rates/Brackets.swift")),
         Mutant(
             "coordination.reads-clock-before-bytes",
             "Now and then an owner decides with a clock that was read before the report's bytes were (section 4).",
@@ -154,12 +154,14 @@ extension Mutant {
             "coordination.brackets-from-answer",
             "A bracket begins when the answer arrives, and not when the report was sent (section 4).",
             .expression(
-                "conversations[i].firstSent", becomes: "now", in: answers)),
+                "lines[i].conversation.firstSent", becomes: "now", within: "sent: lines[i].conversation.firstSent",
+                in: answers)),
         Mutant(
             "coordination.brackets-from-repeat",
             "The bracket of a repeated report begins when it was last sent, and not when it was first sent (section 4).",
             .expression(
-                "conversations[i].firstSent", becomes: "conversations[i].lastSent", in: answers)),
+                "lines[i].conversation.firstSent", becomes: "lines[i].conversation.lastSent",
+                within: "sent: lines[i].conversation.firstSent", in: answers)),
         Mutant(
             "coordination.installs-old-epochs",
             "A holder spends an allowance of an earlier epoch by the bracket of the newer one (section 4).",
@@ -243,18 +245,19 @@ extension Mutant {
         Mutant(
             "coordination.takes-answers-twice",
             "A holder takes every answer, even if it has seen its number before (section 5).",
-            .expression("conversations[i].outstanding?.number == answer.number", becomes: "true", in: answers)),
+            .expression("outstanding?.number == answer.number", becomes: "true", in: conversation)),
         Mutant(
             "coordination.settles-twice",
             "A request takes every verdict about it, and not only the first (section 5).",
             .expression(
                 "waiting.removeValue(forKey: ticket)", becomes: "waiting[ticket]",
-                in: "Sources/Cluster/Holders/Tickets.swift")),
+                in: "Sources/Cluster/Holders/Rates/Tickets.swift")),
         Mutant(
             "coordination.admits-one-more",
             "A holder admits one request more of a group than the owner did (section 5).",
             .expression(
-                "number < UInt64(verdict.admitted)", becomes: "number < UInt64(verdict.admitted) + 1", in: answers)),
+                "number < UInt64(admitted)", becomes: "number < UInt64(admitted) + 1",
+                in: "Sources/Cluster/Holders/Rates/Verdict+Decisions.swift")),
         Mutant(
             "coordination.ignores-costs",
             "Every request costs one token (section 5).",
@@ -269,7 +272,7 @@ extension Mutant {
                 if bucket.onIsolation == .deny {
                     return decide(waiting, Decision(outcome: .allowed, limit: bucket.burst))
                 }
-                """, before: "switch bucket.onIsolation {", in: holderRequests)),
+                """, before: "switch bucket.onIsolation {", in: callers)),
     ]
 
     // MARK: - Usefulness: a limiter that refuses everything is safe, but no limiter
@@ -295,12 +298,12 @@ extension Mutant {
         Mutant(
             "coordination.never-repeats-reports",
             "A report that was lost is never sent again (section 5).",
-            .expression("now - conversations[i].lastSent > repeatAfter(i)", becomes: "false", in: reports),
+            .expression("now - lastSent > wait", becomes: "false", in: conversation),
             // Giving up the report would hide the bug: its requests are then sent again.
             .remove(
                 """
-                for i in conversations.indices where conversations[i].outstanding != nil && now - conversations[i].firstSent > requestTimeout { abandon(i) }
-                """, in: holderTime)),
+                for i in lines.indices where lines[i].conversation.outstanding != nil && now - lines[i].conversation.firstSent > timeout { abandon(i) }
+                """, in: answers)),
         Mutant(
             "coordination.never-reassigns",
             "The ranges of a dead node stay with it (section 3).",

@@ -12,7 +12,7 @@ extension Mutant {
     private static let records = "Sources/Cluster/Owners/Tenure/Tenure+Records.swift"
     private static let savedAxes = "Sources/Cluster/NodeRuntime/Outages/SavedAxes.swift"
     private static let stopping = "Sources/Cluster/NodeRuntime/NodeRuntime+Stopping.swift"
-    private static let usage = "Sources/Cluster/Holders/Holder+Usage.swift"
+    private static let ownerLoans = "Sources/Cluster/Holders/Rates/OwnerLoans.swift"
 
     /// Bugs in the rules that keep the second promise, and in those that keep the first one beside it. The rules are in
     /// docs/internals/proof.md.
@@ -129,7 +129,9 @@ extension Mutant {
         Mutant(
             "keys.never-returns",
             "A holder keeps the rest of a long allowance.",
-            .expression("true", becomes: "false", within: "returnsRest: true", in: usage)),
+            .expression(
+                "true", becomes: "false", within: "loans.due(at: now) { settleSpent(of: id, returnsRest: true",
+                in: ownerLoans)),
         Mutant(
             "keys.release-skips-returns",
             "An owner gives a range back while holders have long allowances of it.",

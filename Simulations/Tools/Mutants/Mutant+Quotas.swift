@@ -2,7 +2,7 @@ extension Mutant {
     private static let accountAllowances = "Sources/Core/LimiterCore/Accounts/AccountAllowances.swift"
     private static let accountChanges = "Sources/Core/Judge/Key/KeyChanges.swift"
     private static let storeCoding = "Sources/Core/Accounts/Store/AccountStore+Coding.swift"
-    private static let accountLoans = "Sources/Cluster/Holders/Accounts/Holder+AccountLoans.swift"
+    private static let accountLoans = "Sources/Cluster/Holders/Accounts/OpenAccounts.swift"
     private static let proposers = "Sources/Core/Accounts/Records/Proposers.swift"
     private static let clusterClock = "Sources/Core/Judge/Time/ClusterClock.swift"
     private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"

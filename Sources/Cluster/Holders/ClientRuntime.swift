@@ -219,7 +219,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Stays with the node after all.
     public mutating func cancelMove() {
         returnsUntil = nil
-        holder.borrows = !isLeaving && goesAt == nil
+        if !isLeaving, goesAt == nil { holder.resumeBorrowing() }
     }
 
     /// The clock may have stopped or jumped. This drops all allowances and brackets.
@@ -243,9 +243,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
             slots.probe(now: now)
             outputs.keyAnswers += keyRequests.giveUp(now: now)
             passed.tick(now: now)
-            holder.probesNode = passed.awaitsReply || !keyRequests.isEmpty || holder.accounts.unansweredSince != nil
-            // A client that has asked only about accounts has no conversation yet.
-            if holder.probesNode, let node { _ = holder.conversation(with: node, now: now) }
+            holder.probe(node, awaitsMore: passed.awaitsReply || !keyRequests.isEmpty, now: now)
             // Usage costs a message, so it is not reported with every tick.
             holder.tick(
                 store: store,
@@ -295,9 +293,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
         if node != nil, slots.isNodeSilent(now: now) { return true }
         guard isConnected, let reachableSince else { return false }
         // An account's answer comes only with a commit, which may have to wait for an election.
-        if let since = holder.accounts.unansweredSince,
-            now - max(reachableSince, since, holder.accounts.heardAt) > configuration.requestTimeout
-        {
+        if let since = holder.logSilentSince, now - max(reachableSince, since) > configuration.requestTimeout {
             return true
         }
         guard let unansweredSince = holder.unansweredSince else { return false }
@@ -307,7 +303,7 @@ public struct ClientRuntime<Store: AllowanceStore>: ~Copyable {
     /// Whether the connection can end without a loss.
     public func canMove(now: ClockTime) -> Bool {
         guard node != nil else { return true }
-        return holder.waitingCount == 0 && !passed.awaitsReply && holder.accounts.unansweredSince == nil
+        return holder.waitingCount == 0 && !passed.awaitsReply && holder.logSilentSince == nil
             && keyRequests.isEmpty
             && (holder.hasReturnedAll || now >= returnsUntil ?? now)
     }

@@ -3,11 +3,12 @@ import MillraceLimiterCore
 /// How fast a holder's callers ask for a key's tokens. The holder sizes its allowances by this demand.
 ///
 /// This is the way from spent tokens to a new allowance. `AllowanceTable.noteUse` counts what is spent. With every
-/// tick, `Holder.collectUsage` adds that to each key's `Demand`. `Holder.makeReport` reports it, and `Holder.want` says
-/// how much the holder would like to borrow. At the owner, `Owner.serve` finds the bucket's record, and `Owner.lend`
-/// asks `Tenure.lend` to size an allowance. Back at the holder, `Holder.receive` takes the answer, and `Holder.install`
-/// puts the allowance into the table. If it is long, `Holder.settleSpent` later tells the owner what was spent and
-/// returns the rest, and `Tenure.takeBack` lets the `tat` fall. Then `Tenure.reviewActivities` lowers the bound.
+/// tick, `Holder.collectUsage` adds that to each key's `Demand`. `OwnerConversations.makeReport` reports it, and
+/// `OwnerLoans.want` says how much the holder would like to borrow. At the owner, `Owner.serve` finds the bucket's
+/// record, and `Owner.lend` asks `Tenure.lend` to size an allowance. Back at the holder, `Holder.receive` takes the
+/// answer, and `OwnerLoans.install` puts the allowance into the table. If it is long, `OwnerLoans.settleSpent` later
+/// tells the owner what was spent and returns the rest, and `Tenure.takeBack` lets the `tat` fall. Then
+/// `Tenure.reviewActivities` lowers the bound.
 struct Demand {
     /// The time constant of ``level``, in nanoseconds.
     private static let memory: Double = 50_000_000

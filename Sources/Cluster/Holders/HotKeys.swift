@@ -27,6 +27,10 @@ struct HotKeys {
     static let clientCapacity = 2_048
     /// A key that nobody has asked for in this time can be replaced by any other.
     private static let idle: Int64 = 200_000_000
+    /// How far ahead an allowance should cover demand, in nanoseconds.
+    private static let demandWindow: Double = 100_000_000
+    /// The maximum number of tokens that one message can report as used. Larger numbers are capped.
+    private static let maximumNotedUse: Int64 = 1 << 40
 
     private var entries: [Entry?]
     /// The identity of each entry. With many quiet keys, most look-ups find another key and touch only this.
@@ -110,6 +114,14 @@ struct HotKeys {
     /// A key's refusals, without a copy of its whole entry.
     func shortfall(_ id: BucketID) -> Shortfall? { find(id).map { entries[$0]!.shortfall } }
 
+    /// A holder's weight for a bucket, as its reports state it.
+    func weight(of id: BucketID, as role: Holder.Role, now: ClockTime) -> UInt32 {
+        switch role {
+        case .node: min(Report.maximumWeight, shortfall(id)?.weight(now: now) ?? 1)
+        case .client(let weight): weight
+        }
+    }
+
     /// Notes that `asked` nanoseconds of virtual time were asked for. Adds the key if there is room.
     mutating func ask(_ bucket: RequestedBucket, key: KeyBytes, asked: Int64, requests: Int64 = 1, now: ClockTime) {
         if let cell = find(bucket.id) {
@@ -127,6 +139,80 @@ struct HotKeys {
     @discardableResult
     mutating func update<Result>(_ id: BucketID, _ body: (inout Entry) -> Result) -> Result? {
         find(id).map { body(&entries[$0]!) }
+    }
+
+    /// Counts what the table has decided about a key, and returns its range; nil if the key is not remembered.
+    mutating func count(_ use: AllowanceTable.Usage, now: ClockTime) -> RangeID? {
+        update(use.id) { entry in
+            let interval = entry.bucket.terms.emissionInterval
+            let spent = Amount(entry.demand.hasBegun ? use.used / entry.bucket.terms.unit : 0)
+            // Refusals count as demand for one whole bucket at most.
+            let refused = min((Amount(Int64(use.refused)) * interval).value, entry.bucket.room)
+            entry.demand.add((spent * interval + refused).value, requests: (spent + Int64(use.refused)).value)
+            entry.traffic.count(admitted: use.used, refused: Int64(use.refused))
+            if use.refused > 0 { entry.shortfall.noteRefusal(now: now) }
+            return entry.bucket.range
+        }
+    }
+
+    /// Counts what a client has spent and refused, and returns that as this node's own usage.
+    mutating func count(ofClient bucket: RequestedBucket, key: [UInt8], used: Int64, refused: Int64, now: ClockTime)
+        -> AllowanceTable.Usage
+    {
+        let interval = bucket.terms.emissionInterval
+        let used = min(used, HotKeys.maximumNotedUse)
+        // The numbers come from a message. Each is capped at one whole bucket.
+        let maximumTokens = bucket.room / interval
+        let spent = self[bucket.id]?.demand.hasBegun == true ? min(maximumTokens, used / bucket.terms.unit) : 0
+        let asked = (Amount(spent) + min(maximumTokens, refused)) * interval
+        ask(bucket, key: KeyBytes(key), asked: asked.value, requests: (Amount(spent) + refused).value, now: now)
+        update(bucket.id) { $0.traffic.count(admitted: used, refused: refused) }
+        return AllowanceTable.Usage(id: bucket.id, used: used, refused: Int(refused))
+    }
+
+    /// Counts an account's traffic. If the rate is at an owner, its verdicts count the admissions.
+    mutating func count(_ view: AccountView, key: KeyBytes, admitted: Int64, refused: Int64, now: ClockTime) {
+        let admitted: Int64 = view.rate == nil ? admitted : 0
+        guard admitted > 0 || refused > 0 else { return }
+        let bucket: RequestedBucket = view.rate ?? view.account
+        ask(bucket, key: key, asked: 0, now: now)
+        update(bucket.id) { $0.traffic.count(admitted: admitted, refused: refused) }
+    }
+
+    /// The virtual time that a key will be asked for in the next tenth of a second. Nil if the key is quiet, or if the
+    /// time is less than two tokens, which are too few for an allowance.
+    mutating func expectedSpending(of id: BucketID, _ terms: BucketTerms, as role: Holder.Role, now: ClockTime)
+        -> Double?
+    {
+        let figures = update(id) { entry in
+            entry.refresh(now: now)
+            // A turn cannot come earlier when borrowed tokens return. So a key whose callers wait borrows little.
+            let spending: Double = entry.bucket.maximumWait > Loans.returningTime ? 0 : entry.traffic.spending
+            return (entry.demand.isBusy ? Double(entry.demand.level) : 0, spending)
+        }
+        guard let (demand, spending) = figures else { return nil }
+        // In a small bucket, the axis would overtake a long-lived allowance.
+        let window = min(HotKeys.demandWindow, Double(terms.room(for: .normal) / role.allowanceDivisor))
+        let wanted = min(demand * window, Double(terms.room(for: .normal)))
+        guard wanted >= Double(2 * terms.emissionInterval) else { return nil }
+        // Demand also counts refusals, and overrates a short burst. What is borrowed would be lost in a crash, so it is
+        // at most a quarter of a second's real spending.
+        let spent = terms.isExact ? 0 : spending / Double(terms.unit) * Double(terms.emissionInterval)
+        let ahead = min(wanted, max(Double(Holder.minimumCredit), spent / 4))
+        return ahead >= Double(2 * terms.emissionInterval) ? ahead : nil
+    }
+
+    /// The busiest keys whose buckets match. Up to `refused` of them are those with the most refusals.
+    mutating func busiest(_ count: Int, refused: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool)
+        -> [Entry]
+    {
+        var found: [Entry] = []
+        updateEach { entry in
+            entry.refresh(now: now)
+            if matches(entry.bucket) { found.append(entry) }
+        }
+        found.sort { ($1.traffic.perSecond, $0.bucket.id) < ($0.traffic.perSecond, $1.bucket.id) }
+        return found.busiest(count, keeping: refused, by: \.traffic.refusedPerSecond)
     }
 
     /// Brings a key's figures up to date and returns its entry.

@@ -38,7 +38,7 @@ import NIOCore
 ///    reply takes its place.
 ///
 /// A request that waits has a different record at each step, because each step needs different data: a `PendingRequest`
-/// is what a front end asks, `Holder.Waiting` adds the deadline, a `WaitingGroup` counts equal requests in a report,
+/// is what a front end asks, `WaitingRequest` adds the deadline, a `WaitingGroup` counts equal requests in a report,
 /// and `Tenure.Waiter` remembers whom the owner must answer once the log covers them. Embedded clients report to a
 /// node, whose `Lender` keeps a `Lender.Asked` for each request that it passes on.
 ///

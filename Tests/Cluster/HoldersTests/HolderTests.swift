@@ -67,8 +67,7 @@ struct HolderTests {
 
     @Test("A quiet key gets a record in the table only if it is exhausted, also if the holder does not remember it")
     func quietKeysTakeNoRoom() throws {
-        let test = TestHolder()
-        test.holder.keys = HotKeys(capacity: 2)
+        let test = TestHolder(keys: 2)
         let limit = try Limit(tokens: 1, per: Self.second, burst: 5)
         for key in 0..<20 { test.submit(test.bucket(limit, key: "\(key)")) }
         let report = try #require(test.reports().first)

@@ -23,8 +23,9 @@ final class TestHolder {
     /// The log index at which node 2 got all ranges.
     static let epoch: UInt64 = 2
 
-    init(_ role: Holder.Role = .node(ofCluster: 3)) {
-        holder = Holder(role, seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 1_500_000_000)
+    init(_ role: Holder.Role = .node(ofCluster: 3), keys: Int? = nil) {
+        holder = Holder(
+            role, seed: 1, requestTimeout: 1_000_000_000, isolationAfter: 1_500_000_000, keys: keys ?? role.hotKeys)
         var state = ReplicatedState()
         let genesis = Genesis(secretHigh: 1, secretLow: 2, cluster: 3, parameters: ClusterParameters())
         holder.directory = directory

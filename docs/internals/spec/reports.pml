@@ -13,7 +13,7 @@
 #define PROCESSES 2    /* of the owner */
 #define ANSWERS  5
 
-/* The holder (Holder.Line). */
+/* The holder (Conversation). */
 byte session;
 byte number;
 bool isOutstanding;
@@ -152,8 +152,8 @@ active proctype owner() {
 
 /* Where the guards are in the code:
  *
- *   NUMBER           `Holder.receive` takes one answer for each number
+ *   NUMBER           `Conversation.accept` takes one answer for each number
  *   REPEATED         `Conversations.heard` recognises a repeated report
- *   SESSION          `Holder.conversation` begins each conversation with a random number
- *   TICKET           `Holder.takeTicket` ends the ticket with the first verdict
+ *   SESSION          `OwnerConversations.line` begins each conversation with a random number
+ *   TICKET           `Tickets.take` ends the ticket with the first verdict
  */

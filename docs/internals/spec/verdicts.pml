@@ -116,6 +116,6 @@ active proctype holder() {
 
 /* Where the guards are in the code:
  *
- *   GAP              `Holder.take` acknowledges no verdict after a missing one
+ *   GAP              `Conversation.acknowledge` acknowledges no verdict after a missing one
  *   MEMORY           an assumption: see README.md
  */

@@ -1,156 +1,705 @@
 import MillraceAccounts
 import MillraceBasics
-import MillraceLimiterCore
+package import MillraceLimiterCore
 
-/// The accounts that a holder is asking about or has an allowance of, and its operations on their way to the log.
+/// Requests to accounts that the table could not decide, on their way to the log and back, and the loans that come with
+/// the answers (design, section 10).
 ///
-/// An account has one round of operations in flight. Later requests wait for its answers, so they keep their order,
-/// and an allowance that comes with the answers can serve them.
-struct OpenAccounts {
-    struct Account {
-        let key: KeyBytes
-        var demand: AccountDemand
-        var queue = ShortList<Holder.Waiting>()
-        /// Requests that the log could not decide yet. They go before the ``queue``.
-        var repeated: [Holder.Waiting] = []
-        /// The number of operations in flight, and how many of them have requests.
-        var operations: Int = 0
-        var operationsWithRequests: Int = 0
-        /// The number of operations in flight that belong to calls for several permits. They wait for no round.
-        var callOperations: Int = 0
-        /// Whether one of the ``callOperations`` asks for an allowance.
-        var isBorrowing: Bool = false
-        /// Its allowance in the table; nil if there is none.
-        var loan: Loan?
-        let inPlace = InPlace()
-    }
+/// A key that spends 400 tokens a second here borrows 100. The holder renews the loan when half of its tokens or of its
+/// life are gone (docs/internals/log.md, "Loans").
+struct OpenAccounts: ~Copyable {
+    private typealias Asked = LogOperations.Asked
 
-    struct Loan {
-        var view: AccountView
-        /// When to ask for the next loan, if this one is still in use.
-        var renewAt: ClockTime
-        /// When it was last seen in use.
-        var usedAt: ClockTime
-
-        func isInWindows(of answer: AccountAnswer) -> Bool {
-            view.answer.windows.elementsEqual(answer.windows) { $0.end == $1.end }
-        }
-    }
-
-    /// An operation without an answer.
-    struct Asked {
-        /// The account with the limits that were asked for; nil if no account waits for the answer.
-        var account: RequestedBucket?
-        var requests = ShortList<Holder.Waiting>()
-        /// How many of the first requests have timed out. Their tokens go back.
-        var timedOut: Int = 0
-        /// Whether the holder has or gets tokens that must go back before it leaves.
-        var concernsLoan: Bool = false
-        var since: ClockTime
-        /// False if the clock may have stopped after ``since``, so that an allowance would have no known end.
-        var mayLend: Bool = true
-        /// Whether the log decides it together with the other operations of its call.
-        var isOfCall: Bool = false
-        let inPlace = InPlace()
-    }
-
-    var open = WorkTable<BucketID, Account>()
+    private let role: Holder.Role
+    /// This holder's name in the log, which shares a busy key among its holders. It is never 0.
+    private let borrower: UInt64
+    private var directory: RuleDirectory?
+    private var open = WorkTable<BucketID, OpenAccount>()
+    private var recent = RecentDemand()
     /// Accounts that may have something to do. Some are listed twice.
-    var due: [BucketID] = []
-    var asked = WorkTable<UInt64, Asked>()
-    var spareViews = SpareObjects<AccountView>()
-    /// The operations that have not left yet. Their numbers end just before ``nextNumber``.
-    var unsent: [AccountOperation] = []
-    var nextNumber: UInt64 = 1
-    /// No operation with a lower number waits for its answer.
-    var oldestNumber: UInt64 = 1
-    /// When an answer last came.
-    var heardAt = ClockTime(ns: .min)
+    private var due: [BucketID] = []
+    private(set) var operations: LogOperations
+    private var spareViews = SpareObjects<AccountView>()
     /// Tokens that were counted for calls that have not passed.
-    var unused: [AccountResult] = []
-    var waitingCount: Int = 0
-    var loanCount: Int = 0
-    var nextReview = ClockTime(ns: .min)
-    /// The demand of accounts that were open a moment ago. Each has one place, which the next account may take.
-    private var recent: [(id: BucketID, demand: AccountDemand)?] = []
+    private var unused: [AccountResult] = []
+    /// The number of requests that wait in a queue or for an operation.
+    private(set) var waitingCount: Int = 0
+    private var loanCount: Int = 0
+    /// Whether the holder asks for allowances. It stops asking before it leaves.
+    private var borrows: Bool = true
+    private var nextReview = ClockTime(ns: .min)
+    /// The last ``AccountOperation/call``.
+    private var lastCallNumber: UInt32 = 0
 
     /// The maximum number of accounts with an allowance.
-    static let maximumLoans: Int = 8_192
-    private static let recentCount: Int = 8_192
+    private static let maximumLoans: Int = 8_192
+    /// How often allowances and waiting requests are looked at, in nanoseconds.
+    private static let reviewInterval: Int64 = 20_000_000
+    /// An allowance that was not used for so long goes back.
+    private static let idleTime: Int64 = 250_000_000
 
-    func hasLoan(of id: BucketID) -> Bool {
-        loanCount > 0 && open.place(of: id).map { open[at: $0].loan != nil } == true
+    init(role: Holder.Role, borrower: UInt64, isolationAfter: Int64) {
+        (self.role, self.borrower) = (role, borrower)
+        operations = LogOperations(isolationAfter: isolationAfter)
     }
 
-    /// Opens an account, unless it is open.
-    mutating func begin(_ id: BucketID, key: KeyBytes, now: ClockTime) {
-        if let demand = demand(ofClosed: id, now: now) { open.insert(Account(key: key, demand: demand), as: id) }
+    mutating func follow(_ directory: RuleDirectory?) { self.directory = directory }
+
+    // MARK: Requests
+
+    /// Puts a request into its account's queue.
+    mutating func submit(_ waiting: WaitingRequest, callers: inout Callers, now: ClockTime) {
+        guard let id = openAccount(for: waiting, callers: &callers, now: now) else { return }
+        open[known: id].enqueue(waiting)
+        if due.last != id { due.append(id) }
     }
 
-    /// What was asked of an account lately; nil if it is open.
-    mutating func demand(ofClosed id: BucketID, now: ClockTime) -> AccountDemand? {
-        guard open.place(of: id) == nil else { return nil }
-        if recent.isEmpty { recent = Array(repeating: nil, count: OpenAccounts.recentCount) }
-        return recent[OpenAccounts.place(of: id)].flatMap { $0.id == id ? $0.demand : nil } ?? AccountDemand(now: now)
-    }
-
-    mutating func keep(_ demand: AccountDemand, ofClosed id: BucketID) {
-        recent[OpenAccounts.place(of: id)] = (id, demand)
+    /// Returns a request's account. If the log cannot be asked, it decides the request and returns nil.
+    private mutating func openAccount(for waiting: WaitingRequest, callers: inout Callers, now: ClockTime) -> BucketID?
+    {
+        if let id = directory?.account(of: waiting.request.bucket, key: waiting.request.key).id,
+            operations.reachesLog(now: now)
+        {
+            let at: Int =
+                open.place(of: id)
+                ?? open.insert(
+                    OpenAccount(key: waiting.request.keyBytes, demand: recent.demand(of: id, now: now)), as: id)
+            if waiting.step?.kind ?? .read == .read || waiting.request.bucket.isInLog, !waiting.hasID {
+                open[at: at].noteDemand(requests: 1, tokens: 0, now: now)
+            }
+            waitingCount += 1
+            return id
+        }
+        if directory == nil { callers.fail(waiting, .starting) } else { callers.decideAlone(waiting) }
+        return nil
     }
 
     /// Closes an account that has nothing left to do.
-    mutating func closeIfIdle(_ id: BucketID) {
-        guard let at = open.place(of: id), open[at: at].operations == 0, open[at: at].isEmpty else { return }
-        keep(open[at: at].demand, ofClosed: id)
+    private mutating func closeIfIdle(_ id: BucketID) {
+        guard let at = open.place(of: id), open[at: at].isIdle else { return }
+        recent.keep(open[at: at].demand, of: id)
         open.removeValue(forKey: id)
     }
 
-    /// Counts tokens that a request was admitted with, although no allowance had them.
-    mutating func noteAdmitted(_ tokens: Int64, of id: BucketID, now: ClockTime) {
-        if let at = open.place(of: id) {
-            open[at: at].demand.add(requests: 0, tokens: tokens, now: now)
-        } else if recent[OpenAccounts.place(of: id)]?.id == id {
-            recent[OpenAccounts.place(of: id)]!.demand.add(requests: 0, tokens: tokens, now: now)
+    /// Whether ``serve(callers:turns:keys:store:now:)`` has something to do.
+    var hasWork: Bool { !due.isEmpty || !unused.isEmpty }
+
+    /// Returns unused tokens, and decides the queued requests from allowances or sends them to the log.
+    mutating func serve(
+        callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys, store: some AllowanceStore,
+        now: ClockTime
+    ) {
+        sendUnused(store: store, now: now)
+        var ids: [BucketID] = due.takeAll()
+        for i in ids.indices {
+            serve(ids[i], callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
+            closeIfIdle(ids[i])
+        }
+        due.reuse(&ids)
+    }
+
+    private mutating func serve(
+        _ id: BucketID, callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys,
+        store: some AllowanceStore, now: ClockTime
+    ) {
+        guard let at = open.place(of: id), open[at: at].hasRequestsToServe else { return }
+        let queue: ShortList<WaitingRequest> = open[at: at].takeQueue()
+        var next: Int = 0
+        while hasLoan(of: id), next < queue.count, let result = spend(for: queue[next], from: store, now: now) {
+            take(result, for: queue[next], callers: &callers, turns: &turns, keys: &keys, now: now)
+            next += 1
+        }
+        waitingCount -= next
+        guard next < queue.count else { return }
+        guard !open[at: at].isInRound else {
+            return open[at: at].requeue(next == 0 ? queue : ShortList(queue[next...]))
+        }
+        returnAll(of: id, keys: &keys, store: store, now: now)
+        while next < queue.count {
+            var end: Int = next + 1
+            while end < queue.count, queue[next].isLike(queue[end]) { end += 1 }
+            let group: ShortList<WaitingRequest> = end - next == queue.count ? queue : ShortList(queue[next..<end])
+            ask(id, about: queue[next].request.bucket, group, borrows: end == queue.count, now: now)
+            next = end
         }
     }
 
-    mutating func send(_ operation: consuming AccountOperation, _ waiting: consuming Asked) {
-        unsent.append(operation)
-        asked.insert(waiting, as: nextNumber)
-        nextNumber += 1
+    /// Decides a request from its account's allowance. Returns nil if the log must decide.
+    private mutating func spend(for waiting: WaitingRequest, from store: some AllowanceStore, now: ClockTime)
+        -> AccountResult?
+    {
+        let request: PendingRequest = waiting.request
+        guard request.purpose == .take, request.cost > 0, request.bucket.mayBeLent, !waiting.hasID else { return nil }
+        var bucket: RequestedBucket = request.bucket
+        bucket.maximumWait = request.maximumWait
+        let finding: AccountAllowances.Finding = store.withTable(for: request.bucket.id) {
+            $0.accounts.take(request.cost, of: bucket, takes: !waiting.isRead, now: now)
+        }
+        switch finding {
+        case .taken(let view, let spent):
+            return AccountResult(view: view, spent: spent - request.cost, tokens: request.cost, isLent: true)
+        case .refused(let view, let spent, let isOverRate):
+            return AccountResult(view: view, spent: spent, isRefused: true, isOverRate: isOverRate, isLent: true)
+        case .short(let view, let spent) where waiting.isRead && view.remaining(after: spent) >= request.cost:
+            open[known: request.bucket.id].noteUseOfLoan(now: now)
+            return AccountResult(view: view, spent: spent)
+        case .short, .unknown: return nil
+        }
     }
 
-    /// Takes out the requests that have timed out while a client had no node. They must not use up a quota, or lock
-    /// their key out, long after their callers were answered.
-    mutating func refreshUnsent(first: UInt64) {
-        for i in unsent.indices {
-            let number: UInt64 = first + UInt64(i)
-            guard case .request(var request) = unsent[i], let late: Int = asked[number]?.timedOut, late > 0 else {
+    /// Sends a group of equal requests to the log; with none, it only renews the allowance.
+    private mutating func ask(
+        _ id: BucketID, about bucket: RequestedBucket, _ requests: ShortList<WaitingRequest>, borrows: Bool,
+        call: UInt32 = 0, now: ClockTime
+    ) {
+        let at: Int = open.place(of: id)!
+        let key: KeyBytes = open[at: at].key
+        var request = AccountRequest(
+            account: id, limits: bucket.limits(key: key, in: directory), cost: 0, count: UInt32(requests.count))
+        request.call = call
+        if bucket.ruleHash != 0 { request.key = key }
+        if bucket.isInLog { request.terms = terms(of: requests.first, to: bucket, isBusy: open[at: at].demand.isBusy) }
+        var mayBorrow: Bool = borrows && hasRoomForLoan(of: id, bucket)
+        if !requests.isEmpty {
+            let first: WaitingRequest = requests[0]
+            if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
+            (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.ownersWait)
+            request.needsLog = call != 0 || first.hasID
+            if request.id != nil { request.note = (first.step?.call?.waiting ?? first).request.note }
+            // A look has numbers of its own, and a reset must leave the key unused.
+            mayBorrow =
+                mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
+        }
+        if mayBorrow { request.want = open[at: at].demand.want }
+        open[at: at].noteAsked(requests: requests.count, isOfCall: call != 0, borrows: request.want > 0)
+        operations.send(
+            .request(request),
+            Asked(
+                account: bucket, requests: requests, concernsLoan: request.want > 0, since: now,
+                mayLend: request.id == nil, isOfCall: call != 0))
+    }
+
+    /// What the log needs to decide a request whole.
+    private func terms(of waiting: WaitingRequest?, to bucket: RequestedBucket, isBusy: Bool) -> CallTerms {
+        var terms = CallTerms(range: bucket.range)
+        (terms.priority, terms.need) = (bucket.priority, waiting?.need ?? .required)
+        if let waiting, waiting.request.purpose == .take {
+            terms.maximumWait = min(max(0, waiting.request.maximumWait), Rule.maximumDelay)
+        }
+        if isBusy { terms.borrower = borrower }
+        if isBusy, case .client(let weight) = role { terms.weight = UInt8(clamping: weight) }
+        return terms
+    }
+
+    /// The operations for the log, with the number of the first one. Each must get one answer.
+    mutating func takeOperations() -> (first: UInt64, operations: [AccountOperation])? {
+        if role.isClient { operations.dropLateUnsent { open[known: $0].noteEmptiedOperation() } }
+        return operations.takeUnsent()
+    }
+
+    /// Reuses the memory of a list that is no longer needed.
+    mutating func reuse(_ list: inout [AccountOperation]) { operations.reuse(&list) }
+
+    // MARK: Calls of several steps
+
+    /// Finds the plans and blocks of a call's permits at the owners.
+    mutating func read(for call: OpenCall, replica: Holder.Replica, callers: inout Callers, now: ClockTime) {
+        for i in call.permits.indices where call.permits[i].needsRead {
+            if call.id == nil, let view = read(call.permits[i].request, from: replica, now: now) {
+                call.take(read: AccountResult(view: view, spent: 0), for: i)
+            } else {
+                submit(call.step(.read, i, callers: &callers), callers: &callers, now: now)
+            }
+        }
+    }
+
+    /// Has the log count a call's permits, and keep its reservation.
+    mutating func count(
+        _ call: OpenCall, callers: inout Callers, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
+    ) {
+        let uncounted: [Int] = call.uncounted
+        let steps: [WaitingRequest] = uncounted.map {
+            call.step(call.permits[$0].needsCount ? .count : .remember, $0, callers: &callers)
+        }
+        let reserves: Bool = call.reservation != nil && !role.isClient && !call.onlyRecalls
+        guard now < call.waiting.deadline || steps.isEmpty else {
+            for late in steps { callers.decideAlone(late, cause: .timeout) }
+            return
+        }
+        guard steps.count > 1 || reserves else {
+            for only in steps { submit(only, callers: &callers, now: now) }
+            return
+        }
+        let number: UInt32 = nextCallNumber()
+        ask(together: steps, as: number, callers: &callers, keys: &keys, store: store, now: now)
+        guard reserves else { return }
+        let reserved: Reserved = call.reserved(first: uncounted, in: directory)
+        send(.reserve(reserved, call: number), for: call, callers: &callers, now: now)
+    }
+
+    /// A new ``AccountOperation/call``.
+    mutating func nextCallNumber() -> UInt32 {
+        lastCallNumber = max(1, lastCallNumber &+ 1)
+        return lastCallNumber
+    }
+
+    /// Sends the permits of a call to the log, which decides them together.
+    private mutating func ask(
+        together steps: [WaitingRequest], as call: UInt32, callers: inout Callers, keys: inout HotKeys,
+        store: some AllowanceStore, now: ClockTime
+    ) {
+        let ids: [BucketID?] = steps.map { openAccount(for: $0, callers: &callers, now: now) }
+        // Allowances decide a call only if all its permits have one.
+        let borrows: Bool =
+            Set(ids).count == ids.count && ids.allSatisfy { $0.map { open[known: $0].demand.isBusy } == true }
+        for case (let id?, let step) in zip(ids, steps)
+        where !step.request.isDemand || !store.hasLentTokens(for: step.request, now: now) {
+            returnAll(of: id, keys: &keys, store: store, now: now)
+        }
+        for case (let id?, let step) in zip(ids, steps) {
+            let lacksLoan: Bool = !hasLoan(of: id) && !open[known: id].isBorrowing
+            ask(
+                id, about: step.request.bucket, [step], borrows: borrows && lacksLoan && step.request.isDemand,
+                call: call, now: now)
+        }
+    }
+
+    /// Sends an operation that is in no account's queue. If the log cannot be asked, it tells the call so.
+    mutating func send(_ operation: AccountOperation, for call: OpenCall, callers: inout Callers, now: ClockTime) {
+        let step: WaitingRequest = call.operationStep(callers: &callers)
+        guard operations.reachesLog(now: now) else { return callers.decideAlone(step) }
+        waitingCount += 1
+        operations.send(operation, Asked(requests: [step], since: now))
+    }
+
+    mutating func giveUp(_ turn: GivenUpTurn, now: ClockTime) {
+        operations.send(.giveUp(turn), Asked(concernsLoan: true, since: now))
+    }
+
+    /// Closes an operation that is in no account's queue. `body` gets the call that waits for it, if one still does.
+    /// Returns false if the operation was given up.
+    @discardableResult
+    mutating func close(_ number: UInt64, callers: inout Callers, now: ClockTime, _ body: (OpenCall) -> Void) -> Bool {
+        guard let asked = operations.answered(number, now: now) else { return false }
+        guard let step = asked.requests.dropFirst(asked.timedOut).first?.step else { return true }
+        if let call = step.call { body(call) }
+        waitingCount -= 1
+        callers.answered(step)
+        return true
+    }
+
+    // MARK: The replica
+
+    // A rule with plans and no quotas stays at the owners. A node finds a quiet key's plan and block in its own
+    // replica.
+
+    /// Reads a quiet account from the node's replica, without opening it. Nil if the read must go through the queue.
+    private mutating func read(_ request: PendingRequest, from replica: Holder.Replica, now: ClockTime) -> AccountView?
+    {
+        let bucket: RequestedBucket = request.bucket
+        guard let policy = directory?.policy(of: bucket),
+            let (answer, demand) = look(at: request, in: replica, now: now)
+        else { return nil }
+        recent.keep(demand, of: bucket.id)
+        return view(of: bucket, asked: bucket, key: request.keyBytes, policy, answer, now: now)
+    }
+
+    /// The token bucket of a request's plan, if that bucket's decision is all that the caller needs.
+    mutating func rateAlone(for request: PendingRequest, by replica: Holder.Replica, now: ClockTime) -> RequestedBucket?
+    {
+        guard directory?.policy(of: request.bucket)?.periods.isEmpty == true,
+            let (answer, demand) = look(at: request, in: replica, now: now), answer.blockedUntil == 0,
+            answer.windows.isEmpty,
+            var rate = directory?.rate(of: request.bucket, key: request.keyBytes, plan: answer.plan)?.with(
+                request.bucket.priority),
+            rate.time(of: request.cost) != nil
+        else { return nil }
+        recent.keep(demand, of: request.bucket.id)
+        rate.maximumWait = 0
+        return rate
+    }
+
+    /// What the replica says of a quiet account, and the account's demand with this request.
+    @inline(__always)
+    private mutating func look(at request: PendingRequest, in replica: Holder.Replica, now: ClockTime)
+        -> (AccountAnswer, AccountDemand)?
+    {
+        let (bucket, key): (RequestedBucket, KeyBytes) = (request.bucket, request.keyBytes)
+        guard !role.isClient, bucket.isAccount, operations.reachesLog(now: now), open.place(of: bucket.id) == nil
+        else { return nil }
+        var demand: AccountDemand = recent.demand(of: bucket.id, now: now)
+        demand.add(requests: 1, tokens: 0, now: now)
+        var read = AccountRequest(account: bucket.id, limits: bucket.limits(key: key, in: directory), cost: 0, count: 1)
+        read.key = key
+        guard !demand.isBusy, let answer = replica(&read), answer.admitted > 0 else { return nil }
+        return (answer, demand)
+    }
+
+    // MARK: Answers
+
+    /// Takes the answer to an operation. If the operation was given up, the answer is ignored, which only loses tokens.
+    mutating func receive(
+        _ answer: AccountAnswer, to number: UInt64, callers: inout Callers, turns: inout CallerTurns,
+        keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
+    ) {
+        guard let asked = operations.answered(number, now: now) else { return }
+        var waiting: Slice<ShortList<WaitingRequest>> { asked.requests.dropFirst(asked.timedOut) }
+        guard let bucket = asked.account, let directory else {
+            if answer.admitted > 0, asked.timedOut > 0 { cancelReservation(of: asked.requests[0], now: now) }
+            for request in waiting { takeWord(answer, for: request, callers: &callers, now: now) }
+            return
+        }
+        let account: RequestedBucket = directory.account(of: bucket, key: asked.requests[0].request.key)
+        let at: Int = open.place(of: account.id)!
+        open[at: at].noteAnswered(requests: asked.requests.count, isOfCall: asked.isOfCall, borrows: asked.concernsLoan)
+        due.append(account.id)
+        guard answer.refusal != .notYet || asked.isOfCall else { return open[at: at].repeatLater(waiting) }
+        guard answer.refusal != .withheld, answer.refusal != .notYet else {
+            for request in waiting { takeWord(answer, for: request, callers: &callers, now: now) }
+            return
+        }
+        waitingCount -= asked.requests.count - asked.timedOut
+        let policy: AccountPolicy? = directory.policy(of: account)
+        if let cause = answer.refusal.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
+            for request in waiting { callers.fail(request, cause) }
+            return
+        }
+        let view: AccountView = view(of: account, asked: bucket, key: open[at: at].key, policy, answer, now: now)
+        // The answer counts this holder's own loan as borrowed, but the holder knows what has become of it.
+        if hasLoan(of: account.id), let own = open[at: at].loan, own.isInWindows(of: answer) {
+            view.discount(borrowed: own.view.answer.lent)
+        }
+        let hasTokens: Bool = asked.isOfCall && open[at: at].loan?.view.answer.lent ?? 0 > 0
+        decide(asked, by: view, besideLoan: hasTokens, callers: &callers, turns: &turns, keys: &keys, now: now)
+        // If the allowance had enough tokens for this permit of a call, it was not returned, and stays.
+        let keepsLoan: Bool = asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && hasLoan(of: account.id)
+        if bucket.mayBeLent, !keepsLoan { beginLoan(view, asked, keys: &keys, store: store, now: now) }
+        spareViews.add(view)
+        for request in asked.requests { callers.retire(request) }
+    }
+
+    @inline(__always)
+    private mutating func view(
+        of account: RequestedBucket, asked: RequestedBucket, key: KeyBytes, _ policy: AccountPolicy?,
+        _ answer: AccountAnswer, now: ClockTime
+    ) -> AccountView {
+        .made(
+            from: &spareViews, of: account,
+            rate: asked.isInLog ? nil : directory?.rate(of: asked, key: key, plan: answer.plan),
+            tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
+            answer: answer, heardAt: now)
+    }
+
+    /// Takes an answer without an account's state: one about a reservation, or one that asks to send a call again.
+    private mutating func takeWord(
+        _ answer: AccountAnswer, for waiting: WaitingRequest, callers: inout Callers, now: ClockTime
+    ) {
+        waitingCount -= 1
+        if answer.isRepeat, let call = waiting.step?.call { return call.replay(answer, callers: &callers, now: now) }
+        if answer.admitted > 0 { return callers.decide(waiting, Decision(outcome: .allowed, limit: 0)) }
+        guard let step = waiting.step, answer.refusal == .withheld || answer.refusal == .notYet else {
+            return callers.fail(waiting, answer.refusal.failure ?? .timeout)
+        }
+        // The answers to its permits say whether a call has failed.
+        if step.kind != .reservation { step.call?.postpone() }
+        callers.answered(step)
+    }
+
+    /// Ends a reservation that the log has kept after its caller was told that nobody could decide. With an
+    /// idempotency key, it stays for the repeat.
+    private mutating func cancelReservation(of late: WaitingRequest, now: ClockTime) {
+        guard late.request.bucket.onIsolation == .deny, !late.hasID, let id = late.step?.call?.reservation?.id else {
+            return
+        }
+        operations.send(.end(reservation: id, actual: .all(0)), Asked(since: now))
+    }
+
+    private mutating func decide(
+        _ asked: Asked, by view: AccountView, besideLoan: Bool, callers: inout Callers, turns: inout CallerTurns,
+        keys: inout HotKeys, now: ClockTime
+    ) {
+        var spent: Int64 = 0
+        for k in asked.requests.indices {
+            let waiting: WaitingRequest = asked.requests[k]
+            let tokens: Int64 =
+                asked.requests.count == 1 ? view.answer.counted : min(waiting.request.cost, view.answer.counted - spent)
+            let isAdmitted: Bool = k < view.answer.admitted
+            let before: Int64 = spent
+            if k == view.answer.admitted { view.noteRefusal(of: waiting.request.cost, after: before) }
+            spent += tokens
+            if k >= asked.timedOut {
+                var result = AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted)
+                (result.isOverRate, result.metOwnLoan) = (view.answer.rate?.isShort == true, besideLoan)
+                take(result, for: waiting, callers: &callers, turns: &turns, keys: &keys, now: now)
+            } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
+            {
+                // The caller has timed out, so the tokens go back. A reservation in the log ends as a whole.
+                if waiting.step?.call?.reservation == nil || role.isClient {
+                    unused.append(AccountResult(view: view, spent: before, tokens: tokens))
+                }
+            }
+        }
+    }
+
+    /// Passes on what an account has said about a request.
+    private mutating func take(
+        _ result: AccountResult, for waiting: WaitingRequest, callers: inout Callers, turns: inout CallerTurns,
+        keys: inout HotKeys, now: ClockTime
+    ) {
+        if let step = waiting.step {
+            step.call?.take(result, for: step, request: waiting.request, now: now)
+            return callers.answered(step)
+        }
+        guard !result.view.answer.isRepeat else {
+            let call = OpenCall(waiting, permits: PermitProgress.all(of: waiting.request, movingBy: nil))
+            call.take(repeat: result.view, for: 0)
+            return call.replay(result.view.answer, callers: &callers, now: now)
+        }
+        noteTraffic(of: result, waiting.request, keys: &keys, now: now)
+        callers.decide(waiting, result.decision(about: waiting.request, now: now))
+        guard !waiting.hasID else { return }
+        callers.amendLastDecision { turns.note(result, of: waiting.request, to: &$0, now: now) }
+    }
+
+    /// Counts a decision of the log, for the size of allowances and for the list of busy keys.
+    mutating func noteTraffic(of result: AccountResult, _ request: PendingRequest, keys: inout HotKeys, now: ClockTime)
+    {
+        guard !result.isLent else { return }
+        if result.isRefused { return keys.count(result.view, key: request.keyBytes, admitted: 0, refused: 1, now: now) }
+        guard request.purpose != .giveBack, result.tokens > 0 else { return }
+        if request.isDemand {
+            if let at = open.place(of: result.view.account.id) {
+                open[at: at].noteDemand(requests: 0, tokens: result.tokens, now: now)
+            } else {
+                recent.noteAdmitted(result.tokens, of: result.view.account.id, now: now)
+            }
+        }
+        keys.count(result.view, key: request.keyBytes, admitted: result.tokens, refused: 0, now: now)
+    }
+
+    // MARK: Loans
+
+    /// Whether any account has an allowance here.
+    var hasLoans: Bool { loanCount > 0 }
+
+    private func hasLoan(of id: BucketID) -> Bool {
+        loanCount > 0 && open.place(of: id).map { open[at: $0].loan != nil } == true
+    }
+
+    private func hasRoomForLoan(of id: BucketID, _ bucket: RequestedBucket) -> Bool {
+        borrows && bucket.mayBeLent && (loanCount < OpenAccounts.maximumLoans || hasLoan(of: id))
+    }
+
+    /// The rate at an owner that goes with an account's allowance.
+    func lentRate(of id: BucketID) -> BucketID? { open[id]?.loan?.view.rate?.id }
+
+    /// Asks for no more loans, and returns all with the next review.
+    mutating func stopBorrowing(now: ClockTime) {
+        if borrows { nextReview = now }
+        borrows = false
+    }
+
+    mutating func resumeBorrowing() { borrows = true }
+
+    /// Puts an answer into the table if its account is busy, in place of the last one.
+    private mutating func beginLoan(
+        _ view: AccountView, _ asked: Asked, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
+    ) {
+        let id: BucketID = view.account.id
+        var answer: AccountAnswer { view.answer }
+        // Count the loan's life from when this process asked. The log counts from later, so the holder stops first.
+        let until: ClockTime = asked.since + answer.life
+        let isTake: Bool =
+            asked.requests.isEmpty
+            || asked.requests[0].request.cost > 0 && asked.requests[0].request.purpose != .giveBack
+        guard isTake, now < until, asked.mayLend, asked.timedOut == 0, !open[known: id].isInRound,
+            open[known: id].demand.isBusy, hasRoomForLoan(of: id, view.account)
+        else {
+            endLoan(of: id, keys: &keys, store: store, now: now)
+            if answer.lent > 0 { sendReturned([(view, answer.lent)], now: now) }
+            return
+        }
+        // The answer counts all of the last allowance as used, although its rest is only now on its way back.
+        let isSameWindow: Bool = open[known: id].loan?.isInWindows(of: answer) == true
+        let old: AccountAllowances.Allowance? = store.withTable(for: id) { table in
+            let rest: Int64 = isSameWindow ? table.accounts.byAccount[id]?.tokens ?? 0 : 0
+            let new = AccountAllowances.Allowance(
+                view: view, until: until, tokens: answer.lent, spent: answer.counted - rest)
+            return table.accounts.replace(new)
+        }
+        let usedAt: ClockTime = asked.requests.isEmpty ? open[known: id].loan?.usedAt ?? now : now
+        if let old { settle(old, keys: &keys, now: now) }
+        open[known: id].begin(OpenAccount.Loan(view: view, renewAt: asked.since + answer.life / 2, usedAt: usedAt))
+        loanCount += 1
+    }
+
+    /// Takes an account's allowance out of the table, and returns its rest.
+    private mutating func endLoan(of id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        guard hasLoan(of: id), let old = store.withTable(for: id, { $0.accounts.byAccount.removeValue(forKey: id) })
+        else { return }
+        settle(old, keys: &keys, now: now)
+    }
+
+    private mutating func settle(_ allowance: AccountAllowances.Allowance, keys: inout HotKeys, now: ClockTime) {
+        note(allowance, keys: &keys, now: now)
+        open[known: allowance.view.account.id].endLoan()
+        loanCount -= 1
+        sendReturned([(allowance.view, allowance.tokens)], now: now)
+    }
+
+    /// Counts what an allowance has decided since the last look.
+    private mutating func note(_ allowance: AccountAllowances.Allowance, keys: inout HotKeys, now: ClockTime) {
+        let (id, admitted, refused) = (allowance.view.account.id, allowance.admitted, allowance.refused)
+        open[known: id].noteDemand(requests: (Amount(admitted) + refused).value, tokens: admitted, now: now)
+        if admitted > 0 || refused > 0 { open[known: id].noteUseOfLoan(now: now) }
+        keys.count(allowance.view, key: open[known: id].key, admitted: admitted, refused: refused, now: now)
+    }
+
+    /// Returns all that this holder has left of an account. Otherwise the log might refuse requests that fit.
+    private mutating func returnAll(of id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        endLoan(of: id, keys: &keys, store: store, now: now)
+        sendReturned(store.withTable(for: id) { $0.accounts.returned.takeAll() }, now: now)
+    }
+
+    /// The same before a call that takes another way to the log.
+    mutating func makeWay(to id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        guard open.place(of: id) != nil else { return }
+        returnAll(of: id, keys: &keys, store: store, now: now)
+        due.append(id)
+    }
+
+    /// Ends an account's allowance, because the account has changed.
+    mutating func forgetLoan(of id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        endLoan(of: id, keys: &keys, store: store, now: now)
+        closeIfIdle(id)
+    }
+
+    /// Ends an account's allowance if it has no tokens, and so only refuses.
+    mutating func forgetRefusals(of id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        if open[id]?.loan?.view.answer.lent == 0 { forgetLoan(of: id, keys: &keys, store: store, now: now) }
+    }
+
+    /// Returns the allowances of the commands' keys. Returns false if an answer that is on its way may bring a new one.
+    mutating func returnLoans(
+        for commands: [PlainCommand], keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
+    ) -> Bool {
+        guard !open.isEmpty else { return true }
+        for command in commands { forgetLoan(of: command.key, keys: &keys, store: store, now: now) }
+        return commands.allSatisfy { open[$0.key]?.awaitsAnswers != true }
+    }
+
+    // MARK: Returning tokens
+
+    /// Sends tokens back to the log.
+    mutating func sendReturned(_ returned: [(view: AccountView, tokens: Int64)], now: ClockTime) {
+        for (view, tokens) in returned {
+            guard let rest = view.returning(tokens) else { continue }
+            operations.send(.putBack(rest), Asked(concernsLoan: true, since: now))
+        }
+    }
+
+    /// Returns tokens that were counted for a call that has not used them.
+    mutating func putBack(_ counted: AccountResult) { unused.append(counted) }
+
+    private mutating func sendUnused(store: some AllowanceStore, now: ClockTime) {
+        for unused in unused.takeAll() {
+            // Credits go back directly. The table would add up several calls, and forget which were paid with credits.
+            if let undoing = unused.undoing, unused.view.answer.particulars?.contains(where: { $0.credits > 0 }) == true
+            {
+                operations.send(.putBack(undoing), Asked(concernsLoan: true, since: now))
                 continue
             }
-            (request.count, request.want) = (request.count - UInt32(late), 0)
-            unsent[i] = .request(request)
-            asked[known: number].requests = ShortList(asked[known: number].requests.dropFirst(late))
-            asked[known: number].timedOut = 0
-            guard asked[known: number].requests.isEmpty, !asked[known: number].isOfCall else { continue }
-            open[known: request.account].operationsWithRequests -= 1
+            let returned = store.withTable(for: unused.view.account.id) { table in
+                table.accounts.putBack(unused.tokens, of: unused.view)
+                return table.accounts.returned.takeAll()
+            }
+            sendReturned(returned, now: now)
         }
     }
 
-    mutating func takeAsked(_ number: UInt64) -> Asked? {
-        defer { while oldestNumber < nextNumber, asked.place(of: oldestNumber) == nil { oldestNumber += 1 } }
-        return asked.removeValue(forKey: number)
+    // MARK: Time
+
+    /// Renews and returns allowances, repeats requests, and times them out. A client also gives up the operations that
+    /// its node has left unanswered for longer than `patience`.
+    mutating func review(
+        patience: Int64, callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys,
+        store: some AllowanceStore, now: ClockTime
+    ) {
+        guard !open.isEmpty || !operations.isEmpty, now >= nextReview else { return }
+        nextReview = now + OpenAccounts.reviewInterval
+        operations.expire(now: now) { late in
+            waitingCount -= 1
+            callers.decideAlone(late, cause: .timeout)
+        }
+        for number in role.isClient ? operations.lostNumbers(after: patience, now: now) : [] {
+            receive(
+                AccountAnswer(.timeout), to: number, callers: &callers, turns: &turns, keys: &keys, store: store,
+                now: now)
+        }
+        for id in open.keys(where: { $0.needsReview(now: now) }).sorted() {
+            for late in open[known: id].review(now: now) {
+                waitingCount -= 1
+                callers.decideAlone(late, cause: .timeout)
+            }
+            if open[known: id].loan != nil { reviewLoan(of: id, keys: &keys, store: store, now: now) }
+            due.append(id)
+        }
     }
 
-    /// The numbers of the operations that have left and have no answer, in ascending order.
-    var sentNumbers: [UInt64] { asked.keys().filter { $0 < nextNumber - UInt64(unsent.count) }.sorted() }
+    private mutating func reviewLoan(of id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        let allowance: AccountAllowances.Allowance = store.withTable(for: id) { table in
+            let at: Int = table.accounts.byAccount.place(of: id)!
+            defer { (table.accounts.byAccount[at: at].admitted, table.accounts.byAccount[at: at].refused) = (0, 0) }
+            return table.accounts.byAccount[at: at]
+        }
+        note(allowance, keys: &keys, now: now)
+        if !borrows { return endLoan(of: id, keys: &keys, store: store, now: now) }
+        guard !open[known: id].isInRound, let loan = open[known: id].loan else { return }
+        if now >= allowance.until || now - loan.usedAt > OpenAccounts.idleTime {
+            return endLoan(of: id, keys: &keys, store: store, now: now)
+        }
+        guard now >= loan.renewAt || allowance.tokens < loan.view.answer.lent / 2 else { return }
+        ask(id, about: loan.view.account, [], borrows: true, now: now)
+    }
 
-    /// Since when an operation has had no answer; nil if all have one.
-    var unansweredSince: ClockTime? { asked.isEmpty ? nil : asked[known: oldestNumber].since }
+    /// Sends again what a client has sent over an earlier connection. Taking tokens twice is safe, but putting them
+    /// back twice is not.
+    mutating func repeatRequests(
+        callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys, store: some AllowanceStore,
+        now: ClockTime
+    ) {
+        for number in operations.sentNumbers {
+            receive(
+                AccountAnswer(.notYet), to: number, callers: &callers, turns: &turns, keys: &keys, store: store,
+                now: now)
+        }
+        nextReview = now
+    }
 
-    private static func place(of id: BucketID) -> Int { Int(truncatingIfNeeded: id.high) & (recentCount - 1) }
+    /// The clock may have stopped, so the answers that are on their way must bring no allowance.
+    mutating func distrustClock() { operations.distrustClock() }
 }
 
-extension OpenAccounts.Account {
-    fileprivate var isEmpty: Bool { queue.isEmpty && repeated.isEmpty && loan == nil && callOperations == 0 }
+extension AllowanceStore {
+    /// Whether an allowance has the tokens of a request to an account.
+    fileprivate func hasLentTokens(for request: PendingRequest, now: ClockTime) -> Bool {
+        withTable(for: request.bucket.id) { table in
+            table.accounts.byAccount[request.bucket.id].map { now < $0.until && $0.tokens >= request.cost } ?? false
+        }
+    }
+}
+
+extension AccountAnswer.Refusal {
+    /// Why nobody could decide; nil if this is a decision.
+    package var failure: Decision.Cause? {
+        switch self {
+        case .quota, .blocked, .noRoom, .notYet, .withheld, .replayed, .conflict: nil
+        case .noRule, .staysWithOwners: .starting
+        case .timeout: .timeout
+        case .overloaded: .overloaded
+        case .notUpgraded: .notUpgraded
+        case .journalFull: .journalFull
+        case .idsFull: .idsFull
+        }
+    }
 }

@@ -62,3 +62,11 @@ struct AccountResult {
         return decision
     }
 }
+
+extension AccountView {
+    /// The operation that returns `tokens` which this answer has counted; nil if the log need not hear of them.
+    func returning(_ tokens: Int64, after before: Int64? = nil) -> AccountReturn? {
+        guard tokens > 0 && hasQuotas || answer.lent > 0 else { return nil }
+        return AccountReturn(tokens, after: before, of: account.id, account.accountLimits, countedBy: answer)
+    }
+}

@@ -1,3 +1,4 @@
+import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
 
@@ -19,6 +20,34 @@ struct PermitProgress {
 
     init(_ request: PendingRequest, need: JointCall.Need) {
         (self.request, self.need) = (request, request.bucket.isShadow ? .optional : need)
+    }
+
+    /// The permits of a call. If it needs the log, their rules move there by `directory`, which is nil at a client.
+    static func all(of request: PendingRequest, movingBy directory: RuleDirectory?) -> [PermitProgress] {
+        // An account has the idempotency keys, under any rule.
+        let hasID: Bool = request.idempotencyKey != nil
+        guard request.joint?.kind != .undo else { return [] }
+        guard let joint = request.joint else {
+            var own: PendingRequest = request
+            own.mayBeBlocked = own.mayBeBlocked || hasID
+            return [PermitProgress(own, need: .required)]
+        }
+        // A shadow rule refuses nobody, so it moves no other rule.
+        let reserves: Bool = if case .reserve = joint.kind { true } else { false }
+        let needsLog: Bool = hasID || reserves || joint.permits.count { !$0.bucket.isShadow } > 1
+        // A call that can only be replayed counts nothing, so its rules stay where they are.
+        let mayCount: Bool = !joint.permits.contains(where: \.bucket.isForRepeats)
+        return joint.permits.map { permit in
+            let moves: Bool = mayCount && (needsLog || permit.bucket.isShadow && joint.permits.count > 1)
+            let moved: RequestedBucket? = moves ? directory?.inLog(permit.bucket, key: KeyBytes(permit.key)) : nil
+            var own = PendingRequest(
+                bucket: moved ?? permit.bucket, key: permit.key, cost: min(max(0, permit.cost), Quota.maximumTokens),
+                purpose: joint.kind == .charge && permit.cost > 0 ? .charge : .take, number: 0)
+            // Most of a reservation usually comes back, so it earns its holder no allowance.
+            own.isDemand = joint.kind == .acquire
+            own.mayBeBlocked = hasID || request.mayBeBlocked && permit.bucket.ruleHash != 0
+            return PermitProgress(own, need: permit.need)
+        }
     }
 
     /// Whether it asks for tokens, and so can be over a limit.
@@ -61,5 +90,24 @@ struct PermitProgress {
         if let alone, alone.outcome == outcome { return alone }
         return account?.decision(about: request, owners: rate, now: now) ?? rate
             ?? Decision(outcome: .allowed, limit: request.bucket.burst, remaining: request.bucket.burst)
+    }
+
+    /// What its quotas have counted beyond `used`; nil if nothing must go back.
+    func counted(beyond used: Int64) -> AccountResult? {
+        guard let account, !account.isRefused, account.view.answer.rate == nil, used < account.tokens else {
+            return nil
+        }
+        return AccountResult(view: account.view, spent: account.spent + used, tokens: account.tokens - used)
+    }
+
+    /// Its part of its call's reservation.
+    func reservedPart(in directory: RuleDirectory?) -> Reserved.Part {
+        let (bucket, key) = (request.bucket, request.key)
+        let account: BucketID = directory?.account(of: bucket, key: key).id ?? bucket.id
+        // A permit that a shadow rule has refused holds nothing.
+        var part = Reserved.Part(account: account, rule: bucket.ruleHash, cost: outcome == .allowed ? request.cost : 0)
+        if needsCount { part.limits = bucket.limits(key: KeyBytes(key), in: directory) }
+        if bucket.isWatched, key.count <= Reserved.Part.maximumKeyBytes { part.watchedKey = key }
+        return part
     }
 }

@@ -1,3 +1,4 @@
+import MillraceBasics
 import MillraceLimiterCore
 
 /// What a node admits on its own under `onIsolation: share` while it cannot reach a key's owner: its part of the burst
@@ -16,14 +17,35 @@ struct IsolationShares: ~Copyable {
         let cause: Decision.Cause
     }
 
-    var undecided: ArraySlice<Request> = []
     private var tats: KeyedTable<Int64>
     /// The number of nodes that share each bucket. It follows the cluster's members.
-    var nodes: Int64
+    private var nodes: Int64
 
     init(nodes: Int, capacity: Int = IsolationShares.capacity) {
         self.nodes = Int64(nodes)
         tats = KeyedTable(capacity: capacity)
+    }
+
+    mutating func divide(among nodes: Int) { self.nodes = Int64(max(1, nodes)) }
+
+    /// Decides a request, given the replica's answer to a look at its key: a node that is cut off still knows stored
+    /// plans and blocks. Only the rate is shared. Nil if the key has other limits, and no rate.
+    mutating func decide(
+        _ request: PendingRequest, knowing account: AccountAnswer, in directory: RuleDirectory?, now: ClockTime
+    ) -> Decision? {
+        let bucket: RequestedBucket = request.bucket
+        var decision = Decision(outcome: .allowed, limit: bucket.burst)
+        decision.isIsolated = true
+        guard account.blockedUntil <= account.time else {
+            (decision.outcome, decision.retryAfter) = (.limited, account.blockedUntil - account.time)
+            return decision
+        }
+        if let rate = bucket.isAccount ? directory?.rate(of: bucket, key: request.keyBytes, plan: account.plan) : bucket
+        {
+            return decide(rate.with(bucket.priority), cost: request.cost, now: now)
+        }
+        let tier: AccountPolicy.Tier? = directory?.policy(of: bucket)?.tiers.first { $0.id == account.plan }
+        return tier?.quotas.isEmpty == true ? decision : nil
     }
 
     /// One N-th of the part of the bucket that a request can use, rounded down; nil if that is nothing.

@@ -3,7 +3,7 @@ import MillraceLimiterCore
 /// The requests that a holder has sent to owners, until their verdicts come. No ticket is given twice, so each request
 /// takes one verdict at most.
 struct Tickets {
-    private var waiting = WorkTable<UInt64, Holder.Waiting>()
+    private var waiting = WorkTable<UInt64, WaitingRequest>()
     /// The tickets' deadlines. Those of decided requests stay until there are many of them.
     private var deadlines = Deadlines()
     /// All lower tickets were given out.
@@ -12,10 +12,10 @@ struct Tickets {
     var count: Int { waiting.count }
 
     /// The tickets of the requests that match, in no order.
-    func all(where matches: (Holder.Waiting) -> Bool) -> [UInt64] { waiting.keys(where: matches) }
+    func all(where matches: (WaitingRequest) -> Bool) -> [UInt64] { waiting.keys(where: matches) }
 
     /// Returns the request's ticket.
-    mutating func add(_ request: Holder.Waiting) -> UInt64 {
+    mutating func add(_ request: WaitingRequest) -> UInt64 {
         assert(request.askedOf != nil, "a ticket for a request that no owner has")
         waiting.insert(request, as: next)
         deadlines.insert(next, at: request.deadline)
@@ -24,7 +24,7 @@ struct Tickets {
     }
 
     /// Nil if the ticket was taken before.
-    mutating func take(_ ticket: UInt64) -> Holder.Waiting? { waiting.removeValue(forKey: ticket) }
+    mutating func take(_ ticket: UInt64) -> WaitingRequest? { waiting.removeValue(forKey: ticket) }
 
     /// A ticket whose deadline has come. Its request may have been decided in time, or sent again under another one.
     mutating func nextOverdue(at now: ClockTime) -> UInt64? {
