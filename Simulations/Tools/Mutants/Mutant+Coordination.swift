@@ -138,18 +138,19 @@ extension Mutant {
             "coordination.reads-clock-before-bytes",
             "Now and then an owner decides with a clock that was read before the report's bytes were (section 4).",
             .expression(
-                "owner.receive(withoutBlockedLoans(report), from: peer, state: state, now: now)",
+                "owner.receive(report, from: peer, state: replica.state, now: now)",
                 becomes: """
                     owner.receive(
-                        withoutBlockedLoans(report), from: peer, state: state,
+                        report, from: peer, state: replica.state,
                         now: report.number % 128 == 127 ? now + -100_000_000 : now)
                     """, in: runtime),
             .expression(
-                "owner.receive(report, from: target, state: state, now: now)",
+                "owner.receive(report, from: target, state: replica.state, now: now)",
                 becomes: """
                     owner.receive(
-                        report, from: target, state: state, now: report.number % 128 == 127 ? now + -100_000_000 : now)
-                    """, in: "Sources/Cluster/NodeRuntime/NodeRuntime+Finishing.swift")),
+                        report, from: target, state: replica.state,
+                        now: report.number % 128 == 127 ? now + -100_000_000 : now)
+                    """, in: runtime)),
         Mutant(
             "coordination.brackets-from-answer",
             "A bracket begins when the answer arrives, and not when the report was sent (section 4).",

@@ -4,14 +4,13 @@ extension Mutant {
     private static let earlierLoans = "Sources/Cluster/Owners/Tenure/Tenure+EarlierLoans.swift"
     private static let granting = "Sources/Cluster/Owners/Tenure/Tenure+Granting.swift"
     private static let notes = "Sources/Cluster/Owners/Tenure/Tenure+Notes.swift"
-    private static let outages = "Sources/Cluster/NodeRuntime/Outages/NodeRuntime+Outages.swift"
+    private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
     private static let ownerLog = "Sources/Cluster/Owners/Owner/Owner+Log.swift"
     private static let parameters = "Sources/Cluster/ClusterState/ClusterParameters.swift"
     private static let range = "Sources/Cluster/ClusterState/RangeState.swift"
     private static let rates = "Sources/Cluster/Owners/Tenure/Tenure+Rates.swift"
     private static let records = "Sources/Cluster/Owners/Tenure/Tenure+Records.swift"
     private static let savedAxes = "Sources/Cluster/NodeRuntime/Outages/SavedAxes.swift"
-    private static let stopping = "Sources/Cluster/NodeRuntime/NodeRuntime+Stopping.swift"
     private static let ownerLoans = "Sources/Cluster/Holders/Rates/OwnerLoans.swift"
 
     /// Bugs in the rules that keep the second promise, and in those that keep the first one beside it. The rules are in
@@ -106,7 +105,7 @@ extension Mutant {
         Mutant(
             "keys.outage-earns-nothing",
             "A new process ignores the axes that the last one has stored.",
-            .insert("return", before: "guard saved.cluster == cluster", in: outages)),
+            .insert("return", before: "guard saved.cluster == cluster", in: runtime)),
     ]
 
     // MARK: - What a key loses
@@ -139,6 +138,6 @@ extension Mutant {
         Mutant(
             "keys.stops-at-once",
             "A process that stops does not wait until its ranges are given back.",
-            .insert("return true", before: "guard let drainsSince, owner.held == 0", in: stopping)),
+            .insert("return true", before: "guard standing.isDraining, owner.held == 0", in: runtime)),
     ]
 }

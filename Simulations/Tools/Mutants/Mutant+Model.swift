@@ -47,8 +47,8 @@ extension Mutant {
             "model.plan-waits-for-a-request",
             "A stored plan changes the rate only at the key's next request (statement 4).",
             .remove(
-                "owner.follow(plan, of: account.id, in: account.range, state: state, now: now)",
-                in: "Sources/Cluster/NodeRuntime/NodeRuntime+KeyRequests.swift")),
+                "owner.follow(plan, of: account.id, in: account.range, state: replica.state, now: now)",
+                in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
         Mutant(
             "model.follows-any-leap",
             "The cluster follows wall clocks that leap a year ahead (statement 7).",

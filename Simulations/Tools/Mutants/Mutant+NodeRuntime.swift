@@ -1,5 +1,5 @@
 extension Mutant {
-    private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
+    private static let changes = "Sources/Cluster/NodeRuntime/PendingChanges.swift"
     private static let formation = "Sources/Cluster/NodeRuntime/Members/Formation.swift"
 
     static let node: [Mutant] = [
@@ -8,17 +8,16 @@ extension Mutant {
             "Messages that promise something leave before the write that they promise (paper, figure 2).",
             .expression(
                 "write.number", becomes: "0", within: "held.append((write.number, write.messagesAfterSync))",
-                in: "Sources/Cluster/NodeRuntime/NodeRuntime+Finishing.swift")),
+                in: "Sources/Cluster/NodeRuntime/Replica/LogWrites.swift")),
         Mutant(
             "node.completes-uncommitted",
             "A rule change is reported as applied when it was only appended: a failover may lose it (design, section 7).",
             .insert(
                 """
-                if raft.role == .leader {
-                    complete(number, .applied(raft.lastIndex))
-                    return number
+                if replica.raft.role == .leader {
+                    return completeAtOnce(.applied(replica.raft.lastIndex), into: &outputs)
                 }
-                """, before: "changes.append((number, ticks + NodeRuntime.changeTimeout))", in: runtime)),
+                """, before: "let number: UInt64 = begin(at: replica.ticks)", in: changes)),
         Mutant(
             "node.trusts-failed-sync",
             "A node that starts after a failed sync relies on records that only the system's cache has.",

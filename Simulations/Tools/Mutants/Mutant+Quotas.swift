@@ -5,7 +5,7 @@ extension Mutant {
     private static let accountLoans = "Sources/Cluster/Holders/Accounts/OpenAccounts.swift"
     private static let proposers = "Sources/Core/Accounts/Records/Proposers.swift"
     private static let clusterClock = "Sources/Core/Judge/Time/ClusterClock.swift"
-    private static let nodeAccounts = "Sources/Cluster/NodeRuntime/NodeRuntime+Accounts.swift"
+    private static let runtime = "Sources/Cluster/NodeRuntime/NodeRuntime.swift"
     static let ruling: String = "Sources/Core/Judge/Calls/Examiner.swift"
     private static let survey = "Sources/Core/Judge/Calls/QuotaSurvey.swift"
     private static let windows = "Sources/Core/Judge/Calls/Returns.swift"
@@ -96,8 +96,8 @@ extension Mutant {
             "quotas.plain-block-ignored",
             "A node does not look for a block if the rule has only a rate.",
             .expression(
-                "mayBeBlocked(request)", becomes: "false",
-                in: "Sources/Cluster/NodeRuntime/NodeRuntime.swift")),
+                "state.mayBeBlocked(request, at: holder)", becomes: "false",
+                in: "Sources/Cluster/NodeRuntime/Callers/CallIntake.swift")),
         Mutant(
             "quotas.plan-resets",
             "A key that gets another plan loses its usage.",
@@ -117,7 +117,7 @@ extension Mutant {
         Mutant(
             "quotas.unheard-allowance-kept",
             "A node keeps the allowance of a client that has disconnected.",
-            .remove("submit(.putBack(returned), for: caller, now: now)", in: nodeAccounts),
+            .remove("submit(.putBack(returned), for: caller, now: now)", in: runtime),
             regression: "allowance-for-a-client-that-has-gone.json"),
         Mutant(
             "quotas.lends-by-limit",

@@ -1,4 +1,5 @@
-import MillraceAccounts
+package import MillraceAccounts
+import MillraceBasics
 public import MillraceClusterState
 public import MillraceHolders
 public import MillraceLimiterCore
@@ -6,428 +7,852 @@ import MillraceOwners
 public import MillraceSlots
 public import Raft
 
-/// A whole node as one value: Raft, the replicated state, the owner, the holder and the leader's assigner.
+/// A whole node as one value. It routes events between the node's parts, each of which keeps its own state.
 ///
 /// The server's event loop and the simulator drive the same value: give it a batch of events, then call
 /// ``finish(now:)`` and carry out what that returns. It reads no clock: `now` must be read after the bytes of the event
 /// have arrived, and never runs backwards. Only the ``AllowanceStore`` may be shared between threads.
+///
+/// Only this file can change a part. The folder `Inspection` reads them for operators and for the simulator.
 public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
-    public let configuration: NodeConfiguration
+    private(set) var replica: Replica
+    private(set) var owner: Owner
+    private(set) var holder: Holder
+    private(set) var accounts: AccountProposer
+    private(set) var slots: NodeSlots
+    private(set) var clients = EmbeddedClients()
+    private(set) var standing: NodeStanding
+    private var intake = CallIntake()
+    private var keyRequests = KeyRequests()
+    private var plainLists = PlainLists()
+    private var changes = PendingChanges()
+    private var leadership: Leadership
+    private var outages: Outages
+    private var outputs = Outputs()
+    // It comes last, so that the places of the parts do not depend on the size of `Store`.
     public let store: Store
-    var raft: RaftNode
-    var state: ReplicatedState
-    var owner: Owner
-    var holder: Holder
-    var lender = Lender()
-    var slotBatcher: SlotBatcher
-    var slotClients = SlotClients()
-    var slotDecisions = SlotDecisions()
-    var accountBatcher: AccountBatcher
-    /// How many buckets the owners' keys leave room for in the log, and when that was worked out.
-    var bucketRoom: (count: Int, tick: UInt64) = (0, 0)
-    var accountClients: [ClientID: AccountClient] = [:]
-    /// The clients that have answers to send.
-    var answeredClients: [ClientID] = []
-    var keyRequests = KeyRequests()
-    var plainLists = PlainLists()
-    var clientCalls = ClientCalls()
-    var wallClocks: WallClocks
-    var leapWatch = LeapWatch()
-    var refillWatch: RefillWatch
-    /// When the last batch of operations on accounts was applied, and the term of its entry.
-    var lastBatch: (at: ClockTime, term: Term) = (ClockTime(ns: 0), 0)
-    var ownWallClock: (wall: Int64, readAt: ClockTime)?
-    var assigner: Assigner
-    var pendingProposals = PendingProposals()
-    /// The members that the log on the disk named at the start, as far as it went. Some of that may not be committed,
-    /// so it only says where to look for the others.
-    public private(set) var membersAtStart = ClusterMembers()
-    /// The number of this node's cluster; nil until it belongs to one.
-    public var cluster: UInt64? { state.genesis?.cluster ?? clusterOnDisk }
-    /// Nil until the cluster exists, and its log has a format in which nodes serve.
-    var servedGenesis: Genesis? { state.awaitsSwitch ? nil : state.genesis }
-    /// The cluster that the committed entries on the disk name. It is needed before they are applied.
-    private var clusterOnDisk: UInt64?
-    /// The rules in force; nil until the cluster exists, and its log has a format in which nodes serve.
-    public var directory: RuleDirectory? { holder.directory }
-
-    var outputs = Outputs()
-    /// The keys of the last requests that this node owns. It is a property only to reuse its memory.
-    private var ownKeys: [KeyIdentity?] = []
-    /// As of the last ``finish(now:)``.
-    package internal(set) var vitals = NodeVitals()
-    /// Messages that must not leave before a write is durable.
-    var held: [(write: UInt64, messages: [Message])] = []
-    /// The numbers of rule changes that this process has proposed, with the tick at which it stops waiting for each.
-    var changes: [(number: UInt64, deadline: UInt64)] = []
-    /// Changes that were applied, with the time at which their callers may hear of it.
-    var confirmations: [(number: UInt64, index: LogIndex, due: ClockTime)] = []
-    var nextChange: UInt64
-    var announcements = Announcements()
-    /// The numbers of the reads that are under way.
-    var reads: [ReadID: UInt64] = [:]
-    var ticks: UInt64 = 0
-    var tickDue = false
-    var idling: Idling
-    var missRate: MissRate
-    /// The tick at which this node began to stop.
-    var drainsSince: UInt64?
-    /// Whether the leader has said that no other node needs this one.
-    var mayStop = false
-    var outage: Outage?
-    var leftovers = LeftoverBatches()
-    /// Whether the node has last said that it is ready. Then a failover does not change that.
-    package var wasReady: Bool = false
-    /// The first tick at which owners may be asked for their axes again.
-    var nextAxesQuestion: UInt64 = 0
-    /// Whether another node has measured an outage by its wall clock, and this process should say what it knows.
-    var owesStamps = false
-    /// The state of things when the driver was last told to store the axes.
-    var axesSaved: (changes: UInt64, applied: LogIndex, refill: RefillClock.Estimate?, at: ClockTime, hasFailed: Bool)
-    var images: StateImages
-    var comparisons: ComparisonSchedule
-    var lastRole = Role.follower
-    var lastLeader: NodeID?
-    var leaderChangedAt: UInt64 = 0
-    var lastTerm: Term = 0
-    var lastServed: UInt64 = 0
-    /// Forms a new cluster; nil once there is one.
-    var formation: Formation?
-    /// The tick of the leader's last proposal about members or formats.
-    var membersAskedAt: UInt64 = 0
-    var isRemoved = false
-    var contacts = Contacts()
-    /// The numbers of the newest write that was handed out, and of the newest one that is durable.
-    var lastWrite: UInt64 = 0
-    var lastDurable: UInt64 = 0
-    /// The last tick at which this node's replica applied something, or had nothing to do.
-    var progress: (tick: UInt64, applied: LogIndex, durable: UInt64) = (0, 0, 0)
-    /// The reason why this node's log is wrong; nil if no fault is known.
-    private(set) var damage: String?
-
-    static var startingReason: String { "the cluster is starting: a majority of the nodes must be up; try again" }
-
-    /// How long a rule change waits for its commit, in ticks.
-    static var changeTimeout: UInt64 { 500 }
 
     /// A node that starts with the state `restored` from its disk. Throws if the snapshot cannot be read.
     public init(
         _ configuration: NodeConfiguration, restored: PersistedState, store: Store, now: ClockTime
     ) throws(RestoreFailure) {
-        self.configuration = configuration
-        self.store = store
-        axesSaved = (0, 0, nil, now, false)
-        idling = Idling(configuration.timing)
-        missRate = MissRate(configuration.timing)
-        images = StateImages(configuration)
-        comparisons = ComparisonSchedule(configuration.timing)
         var seeds = SplitMix64(seed: configuration.seed)
-        let isNew = restored.snapshot == nil && restored.entries.isEmpty
-        // The log names the voters, unless it comes from a version whose members never changed.
-        raft = RaftNode(
-            id: configuration.node, voters: isNew ? [] : configuration.founders, configuration: configuration.raft,
-            restored: restored, newDisk: seeds.next() | 1, seed: seeds.next())
-        if isNew, !configuration.founders.isEmpty {
-            formation = Formation(of: configuration.founders, own: raft.ownMember, at: configuration.address)
-        }
-        owner = Owner(processID: NodeProcessID(node: configuration.node, incarnation: configuration.incarnation))
+        let replica = try Replica(configuration, restored: restored, seeds: &seeds, now: now)
+        self.store = store
+        owner = Owner(processID: replica.processID)
         holder = Holder(
-            .node(ofCluster: max(1, raft.voters.count, configuration.founders.count)),
+            .node(ofCluster: max(1, replica.raft.voters.count, configuration.founders.count)),
             seed: seeds.next() ^ configuration.incarnation,
             requestTimeout: configuration.timing.requestTimeout, isolationAfter: configuration.timing.isolation)
-        slotBatcher = SlotBatcher(incarnation: configuration.incarnation)
-        accountBatcher = AccountBatcher(
-            process: NodeProcessID(node: configuration.node, incarnation: configuration.incarnation))
-        wallClocks = WallClocks(now: now)
-        refillWatch = RefillWatch(seed: configuration.seed ^ configuration.incarnation)
-        assigner = Assigner(
-            node: configuration.node, detectionTicks: Int(configuration.timing.ticks(configuration.timing.detection)),
-            minimumMisses: configuration.minimumMissesOfSoleOwner)
-        // Batches of covers and rule changes are both numbered. The batches count from 1.
-        nextChange = 1 << 62
-        state = ReplicatedState()
-        raft.holdsSnapshotState = true
-        if let snapshot = restored.snapshot {
-            do { state = try ReplicatedState(snapshot: snapshot.data, upTo: snapshot.index) } catch {
-                throw RestoreFailure("the snapshot at entry \(snapshot.index) cannot be read: \(error)")
-            }
-            restartImages(from: snapshot)
-            adopted(now: now)
-        }
-        membersAtStart = state.members
-        for entry in restored.entries where entry.kind == .command {
-            switch try? Command(decoding: entry.payload) {
-            case .members(let changes, _): _ = membersAtStart.apply(changes)
-            case .genesis(let genesis) where entry.index <= restored.hardState.commit:
-                clusterOnDisk = clusterOnDisk ?? genesis.cluster
-            default: continue
-            }
-        }
+        accounts = AccountProposer(process: replica.processID)
+        slots = NodeSlots(incarnation: configuration.incarnation)
+        let forms: Bool = restored.isBlank && !configuration.founders.isEmpty
+        standing = NodeStanding(
+            formation: forms
+                ? Formation(of: configuration.founders, own: replica.raft.ownMember, at: configuration.address) : nil)
+        leadership = Leadership(configuration)
+        outages = Outages(now: now)
+        self.replica = replica
+        if restored.snapshot != nil { adopted(now: now) }
     }
 
-    // MARK: Events
+    // MARK: Time
 
     /// Says that one tick of the configured length has passed.
     public mutating func tick(now: ClockTime) {
-        ticks += 1
-        tickDue = true
-        missRate.tick(ticks, misses: holder.counters.requests)
-        raft.tick()
+        replica.tick()
+        leadership.tick(replica.ticks, misses: holder.counters.requests)
     }
+
+    /// Says what this machine's wall clock shows at `now`, in nanoseconds since 1970. Call it with each tick.
+    public mutating func setWallClock(_ wall: Int64, now: ClockTime) { replica.setWallClock(wall, now: now) }
+
+    /// Says that the clock may have stopped or jumped. This ends all tenures and drops all allowances and brackets.
+    public mutating func distrustClock(now: ClockTime) {
+        outages.distrustClock()
+        owner.distrustClock(since: replica.clock.lastReading?.readAt, now: now)
+        holder.distrustClock(store: store)
+        slots.distrustClock(now: now)
+        accounts.distrustClock()
+        replica.distrustClock(now: now)
+    }
+
+    // MARK: Other nodes
 
     /// Takes a message from another node. Throws if no correct node can have sent it. Then close the connection.
-    public mutating func receive(
-        _ message: PeerMessage, from peer: NodeID, now: ClockTime
-    ) throws(PeerViolation) {
+    public mutating func receive(_ message: PeerMessage, from peer: NodeID, now: ClockTime) throws(PeerViolation) {
         switch message {
         case .raft(let message):
-            try receive(message, from: peer, now: now)
+            // Otherwise one node could vote and acknowledge entries in the name of a majority.
+            guard message.from == peer else {
+                throw PeerViolation(.misaddressed, "node \(peer) sent a message in the name of node \(message.from)")
+            }
+            if case .heartbeat = message.body { replica.answerHeartbeat(with: ownStatus, now: now) }
+            try replica.receive(message, now: now)
         case .coordination(let message):
             do { try message.validate() } catch { throw PeerViolation(.malformed, error.description) }
-            switch message {
-            case .report(let report):
-                if let answer = owner.receive(withoutBlockedLoans(report), from: peer, state: state, now: now) {
-                    send(.answer(answer), to: peer)
-                }
-            case .answer(let answer):
-                holder.receive(answer, store: store, now: now)
-            case .verdicts(let conversation, let batch):
-                holder.receive(verdicts: batch, conversation: conversation, store: store, now: now)
-            case .handOver(let range, let epoch):
-                // Expected: if an assignment was faster, the request names an older epoch.
-                if state.epoch(of: range) == epoch { owner.release(range, state: state, now: now) }
-            case .mayStop(let incarnation):
-                if incarnation == configuration.incarnation, isDraining { mayStop = true }
-            case .readAxes(let incarnation, let askedAt):
-                send(.axes(incarnation: incarnation, askedAt: askedAt, owner.readings(now: now)), to: peer)
-            case .axes(let incarnation, let askedAt, let readings):
-                if incarnation == configuration.incarnation || askedAt == Owner.unasked {
-                    owner.take(readings, askedAt: askedAt, now: now)
-                }
-            }
-        case .formation(let notice):
-            // Expected: the sender does not know yet that there is a cluster.
-            formation?.hear(notice, from: peer, at: ticks)
+            receive(message, from: peer, now: now)
+        case .formation(let notice): standing.hear(notice, from: peer, at: replica.ticks)
         case .transferLeadership(let target):
             // Expected: this node may not lead any more.
-            if raft.role == .leader { _ = transferLeadership(to: target) }
+            if replica.raft.role == .leader { _ = transferLeadership(to: target) }
         }
     }
 
-    mutating func receive(_ message: Message, from peer: NodeID, now: ClockTime) throws(PeerViolation) {
-        // Otherwise one node could vote and acknowledge entries in the name of a majority.
-        guard message.from == peer else {
-            throw PeerViolation(.misaddressed, "node \(peer) sent a message in the name of node \(message.from)")
-        }
-        var proposal: Command?
-        if case .forward(let payload) = message.body {
-            // Expected: the sender has not applied the switch yet, or this node has not. The sender tries again.
-            guard Command.isServed(payload), !state.awaitsSwitch || raft.role != .leader else { return }
-            // Check this now: once the entry is committed, every node must be able to read it.
-            do { proposal = try Command(decoding: payload) } catch {
-                throw PeerViolation(.malformed, "node \(peer) proposes an entry that cannot be read: \(error)")
+    private mutating func receive(_ message: CoordinationMessage, from peer: NodeID, now: ClockTime) {
+        switch message {
+        case .report(let asked):
+            let report: Report = replica.state.withoutBlockedLoans(asked)
+            if let answer = owner.receive(report, from: peer, state: replica.state, now: now) {
+                outputs.send(.answer(answer), to: peer)
+            }
+        case .answer(let answer): holder.receive(answer, store: store, now: now)
+        case .verdicts(let conversation, let batch):
+            holder.receive(verdicts: batch, conversation: conversation, store: store, now: now)
+        case .handOver(let range, let epoch):
+            // Expected: if an assignment was faster, the request names an older epoch.
+            if replica.state.epoch(of: range) == epoch { owner.release(range, state: replica.state, now: now) }
+        case .mayStop(let incarnation):
+            if incarnation == replica.configuration.incarnation { standing.allowStop() }
+        case .readAxes(let incarnation, let askedAt):
+            outputs.send(.axes(incarnation: incarnation, askedAt: askedAt, owner.readings(now: now)), to: peer)
+        case .axes(let incarnation, let askedAt, let readings):
+            if incarnation == replica.configuration.incarnation || askedAt == Owner.unasked {
+                owner.take(readings, askedAt: askedAt, now: now)
             }
         }
-        if let proposal, pendingIndex(of: proposal) != nil { return }
-        if isLate(proposal, in: message, now: now) { return }
-        var message = message
-        if case .accounts(var batch)? = proposal, raft.role == .leader {
-            // Its deadline holds only within its term.
-            guard message.term == raft.term, stamp(&batch, now: now) else { return }
-            message.body = .forward(payload: Command.accounts(batch).encoded(as: state.format))
-        }
-        noteClocks(in: message, now: now)
-        let lastIndex = raft.lastIndex
-        do throws(PeerViolation) { try raft.step(message) } catch {
-            if error.code == .committedConflict { damage = error.message }
-            throw error
-        }
-        if let proposal, raft.lastIndex > lastIndex {
-            appended(proposal, by: peer)
-        }
     }
+
+    /// Says that the connection to a peer was lost. Some messages may be lost, too.
+    public mutating func unreachable(_ peer: NodeID) { replica.unreachable(peer) }
+
+    /// Reports that a peer's process seems to have ended, so that failover need not wait for a timeout. If the process
+    /// is still alive, it loses its ranges or its leadership just as it would after a timeout.
+    public mutating func processEnded(of peer: NodeID) {
+        leadership.processEnded(of: peer, in: &replica)
+        replica.processEnded(of: peer)
+    }
+
+    /// Sets the reason why the cluster may exist already; nil if nothing suggests that. As long as there is a reason,
+    /// this node neither begins a log nor invites another one to.
+    public mutating func objectToFormation(_ reason: String?) { standing.objectToFormation(reason) }
+
+    private var ownStatus: NodeStatus {
+        leadership.status(
+            of: replica, served: owner.held, isDraining: standing.isDraining, isMeasuring: outages.isMeasuring)
+    }
+
+    // MARK: Callers
 
     /// Takes requests that the table could not decide. Their decisions carry `sink`, so that the driver knows the
     /// caller.
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
-        var requests: [PendingRequest] = requests
-        ownKeys.removeAll(keepingCapacity: true)
-        holder.expectDecisions(requests.count)
-        for i in requests.indices {
-            if requests[i].mayNeedOnlyItsRate, let rate = rateAlone(for: requests[i], now: now) {
-                requests[i].bucket = rate
-            }
-            let (id, range) = (requests[i].bucket.id, requests[i].bucket.range)
-            let isOwn: Bool = !requests[i].bucket.asksAccount && owner.isServing(range)
-            ownKeys.append(isOwn ? holder.identity(of: requests[i].bucket, key: requests[i].keyBytes) : nil)
-            holder.prefetch(id)
-            state.accounts.prefetch(requests[i].bucket, .chunk)
-            if isOwn { owner.prefetch(ownKeys[i]?.id ?? id, in: range, state: state) }
-        }
-        for i in requests.indices {
-            state.accounts.prefetch(requests[i].bucket, .page)
-            submit(requests[i], key: ownKeys[i], sink: sink, now: now)
-        }
+        intake.submit(
+            requests, sink: sink, holder: &holder, owner: &owner, accounts: &accounts, replica: replica, now: now)
     }
 
-    mutating func submit(_ request: PendingRequest, key: KeyIdentity?, sink: Int, now: ClockTime) {
-        if state.accounts.hasBlocks, mayBeBlocked(request) {
-            var request = request
-            request.mayBeBlocked = true
-            return holder.submit(request, sink: sink, now: now)
-        }
-        guard let group = holder.submit(request, sink: sink, beside: owner.processID, now: now) else { return }
-        let verdict = owner.admit(group, to: request.bucket, key: key, state: state, now: now)
-        holder.finish(request, sink: sink, verdict: verdict, now: now)
-    }
+    /// Gives up the turns of callers that have disconnected.
+    package mutating func abandon(turns numbers: [UInt64]) { holder.abandon(turns: numbers) }
 
     /// Takes a caller's request for a slot, or about one. Its answer will have the same number.
     ///
     /// `spare` is a new random id, under which the node may keep a slot. Without it, the caller neither leaves a slot
     /// for others nor gets a kept one.
     public mutating func submit(_ request: SlotRequest, number: UInt64, spare: SlotID? = nil, now: ClockTime) {
-        var request: SlotRequest = request
-        if case .take(let id, let rule, let key, let client, let wait) = request, let directory {
-            request = .take(id, rule: rule, key: directory.name(of: key, inRule: rule), client: client, wait: wait)
-        }
-        slotDecisions.asked(request, number: number, directory: holder.directory)
-        slotBatcher.submit(
-            request, number: number, spare: isDraining ? nil : spare, directory: holder.directory, table: state.slots,
-            now: now)
+        slots.submit(
+            request, number: number, spare: standing.isDraining ? nil : spare, directory: holder.directory,
+            table: replica.state.slots, now: now)
     }
 
     /// Records that a caller no longer waits for the slot that it has asked for.
-    public mutating func withdraw(_ slot: SlotID) { slotBatcher.withdraw(slot) }
+    public mutating func withdraw(_ slot: SlotID) { slots.withdraw(slot) }
+
+    /// Takes commands that are executed in one step. Their answer will have the same sink and number.
+    package mutating func submit(_ commands: [PlainCommand], sink: Int, number: UInt64, now: ClockTime) {
+        plainLists.submit(
+            commands, sink: sink, number: number, replica: replica, holder: holder, into: &outputs, now: now)
+    }
+
+    // MARK: Embedded clients
 
     /// Sends the rules to a new client. There are none before the cluster has been formed.
-    public mutating func clientConnected(_ client: ClientID) { sendRules(to: [client]) }
+    public mutating func clientConnected(_ client: ClientID) {
+        outputs.clientMessages += replica.makeClientRules().map { (client, .rules($0)) }
+    }
 
     /// Records that a client is gone. Its callers no longer wait for slots.
     public mutating func clientDisconnected(_ client: ClientID) {
-        for slot in slotClients.disconnected(client) { slotBatcher.withdraw(slot) }
-        lender.disconnected(client)
-        accountClients[client] = nil
-        clientCalls.disconnected(client)
+        slots.disconnected(client)
+        clients.disconnected(client)
     }
 
     /// Takes a client's message. Throws if no correct client can have sent it. Then close the connection.
-    public mutating func receive(
-        _ message: ClientMessage, from client: ClientID, now: ClockTime
-    ) throws(PeerViolation) {
+    public mutating func receive(_ message: ClientMessage, from client: ClientID, now: ClockTime) throws(PeerViolation)
+    {
         do { try message.validateFromClient() } catch { throw PeerViolation(.malformed, error.description) }
-        if case .slotRequest(let number, let request) = message {
-            guard let own = slotClients.add(request, number, of: client) else {
-                outputs.clientMessages.append((client, .slotAnswer(number: number, .unavailable(.overloaded))))
-                return
-            }
-            return submit(request, number: own, now: now)
+        switch message {
+        case .slotRequest(let number, let request):
+            slots.receive(
+                request, number: number, from: client, directory: holder.directory, table: replica.state.slots,
+                into: &outputs, now: now)
+        case .accountOperations(let first, let operations): receive(operations, first: first, from: client, now: now)
+        case .call(let number, let call):
+            let request: PendingRequest? = clients.receive(
+                call, number: number, from: client, directory: holder.directory,
+                incarnation: replica.configuration.incarnation, into: &outputs)
+            if let request { submit(clientCall: request, now: now) }
+        case .report(let report):
+            clients.receive(
+                report, from: client, holder: &holder, state: replica.state, store: store, into: &outputs, now: now)
+        default: break
         }
-        if case .accountOperations(let first, let operations) = message {
-            return receive(operations, first: first, from: client, now: now)
-        }
-        if case .call(let number, let call) = message { return receive(call, number: number, from: client, now: now) }
-        guard case .report(let report) = message else { return }
-        let blocked = blockedBuckets(in: report)
-        let answer = lender.receive(
-            report, from: client, holder: &holder, store: store, applied: state.applied, blocked: blocked, now: now)
-        if let answer { outputs.clientMessages.append((client, .answer(answer))) }
     }
 
-    /// Says that this write and all earlier ones are durable.
-    public mutating func written(_ number: UInt64, now: ClockTime) {
-        raft.written(number)
-        lastDurable = max(lastDurable, number)
-        while let first = held.first, first.write <= number {
-            for message in first.messages { outputs.messages.append(Outgoing(.raft(message), to: message.to)) }
-            held.removeFirst()
+    mutating func receive(_ operations: [AccountOperation], first: UInt64, from client: ClientID, now: ClockTime) {
+        guard clients.received(operations: operations.count, first: first, from: client) else { return }
+        var (call, hasRoom): (UInt32, Bool) = (0, true)
+        for (i, var operation) in operations.enumerated() {
+            // A call is taken or turned away whole.
+            if i == 0 || !operation.continuesCall(of: operations[i - 1]) {
+                hasRoom = clients.hasRoom(forOperationsOf: client)
+                // A client's number for a call may be that of its neighbour in the batch.
+                call = operation.call == 0 ? 0 : holder.nextCallNumber()
+            }
+            if case .request(var request) = operation, call != 0 {
+                request.call = call
+                operation = .request(request)
+            }
+            clients.expectAnswer(for: client)
+            let caller: AccountBatcher.Caller = .client(id: client.rawValue, number: first + UInt64(i))
+            if hasRoom {
+                submit(operation, for: caller, now: now)
+            } else {
+                deliver(.answer(AccountAnswer(.overloaded)), to: caller, now: now)
+            }
         }
     }
+
+    private mutating func submit(clientCall request: PendingRequest, now: ClockTime) {
+        CallIntake.submit(
+            request, key: nil, sink: Holder.callSink, holder: &holder, owner: &owner, state: replica.state, now: now)
+    }
+
+    // MARK: Requests about keys
+
+    /// Takes a request about keys. Its answer in ``Outputs/keyAnswers`` will have the same number.
+    public mutating func submit(_ request: KeyRequest, number: UInt64, by origin: ChangeOrigin, now: ClockTime) {
+        begin(request, of: KeyRequests.Asker(client: nil, number: number), by: origin, now: now)
+    }
+
+    /// Takes an embedded client's request about keys, whose token allows it.
+    public mutating func receive(
+        _ request: KeyRequest, number: UInt64, from client: ClientID, by origin: ChangeOrigin, now: ClockTime
+    ) {
+        begin(request, of: KeyRequests.Asker(client: client, number: number), by: origin, now: now)
+    }
+
+    private mutating func begin(
+        _ request: KeyRequest, of asker: KeyRequests.Asker, by origin: ChangeOrigin, now: ClockTime
+    ) {
+        let step: KeyRequests.Step = keyRequests.begin(
+            request, of: asker, by: origin, state: replica.state, directory: holder.directory, accounts: accounts,
+            now: now)
+        perform(step, now: now)
+    }
+
+    private mutating func perform(_ step: KeyRequests.Step?, now: ClockTime) {
+        switch step {
+        case .submit(let operation, let number): submit(operation, for: .keyRequest(number), now: now)
+        case .decide(let request): holder.submit(request, sink: Holder.operatorSink, now: now)
+        case .answer(let answer, let asker):
+            guard let client = asker.client else { return outputs.keyAnswers.append((asker.number, answer)) }
+            // The client drops what it knows of the key with this answer, so no earlier one may follow it.
+            clients.sendAnswers(into: &outputs)
+            outputs.clientMessages.append((client, .keyAnswer(number: asker.number, answer)))
+        case nil: break
+        }
+    }
+
+    private mutating func expireKeyRequests(now: ClockTime) {
+        guard !keyRequests.isEmpty else { return }
+        for number in keyRequests.resumable(at: now) {
+            perform(keyRequests.resume(number, state: replica.state, directory: holder.directory), now: now)
+        }
+        for step in keyRequests.expire(now: now) { perform(step, now: now) }
+    }
+
+    // MARK: Operators
 
     /// Proposes to make all these rule changes or none. The ``Completion`` will have the returned number.
     public mutating func change(
         rules: [RuleChange], by origin: ChangeOrigin = .unknown, when condition: RuleCondition = .always
     ) -> UInt64 {
-        guard let reason = refusal(ofProposing: rules) else {
-            return propose { .rules(rules, $0, by: origin, when: condition) }
+        if let reason = refusal(ofProposing: rules) { return changes.completeAtOnce(.refused(reason), into: &outputs) }
+        return changes.propose(to: &replica, into: &outputs) { .rules(rules, $0, by: origin, when: condition) }
+    }
+
+    /// Proposes to add and remove members. The ``Completion`` will have the returned number.
+    public mutating func change(members: [MemberChange]) -> UInt64 {
+        // After an upgrade, the leader first has to record the members. Adding a node to the empty list would remove
+        // all others.
+        if !replica.state.awaitsSwitch, replica.state.members.all.isEmpty {
+            let reason = "the cluster is still completing its upgrade: make sure that all nodes run, and try again"
+            return changes.completeAtOnce(.notProposed(reason), into: &outputs)
         }
-        return completeAtOnce(.refused(reason))
+        return changes.propose(to: &replica, into: &outputs) { .members(members, $0) }
     }
 
     /// Waits until this node knows everything that was committed before this call (thesis 6.4). The ``Completion`` will
     /// have the returned number. Nothing is written.
-    public mutating func read() -> UInt64 {
-        guard !state.awaitsSwitch else { return refuse(NodeRuntime.startingReason) }
-        switch raft.read() {
-        case .waiting(let id):
-            defer { nextChange += 1 }
-            reads[id] = nextChange
-            return nextChange
-        case .refused(.noLeader), .refused(.notAllowed):
-            return refuse("no leader is known: a majority of the nodes must be up; try again")
-        case .refused(.tooManyReads):
-            return refuse("too many reads are in progress: try again in a moment")
-        }
+    public mutating func read() -> UInt64 { changes.read(from: &replica, into: &outputs) }
+
+    /// Transfers leadership to `target`, or else to the most up-to-date node. Returns nil if the transfer has started,
+    /// or the reason why it cannot.
+    public mutating func transferLeadership(to target: NodeID?) -> String? {
+        replica.transferLeadership(to: target, into: &outputs)
     }
 
-    /// Completes a change that cannot be proposed.
-    mutating func refuse(_ reason: String) -> UInt64 { completeAtOnce(.notProposed(reason)) }
+    /// Brings ``clockTime`` and ``clockOffset`` up to date. The ``Completion`` will have the returned number.
+    public mutating func readClock(now: ClockTime) -> UInt64 { change(by: .readClock, now: now) }
 
-    /// Numbers a change that never reaches the log, and completes it.
-    private mutating func completeAtOnce(_ result: Completion.Result) -> UInt64 {
-        defer { nextChange += 1 }
-        complete(nextChange, result)
-        return nextChange
-    }
+    /// Proposes to set the cluster's clock to the wall clocks. The ``Completion`` will have the returned number.
+    public mutating func setClockToWall(now: ClockTime) -> UInt64 { change(by: .setClock, now: now) }
 
-    /// Proposes a change of rules or members, and returns its number.
-    mutating func propose(_ command: (RequestID) -> Command) -> UInt64 {
-        let number = nextChange
-        let command = command(RequestID(incarnation: configuration.incarnation, number: number))
-        guard !state.awaitsSwitch else { return refuse(NodeRuntime.startingReason) }
-        guard command.firstFormat <= state.format else {
-            return refuse(
-                "not all nodes run this version yet, and the older ones do not know such changes: upgrade them first")
+    private mutating func change(by operation: AccountOperation, now: ClockTime) -> UInt64 {
+        guard !replica.state.awaitsSwitch else {
+            return changes.completeAtOnce(PendingChanges.starting, into: &outputs)
         }
-        nextChange += 1
-        changes.append((number, ticks + NodeRuntime.changeTimeout))
-        completeIfRefused(number, announce(command))
+        let number: UInt64 = changes.begin(at: replica.ticks)
+        submit(operation, for: .change(number), now: now)
         return number
     }
 
-    mutating func completeIfRefused(_ number: UInt64, _ outcome: ProposalOutcome) {
-        switch outcome {
-        case .appended, .forwarded: return
-        case .refused(.noLeader):
-            complete(number, .notProposed("no leader is known: a majority of the nodes must be up; try again"))
-        case .refused(.transferringLeadership):
-            complete(number, .notProposed("the leader is handing over to another node: try again in a moment"))
-        case .refused(.tooManyUncommittedBytes):
-            complete(number, .notProposed("too many changes are in progress: try again in a moment"))
-        case .refused(.tooLarge):
-            complete(number, .refused("the change is larger than a log entry may be: apply it in parts"))
+    /// Notes that a reader has the lines up to a cursor. The answer in ``Outputs/journalAnswers`` will have the same
+    /// number.
+    public mutating func acknowledgeJournal(
+        through cursor: JournalPage.Cursor, by reader: String = JournalChange.defaultReader, number: UInt64,
+        now: ClockTime
+    ) {
+        guard let cluster = replica.servedGenesis?.cluster else {
+            return outputs.journalAnswers.append((number, .unavailable(.starting)))
         }
-        changes.removeAll { $0.number == number }
+        guard let last = replica.state.accounts.journal.number(before: cursor, in: cluster) else {
+            return outputs.journalAnswers.append((number, .foreignCursor))
+        }
+        submit(.acknowledge(through: last, reader: reader), forReader: number, now: now)
     }
 
-    /// Says that the connection to a peer was lost. Some messages may be lost, too.
-    public mutating func unreachable(_ peer: NodeID) { raft.unreachable(peer) }
+    /// Its answer comes in the same way.
+    public mutating func changeJournal(_ change: JournalChange, number: UInt64, now: ClockTime) {
+        submit(.changeJournal(change), forReader: number, now: now)
+    }
 
-    /// Says that the clock may have stopped or jumped. This ends all tenures and drops all allowances and brackets.
-    public mutating func distrustClock(now: ClockTime) {
-        outage = nil
-        owner.distrustClock(since: ownWallClock?.readAt, now: now)
-        holder.distrustClock(store: store)
-        slotBatcher.distrustClock(now: now)
-        accountBatcher.distrustClock()
-        wallClocks.distrustClock(since: ownWallClock?.readAt, now: now)
-        refillWatch.distrustClock(since: ownWallClock?.readAt, drift: state.parameters.drift, now: now)
-        ownWallClock = nil
+    private mutating func submit(_ operation: AccountOperation, forReader number: UInt64, now: ClockTime) {
+        guard replica.servedGenesis != nil, replica.state.accounts.journal.takes(operation) else {
+            return outputs.journalAnswers.append(
+                (number, .unavailable(replica.servedGenesis == nil ? .starting : .notUpgraded)))
+        }
+        submit(operation, for: .journal(number), now: now)
+    }
+
+    // MARK: The disk
+
+    /// Says that this write and all earlier ones are durable.
+    public mutating func written(_ number: UInt64, now: ClockTime) { replica.written(number, into: &outputs) }
+
+    /// Compacts the log, or reports the state's digest.
+    public mutating func encoded(_ image: EncodedImage) { replica.encoded(image, into: &outputs) }
+
+    /// Renews the data folder once this entry is applied, unless the newest snapshot has it.
+    package mutating func renewFolder(at index: LogIndex) { replica.renewFolder(at: index) }
+
+    /// Takes what the last process on this disk has stored. Call it before the first event.
+    public mutating func resume(from saved: SavedAxes, at now: MachineTime, refills: OutageRefill) {
+        if now.boot != 0, now.boot == saved.time.boot { replica.resumeWallClock(from: saved.time) }
+        guard saved.cluster == cluster else { return }
+        accounts.resume(leftovers: saved.leftovers)
+        outages.measure(since: saved, at: now, refills: refills, in: &replica)
+    }
+
+    /// What the next process on this disk needs to measure an outage; nil if the stored axes must stay.
+    public func savedAxes(at now: MachineTime) -> SavedAxes? {
+        var saved: SavedAxes? = outages.axesToSave(of: replica, owner: owner, at: now)
+        saved?.leftovers = accounts.leftovers.batches
+        return saved
+    }
+
+    /// The same, with the tokens that this process has not returned. It must handle no event afterwards.
+    package func savedAxes(atStop now: MachineTime) -> SavedAxes? {
+        var saved: SavedAxes? = savedAxes(at: now)
+        saved?.leftovers += accounts.batcher.leftovers(applied: replica.state.applied)
+        return saved
+    }
+
+    /// The disk has refused ``savedAxes(at:)``. Those that it has may be of earlier epochs, and measure no outage.
+    public mutating func couldNotSaveAxes() { outages.couldNotSaveAxes() }
+
+    // MARK: Stopping
+
+    /// Tells the leader that this node is about to stop. The leader then asks for its ranges, until ``hasDrained`` is
+    /// true.
+    public mutating func drain() {
+        standing.drain(at: replica.ticks)
+        slots.drain()
+        outputs.sendsGoodbye = true
+    }
+
+    /// Drains, and gives up the turns after `lastTurn`. Their callers must get errors.
+    package mutating func drain(lastTurn: ClockTime) {
+        holder.endTurns(after: lastTurn)
+        drain()
+    }
+
+    /// Whether it stops, and the tokens of the turns that it has given up are back.
+    package var hasReturnedTurns: Bool { standing.isDraining && holder.hasReturnedTurns }
+
+    /// Whether this node has returned its allowances, and given away all ranges and, if another node can take it, the
+    /// leadership.
+    public var hasDrained: Bool {
+        guard standing.isDraining, owner.held == 0, replica.raft.role != .leader || !leadership.assigner.hasEligibleNode
+        else { return false }
+        return standing.mayEnd(
+            beside: replica,
+            isSettled: holder.hasReturnedAll && !clients.lender.awaitsReturns && accounts.batcher.pendingCount == 0)
+    }
+
+    // MARK: The work that follows from a batch of events
+
+    /// Whether ``finish(now:)`` would begin by applying about a dozen calls or more. That takes longer than a second
+    /// write to each peer.
+    public var hasMuchToApply: Bool { replica.raft.bytesToApply >= 512 }
+
+    /// Takes the log's writes and messages that are due, ahead of ``finish(now:)``. If the driver carries them out now,
+    /// the disk and the other nodes work while this node applies entries (see `GroupCommit`).
+    public mutating func takeWorkOfLog() -> (writes: [Write], messages: [Outgoing]) {
+        replica.takeOutgoing(into: &outputs)
+        defer { outputs.messages.removeAll(where: \.isOfLog) }
+        return (outputs.writes.takeAll(), outputs.messages.filter(\.isOfLog))
+    }
+
+    /// Handles all events since the last call, and returns what the driver has to carry out.
+    public mutating func finish(now: ClockTime) -> Outputs {
+        var result = Outputs()
+        finish(now: now, into: &result)
+        return result
+    }
+
+    /// Does the same as ``finish(now:)``, but reuses the arrays of `result`.
+    public mutating func finish(now: ClockTime, into result: inout Outputs) {
+        result.removeAll()
+        let isTick: Bool = replica.takeTick()
+        if isTick { tickParts(now: now) }
+        // Each step may cause work for the others: an answer to ourselves settles requests, and a commit applies
+        // covers. Usually it takes two or three rounds. The limit only keeps a bug from hanging the node.
+        for round in 0..<64 {
+            var didSomething: Bool = advanceLog(now: now)
+            didSomething = giveUpTurns(now: now) || didSomething
+            // The leader works in the first round, so that its proposals leave with this batch and not at the next
+            // tick.
+            if round == 0, isTick { didSomething = lead(now: now) || didSomething }
+            didSomething = proposeAccounts(now: now, isTick: isTick && round == 0) || didSomething
+            didSomething = exchangeReports(now: now) || didSomething
+            didSomething = flushOwner(now: now, isTick: isTick && round == 0) || didSomething
+            didSomething = slots.propose(to: &replica, now: now) || didSomething
+            didSomething = passOnDecisions(now: now) || didSomething
+            if !didSomething { break }
+        }
+        if standing.noteChanges(of: replica, served: owner.served, into: &outputs) {
+            owner.leaderChanged()
+            slots.leaderChanged()
+            accounts.leaderChanged()
+        }
+        if isTick {
+            replica.noteProgress()
+            replica.encodeIfDue(isDraining: standing.isDraining, into: &outputs)
+        }
+        collectAnswers(now: now)
+        standing.noteVitals(of: replica, served: owner.served)
+        outputs.ticksAtOnce = replica.rest(isIdle: standing.mayRest(beside: replica) && outputs.hasOnlyHeartbeats)
+        swap(&result, &outputs)
+    }
+
+    private mutating func tickParts(now: ClockTime) {
+        standing.formIfPossible(&replica, into: &outputs)
+        standing.forgetFormerMembers(of: replica, into: &outputs)
+        outages.tick(&replica, owner: &owner, into: &outputs, now: now)
+        if standing.isDraining { holder.stopBorrowing(store: store, now: now) }
+        holder.tick(store: store, now: now)
+        replica.sweep(by: &owner, now: now)
+        clients.tick()
+        slots.tick(table: replica.state.slots, now: now)
+        expireKeyRequests(now: now)
+        changes.tick(replica.ticks, into: &outputs, now: now)
+    }
+
+    private mutating func collectAnswers(now: ClockTime) {
+        clients.sendAnswers(into: &outputs)
+        holder.tellWatchers(on: store)
+        slots.answer(from: replica.state.slots, counts: &holder.decisions, into: &outputs, now: now)
+        clients.sendVerdicts(into: &outputs)
+        swap(&outputs.admissions, &owner.admissions)
+        swap(&outputs.lentAllowances, &owner.lentAllowances)
+        swap(&outputs.returnedTo, &owner.returnedTo)
+        swap(&outputs.resets, &owner.resets)
+    }
+
+    /// Returns whether it has given up any.
+    private mutating func giveUpTurns(now: ClockTime) -> Bool {
+        guard holder.giveUpTurns(logTime: replica.state.accounts.clock.time, store: store, now: now) else {
+            return false
+        }
+        if standing.isDraining { owner.expectRepeats(now: now) }
+        return true
+    }
+
+    /// Does the leader's work. Returns whether it has proposed something.
+    private mutating func lead(now: ClockTime) -> Bool {
+        guard replica.raft.role == .leader else {
+            leadership.follow()
+            return false
+        }
+        accounts.keepClockRunning(in: replica, now: now)
+        let hasProposed: Bool = leadership.lead(
+            &replica, status: ownStatus, owner: &owner, standing: &standing, into: &outputs, now: now)
+        slots.lead(by: leadership.assigner, table: replica.state.slots, now: now)
+        return hasProposed
+    }
+
+    /// Sends the reports that are due. Reports to this node itself take the same path without the network.
+    private mutating func exchangeReports(now: ClockTime) -> Bool {
+        let due: [(to: NodeID, report: Report)] = holder.reportsDue(store: store, now: now)
+        let node: NodeID = replica.configuration.node
+        for (target, asked) in due {
+            let report: Report = replica.state.withoutBlockedLoans(asked)
+            guard target == node else {
+                outputs.send(.report(report), to: target)
+                continue
+            }
+            if let answer = owner.receive(report, from: target, state: replica.state, now: now) {
+                holder.receive(answer, store: store, now: now)
+            }
+        }
+        return due.contains { $0.to == node }
+    }
+
+    private mutating func flushOwner(now: ClockTime, isTick: Bool) -> Bool {
+        let (messages, proposals) = owner.flush(state: replica.state, now: now, isTick: isTick)
+        let node: NodeID = replica.configuration.node
+        for (target, message) in messages {
+            if target == node, case .verdicts(let conversation, let batch) = message {
+                holder.receive(verdicts: batch, conversation: conversation, store: store, now: now)
+            } else {
+                outputs.send(message, to: target)
+            }
+        }
+        // A proposal that finds no leader is lost. The owner repeats it later.
+        for command in proposals { _ = replica.propose(command) }
+        return !proposals.isEmpty || messages.contains { $0.to == node }
+    }
+
+    /// Returns whether a decision has led to further work.
+    private mutating func passOnDecisions(now: ClockTime) -> Bool {
+        var hasWork: Bool = false
+        var all: [Holder.Decided] = holder.takeDecided()
+        defer { holder.reuse(&all) }
+        if outputs.decided.isEmpty, all.indices.allSatisfy({ all[$0].sink >= 0 }) {
+            swap(&outputs.decided, &all)
+            return holder.hasAccountWork
+        }
+        for decided in all {
+            switch decided.sink {
+            case Holder.clientSink: clients.decidedReported(decided, by: &holder, into: &outputs, now: now)
+            case Holder.callSink:
+                let unheard: UInt64? = clients.decidedCall(
+                    decided, by: &holder, accounts: replica.state.accounts, store: store, into: &outputs, now: now)
+                if let unheard { submit(clientCall: Call(ending: unheard, actual: 0).request, now: now) }
+            case Holder.operatorSink:
+                perform(keyRequests.decided(decided, state: replica.state, directory: holder.directory), now: now)
+                hasWork = true
+            default: outputs.decided.append(decided)
+            }
+        }
+        return hasWork || holder.hasAccountWork
+    }
+
+    // MARK: Committed entries
+
+    private mutating func advanceLog(now: ClockTime) -> Bool {
+        var didSomething: Bool = false
+        // `takeReady` checks this too, but even a nil `Ready` is expensive to return.
+        while replica.raft.hasReady, let ready = replica.takeReady(into: &outputs) {
+            didSomething = true
+            if let snapshot = ready.snapshot, replica.adopt(snapshot, into: &outputs, now: now) {
+                adopted(now: now)
+                outputs.events.append(.adoptedSnapshot(snapshot.index))
+            }
+            for entry in ready.committed { apply(entry, now: now) }
+            changes.completeReads(of: ready, applied: replica.state.applied, into: &outputs)
+        }
+        return didSomething
+    }
+
+    private mutating func apply(_ entry: Entry, now: ClockTime) {
+        guard let command = replica.open(entry, into: &outputs) else { return }
+        let incarnation: UInt64 = replica.configuration.incarnation
+        if case .outage(_, _, let isCertain, let request) = command {
+            outages.applied(isOwn: request.incarnation == incarnation, isCertain: isCertain, at: replica.ticks)
+        }
+        let effects: [Effect] = replica.apply(command, of: entry, now: now)
+        if case .accounts(let batch) = command { accounts.repeatIfLate(batch, in: replica) }
+        owner.applied(effects, state: replica.state, now: now)
+        holder.applied(effects, state: replica.state, now: now)
+        for effect in effects {
+            switch effect {
+            case .formed:
+                outputs.events.append(.formed(cluster: replica.state.genesis!.cluster))
+                renewDirectory()
+            case .rulesChanged:
+                outputs.events.append(.rulesChanged(count: replica.state.rules.count, index: entry.index))
+                renewDirectory()
+            case .moved(let rules): moved(rules)
+            case .plansEnded(let requests), .erasedFromTrials(let requests):
+                for request in requests { changed(by: request, now: now) }
+            case .membersChanged:
+                outputs.events.append(.membersChanged(replica.state.members.all))
+                standing.updatePeers(of: replica, into: &outputs)
+            case .upgraded(let format):
+                replica.switched()
+                renewDirectory()
+                outputs.events.append(.upgraded(format))
+            case .done(let request, _) where request.number == ComparisonSchedule.requestNumber:
+                leadership.compared(at: replica.ticks)
+                replica.keepForComparison()
+            case .done(let request, let refusal) where request.incarnation == incarnation:
+                changes.applied(
+                    request.number, refusal: refusal, at: entry.index, in: &replica, drift: slots.batcher.drift,
+                    into: &outputs, now: now)
+            case .slots(let events, let request):
+                slots.applied(events, by: request, at: entry.index, in: replica, now: now)
+            case .accounts(let outcomes):
+                if case .accounts(let batch) = command { applied(batch, outcomes: outcomes, now: now) }
+            case .released:
+                if case .release(let chunk) = command { owner.released(by: chunk) }
+            case .done, .assigned, .covered, .stamped:
+                continue
+            }
+        }
+    }
+
+    /// Continues with a state that came from a snapshot.
+    private mutating func adopted(now: ClockTime) {
+        owner.restored(state: replica.state, now: now)
+        holder.restored(state: replica.state, now: now)
+        slots.restored(replica.state.slots, now: now)
+        standing.updatePeers(of: replica, into: &outputs)
+        renewDirectory()
+        for (caller, outcome) in accounts.restored(replica.state.accounts) { deliver(outcome, to: caller, now: now) }
+    }
+
+    private mutating func renewDirectory() {
+        guard let new = replica.makeDirectory() else { return }
+        slots.rulesChanged(drift: new.drift)
+        holder.decisions.follow(DecisionCounts.Renumbering(from: holder.directory, to: new))
+        holder.directory = new
+        owner.follow(new)
+        accounts.shareBudget(with: &owner, in: replica)
+        outputs.directory = new
+        outputs.clientRules = replica.makeClientRules()
+    }
+
+    /// Handles the rules that calls have moved to the log (design, "The move").
+    private mutating func moved(_ rules: [UInt64]) {
+        renewDirectory()
+        for name in replica.state.rules.map(\.rule.name) where rules.contains(replica.state.accounts.hash(ofRule: name))
+        {
+            outputs.events.append(.ruleMoved(name, replica.state.home(ofRule: name)!))
+        }
+    }
+
+    /// Makes a committed change of keys act at this node, and tells its clients of blocks.
+    private mutating func changed(by request: KeyRequest, now: ClockTime) {
+        holder.forget(after: request, store: store, now: now)
+        if request.items[0].action == .erase {
+            holder.forget(name: request.items[0].key, ofRule: replica.state.accounts.hash(ofRule: request.rule))
+        }
+        // Keys drain at the rates of their new plans. Those may be from an earlier or later rule.
+        for (account, plan) in holder.directory?.newPlans(by: request) ?? [] {
+            owner.follow(plan, of: account.id, in: account.range, state: replica.state, now: now)
+        }
+        let blocks: [KeyRequest.Item] = request.items.filter {
+            if case .block(.some) = $0.action { true } else { false }
+        }
+        if !blocks.isEmpty { outputs.blockedKeys.append(KeyRequest(rule: request.rule, items: blocks)) }
+    }
+
+    // MARK: Operations on accounts
+
+    private mutating func submit(
+        _ operation: consuming AccountOperation, for caller: AccountBatcher.Caller, now: ClockTime
+    ) {
+        let outcome: AccountOutcome? = accounts.submit(
+            consume operation, for: caller, to: replica, holder: holder, owner: owner, now: now)
+        if let outcome { deliver(outcome, to: caller, now: now) }
+    }
+
+    /// Passes the holder's operations on, and proposes the batches that are due. Returns whether there were any.
+    private mutating func proposeAccounts(now: ClockTime, isTick: Bool) -> Bool {
+        if isTick || accounts.batcher.hasRequeued {
+            for (caller, outcome) in accounts.expire(now: now) { deliver(outcome, to: caller, now: now) }
+        }
+        if isTick {
+            for operation in accounts.tick(replica, owner: &owner) { submit(operation, for: .nobody, now: now) }
+        }
+        // Plain commands come after the allowances that return for them, and before the holder borrows again.
+        var hasReturned: Bool = false
+        if plainLists.prepare(by: &holder, store: store, now: now) {
+            hasReturned = submitOwnOperations(now: now)
+            for list in plainLists.send(now: now) {
+                submit(plainLists.operation(of: list), for: .plain(list), now: now)
+            }
+        }
+        plainLists.expire(into: &outputs, now: now)
+        accounts.serve(&holder, from: replica, store: store, now: now)
+        let hasAsked: Bool = submitOwnOperations(now: now)
+        return accounts.propose(to: &replica, isTick: isTick, now: now) || hasReturned || hasAsked
+    }
+
+    /// Passes the holder's operations to the proposer. Returns whether there were any.
+    private mutating func submitOwnOperations(now: ClockTime) -> Bool {
+        guard var own = holder.takeAccountOperations() else { return false }
+        for i in own.operations.indices { submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now) }
+        holder.reuse(&own.operations)
+        return true
+    }
+
+    /// Handles a batch that has counted, in the order of its operations.
+    private mutating func applied(_ batch: AccountBatch, outcomes: [AccountOutcome], now: ClockTime) {
+        let callers: [AccountBatcher.Caller] = accounts.applied(batch, outcomes: outcomes, in: replica, now: now)
+        holder.expectDecisions(callers.count)
+        for i in outcomes.indices {
+            switch batch.operations[i] {
+            case .change(let request, _):
+                if case .changed(let answer) = outcomes[i], answer.hasChanged { changed(by: request, now: now) }
+            case .end, .giveUp:
+                guard case .ended(let ended?) = outcomes[i] else { break }
+                holder.expectRest(of: ended, store: store, now: now)
+                if i < callers.count, case .holder = callers[i] { break }
+                guard batch.proposer.node == replica.configuration.node else { break }
+                holder.repeatRefunds(of: ended, now: now)
+            case .undo(let undo): holder.expectTokens(of: undo, store: store, now: now)
+            case .plain(let commands): applied(commands, now: now)
+            default: break
+            }
+            guard i < callers.count else { continue }
+            var outcome: AccountOutcome = outcomes[i]
+            if replica.state.accounts.holds.count > 0, case .request(let request) = batch.operations[i] {
+                replica.state.accounts.addReservations(to: &outcome, of: request)
+            }
+            deliver(outcome, to: callers[i], now: now)
+            if case .client = callers[i], case .request(let request) = batch.operations[i],
+                case .answer(let answer) = outcomes[i], answer.lent > 0
+            {
+                returnIfUnheard(answer, to: request, of: callers[i], now: now)
+            }
+        }
+    }
+
+    /// Puts back an allowance whose client has disconnected, as it does when the log is slow.
+    private mutating func returnIfUnheard(
+        _ answer: AccountAnswer, to request: AccountRequest, of caller: AccountBatcher.Caller, now: ClockTime
+    ) {
+        guard case .client(let id, _) = caller, clients.hasLeft(ClientID(id)) else { return }
+        let returned = AccountReturn(answer.lent, of: request.account, request.limits, countedBy: answer)
+        submit(.putBack(returned), for: caller, now: now)
+    }
+
+    /// Passes an outcome to whoever waits for it.
+    private mutating func deliver(_ outcome: AccountOutcome, to caller: AccountBatcher.Caller, now: ClockTime) {
+        switch (caller, outcome) {
+        case (.holder(let number), .answer(let answer)): holder.receive(answer, to: number, store: store, now: now)
+        case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)
+        case (.holder(let number), .notEnded(let why)): holder.receive(why, to: number, now: now)
+        case (.holder(let number), .undone(let result)): holder.receive(result, to: number, now: now)
+        case (.holder(let number), .progressed(let result)): holder.receive(result, to: number, now: now)
+        case (.client(let id, let number), .answer(let answer)): clients.add(answer, to: number, of: ClientID(id))
+        case (.client(let id, let number), .ended): clients.add(AccountAnswer(), to: number, of: ClientID(id))
+        case (.keyRequest(let number), .changed(let answer)):
+            perform(keyRequests.changed(answer, for: number, state: replica.state, holder: holder), now: now)
+        case (.keyRequest(let number), .answer(let answer)):
+            perform(keyRequests.read(answer, for: number, state: replica.state, holder: holder, now: now), now: now)
+        case (.journal(let number), .journal(let answer)): outputs.journalAnswers.append((number, answer))
+        case (.journal(let number), .answer(let answer)):
+            outputs.journalAnswers.append((number, .unavailable(answer.refusal.failure ?? .timeout)))
+        case (.change(let number), .answer(let answer)):
+            let result: Completion.Result = answer.refusal == .quota ? .applied(replica.state.applied) : .unknown
+            changes.complete(number, result, into: &outputs)
+        case (.plain(let number), _): plainLists.answer(number, outcome, into: &outputs, now: now)
+        case (.nobody, _): break
+        case (.holder, _), (.client, _), (.keyRequest, _), (.change, _), (.journal, _):
+            preconditionFailure("\(outcome) is not the kind of outcome that \(caller) waits for")
+        }
+    }
+
+    /// Ends this node's allowances and remembered refusals for the keys that any node's commands write.
+    private mutating func applied(_ commands: PlainCommands, now: ClockTime) {
+        guard holder.hasAccountLoans else { return }
+        for command in commands.all where command.stores || command.action == .delete {
+            holder.forgetLoan(of: command.key, store: store, now: now)
+        }
+    }
+
+    // MARK: Monitoring
+
+    /// Whether the node has last said that it is ready. Then a failover does not change that.
+    package var wasReady: Bool {
+        get { standing.wasReady }
+        set { standing.said(isReady: newValue) }
     }
 
     /// Records each admission in the outputs from now on, for a decision log.
     public mutating func traceAdmissions() {
         owner.isTracing = true
-        lender.isTracing = true
+        clients.traceAdmissions()
     }
+
+    /// A limit for which this node has refused a new key since the last call.
+    package mutating func takeLimitWithoutRoom() -> BudgetedLimit? {
+        let (ofBucket, ofAccount) = (owner.limitWithoutRoom.take(), accounts.takeLimitWithoutRoom())
+        return ofBucket ?? ofAccount
+    }
+
+    // Reading the traffic of keys brings it up to date, so these three are here and not in `Inspection`.
+
+    mutating func busiestKeys(
+        _ count: Int, refused: Int, now: ClockTime, where matches: (RequestedBucket) -> Bool
+    ) -> [(bucket: RequestedBucket, key: [UInt8], tokens: Int64, admittedPerSecond: Double, refusedPerSecond: Double)] {
+        holder.hotKeys(count, refused: refused, now: now, where: matches)
+    }
+
+    mutating func traffic(of id: BucketID, now: ClockTime) -> (admitted: Double, refused: Double) {
+        holder.rates(of: id, now: now)
+    }
+
+    mutating func recentSlotKeys(now: ClockTime) -> [(key: BucketID, value: SlotKeys.Entry)] {
+        slots.recentKeys(now: now)
+    }
+
+    // MARK: Simulations
+
+    /// Starts an election without a reason. Simulations use it to make rare events frequent.
+    package mutating func campaign() { replica.campaign(withPreVotes: true) }
+
+    /// Starts an election without pre-votes, for the same purpose.
+    package mutating func stand() { replica.campaign(withPreVotes: false) }
+
+    /// Limits the number of bounds in a command, for the same purpose.
+    package mutating func limitCommands(toBounds maximum: Int) { owner.maximumBounds = maximum }
+
+    /// Makes this node's replica differ from the others.
+    mutating func falsifyState(_ change: (inout ReplicatedState) -> Void) { replica.falsify(change) }
 }

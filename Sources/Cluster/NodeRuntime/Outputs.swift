@@ -148,6 +148,14 @@ public struct Outputs: Sendable {
 
     public init() {}
 
+    mutating func send(_ message: CoordinationMessage, to peer: NodeID) {
+        messages.append(Outgoing(.coordination(message), to: peer))
+    }
+
+    mutating func complete(_ number: UInt64, _ result: Completion.Result) {
+        completions.append(Completion(number: number, result: result))
+    }
+
     /// Removes everything. The arrays keep their capacity for the next batch.
     package mutating func removeAll() {
         writes.clear()

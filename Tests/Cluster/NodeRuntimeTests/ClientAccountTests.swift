@@ -61,7 +61,7 @@ struct ClientAccountTests {
     @Test("A node takes a client's call for three permits whole or not at all", arguments: 0...2)
     func clientAtItsLimit(room: Int) throws {
         let cluster = cluster(seed: 5, [])
-        let (client, before) = (ClientID(99), AccountClient.maximumPending - room)
+        let (client, before) = (ClientID(99), EmbeddedClients.maximumOperations - room)
         let operations: [AccountOperation] = (0..<before + 4).map { i in
             var request = AccountRequest(
                 account: BucketID(high: 1, low: UInt64(i)), limits: .rule(1, plan: .none), cost: 1, count: 1)
@@ -70,7 +70,8 @@ struct ClientAccountTests {
         }
         let turnedAway: [Int] = cluster.act(0) { runtime, now in
             runtime.receive(operations, first: 0, from: client, now: now)
-            return runtime.accountClients.removeValue(forKey: client)!.answers.map { Int($0.number) - before }
+            defer { runtime.clientDisconnected(client) }
+            return runtime.clients.operations[client]!.answers.map { Int($0.number) - before }
         }
         #expect(turnedAway == (room == 0 ? [0, 1, 2, 3] : [3]))
     }

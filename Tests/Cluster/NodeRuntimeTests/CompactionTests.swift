@@ -16,7 +16,7 @@ struct CompactionTests {
     }
 
     private func hasSnapshot(_ cluster: SimulatedCluster) -> Bool {
-        cluster.nodes[0].process!.runtime.raft.snapshotIndex > 0
+        cluster.nodes[0].process!.runtime.replica.raft.snapshotIndex > 0
     }
 
     @Test func boundsOfSlowLimitsAreCompactedSoon() throws { #expect(hasSnapshot(try filled(period: day))) }

@@ -27,10 +27,10 @@ struct ComparisonTests {
         for _ in 0..<2 { script.take(10) }
         script.cluster.run(for: second)
         let process = script.cluster.nodes[1].process!
-        let stale: Precedents = process.runtime.state.accounts.precedents
+        let stale: Precedents = process.runtime.replica.state.accounts.precedents
         script.cluster.change(script.cluster.leader!, [.put(try rule.keeping(Bookkeeping(notifyAt: [50])))])
         script.cluster.run(for: second)
-        if isPlanted { process.runtime.state.accounts.precedents = stale }
+        if isPlanted { process.runtime.falsifyState { $0.accounts.precedents = stale } }
         #expect(script.take(40).isAllowed)
         script.cluster.run(for: 11 * second)
         let found: ReplicaComparison = try #require(comparison(in: script.cluster))

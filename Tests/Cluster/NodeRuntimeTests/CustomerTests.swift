@@ -57,7 +57,7 @@ struct CustomerTests {
         let script = Script([try shop(notifyAt: [1])])
         let node: Int = script.cluster.living.first { $0 != script.cluster.leader }!
         var spent: Int = 0
-        while spent < 99, script.cluster.nodes[node].process!.runtime.state.accounts.awaitsLoans == false {
+        while spent < 99, script.cluster.nodes[node].process!.runtime.replica.state.accounts.awaitsLoans == false {
             script.take(1, at: node)
             spent += 1
         }

@@ -26,10 +26,10 @@ struct FormatSwitchTests {
     @Test func beforeTheSwitchItServesNothingAndProposesNothingElse() throws {
         var ticksBefore = 0
         _ = try format(of: Membership(voters: voters), [2, 3]) { node in
-            guard node.state.awaitsSwitch else { return }
+            guard node.replica.state.awaitsSwitch else { return }
             ticksBefore += 1
             _ = node.change(rules: [])
-            let proposed: [Command] = node.raft.entries(from: 3, maximumBytes: .max).compactMap {
+            let proposed: [Command] = node.replica.raft.entries(from: 3, maximumBytes: .max).compactMap {
                 try? Command(decoding: $0.payload)
             }
             let isStarting: Bool = node.directory == nil && node.image() == nil && node.endOfJournal == nil
@@ -42,7 +42,7 @@ struct FormatSwitchTests {
         let new = ClusterMember(node: NodeID(4), address: Address(host: "host-4", port: 1))
         var listed: [NodeID] = []
         _ = try format(of: Membership(voters: voters), [2, 3]) { node in
-            listed = node.state.members.all.map(\.node)
+            listed = node.replica.state.members.all.map(\.node)
             if !listed.contains(new.node) { _ = node.change(members: [.add(new)]) }
         }
         #expect(listed == (1...4).map { NodeID($0) })
@@ -79,9 +79,9 @@ struct FormatSwitchTests {
                     now: now)
             }
         }
-        let (role, applied) = (node.raft.role, node.state.applied)
+        let (role, applied) = (node.replica.raft.role, node.replica.state.applied)
         #expect(role == .leader && applied > 2, "it could have committed a switch")
-        return node.state.format
+        return node.replica.state.format
     }
 
     private func answer(to message: Message) -> Message.Body? {

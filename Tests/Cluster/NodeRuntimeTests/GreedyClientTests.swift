@@ -26,9 +26,9 @@ import Testing
     @discardableResult
     private func send(_ report: Report, from client: UInt64) -> Bool {
         cluster.act(0) { runtime, now in
-            let before = runtime.lender.counters.reports
+            let before = runtime.clients.lender.counters.reports
             try? runtime.receive(.report(report), from: ClientID(client), now: now)
-            return runtime.lender.counters.reports > before
+            return runtime.clients.lender.counters.reports > before
         }
     }
 
@@ -45,7 +45,7 @@ import Testing
     @Test("A connection has one conversation at a time")
     func conversations() {
         for conversation in 1...100 as ClosedRange<UInt64> { send(report(1, in: conversation), from: 1) }
-        #expect(cluster.act(0) { runtime, _ in runtime.lender.conversationCount } == 1)
+        #expect(cluster.act(0) { runtime, _ in runtime.clients.lender.conversationCount } == 1)
     }
 
     @Test("Clients that acknowledge nothing cannot make a node keep more than its limit", .slow)
@@ -54,7 +54,7 @@ import Testing
         for client in 1...fitting + 1 {
             #expect(send(report(1, in: client, groups: Report.maximumGroups), from: client))
             cluster.run(for: 20 * millisecond)
-            let kept = cluster.act(0) { runtime, _ in runtime.lender.keptCount }
+            let kept = cluster.act(0) { runtime, _ in runtime.clients.lender.keptCount }
             #expect(kept == Int(min(client, fitting)) * Report.maximumGroups)
         }
     }

@@ -23,7 +23,7 @@ struct BlockTests {
         try run.begin(.acquire([Model.Permit("r", "k", cost: 3)]), as: 0, at: node)
         for _ in 0..<50_000 where run.cluster.scriptAnswers!.decided.isEmpty { run.cluster.run(for: 20_000) }
         #expect(run.decisions(1).first?.account?.blockedUntil != nil)
-        let hasBlocks = run.cluster.nodes[node].process!.runtime.state.accounts.hasBlocks
+        let hasBlocks = run.cluster.nodes[node].process!.runtime.replica.state.accounts.hasBlocks
         #expect(hasBlocks)
     }
 

@@ -75,7 +75,7 @@ struct CrashedQueueTests {
         run.call(.put(rule))
         #expect(run.take(1).dueIn ?? 0 > 400)
         let bucket = try #require(run.cluster.bucket(owner, rule: "r", key: "k"))
-        #expect(run.cluster.nodes[owner].process!.runtime.state[bucket.range].queues.all.count == 1)
+        #expect(run.cluster.nodes[owner].process!.runtime.replica.state[bucket.range].queues.all.count == 1)
     }
 
     /// Its node repeats the refund after its restart, to an owner that has only the log.

@@ -46,7 +46,9 @@ import Testing
         cluster.stop(cluster.living) { cluster, i in cluster.after(second) { $0.start(i) } }
         var isCovered = false
         let hasStopped = cluster.run(atMost: 3 * second) {
-            if let process = $0.nodes[leader].process { isCovered = process.runtime.state[range].coveredEpoch == epoch }
+            if let process = $0.nodes[leader].process {
+                isCovered = process.runtime.replica.state[range].coveredEpoch == epoch
+            }
             return $0.living.isEmpty
         }
         try #require(hasStopped)

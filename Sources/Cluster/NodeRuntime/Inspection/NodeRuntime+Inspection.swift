@@ -1,123 +1,183 @@
-import MillraceClusterState
-package import MillraceHolders
-package import MillraceLimiterCore
-package import MillraceOwners
-package import MillraceSlots
-package import Raft
+public import MillraceAccounts
+import MillraceBasics
+public import MillraceClusterState
+public import MillraceDescriptors
+import MillraceHolders
+public import MillraceLimiterCore
+import MillraceOwners
+public import Raft
 
-/// The figures that most of the simulator's invariants depend on. If they have not changed, those invariants need no
-/// check.
-package struct NodeVitals: Equatable, Sendable {
-    package var role = Role.follower
-    package var term: Term = 0
-    package var commitIndex: LogIndex = 0
-    package var lastIndex: LogIndex = 0
-    package var served: UInt64 = 0
-
-    package init() {}
-
-    init(role: Role, term: Term, commitIndex: LogIndex, lastIndex: LogIndex, served: UInt64) {
-        self.role = role
-        self.term = term
-        self.commitIndex = commitIndex
-        self.lastIndex = lastIndex
-        self.served = served
-    }
-}
-
-/// Access for the simulator's invariants. No decision depends on it.
+/// What the driver and operators may read. Nothing here can change a part of the node.
 extension NodeRuntime {
-    /// Calls `body` for each range that this process serves and has a cover for.
-    package func forEachCovered(now: ClockTime, _ body: (RangeID, _ epoch: UInt64, _ axis: AxisTime) -> Void) {
-        for range in RangeID.all where owner.served & 1 << UInt64(range.rawValue) != 0 && owner.isCovered(range) {
-            if let axis = owner.axis(of: range, at: now) { body(range, state.epoch(of: range), axis) }
+    // MARK: The node and its cluster
+
+    public var configuration: NodeConfiguration { replica.configuration }
+
+    /// The number of this node's cluster; nil until it belongs to one.
+    public var cluster: UInt64? { replica.cluster }
+
+    /// The members that the log on the disk named at the start, as far as it went. Some of that may not be committed,
+    /// so it only says where to look for the others.
+    public var membersAtStart: ClusterMembers { replica.atStart.members }
+
+    /// The nodes whose votes count, in ascending order. While the voters change, these are the old and the new ones.
+    public var electors: [NodeID] { replica.electors }
+
+    /// Whether this node has had no leader for longer than an election takes. The members may have changed while it
+    /// was away, so it should also listen to nodes of its cluster that it does not know.
+    public var mayHaveMissedMembers: Bool { standing.mayHaveMissedMembers(of: replica) }
+
+    /// The random number of this node's disk.
+    public var disk: UInt64 { replica.raft.ownMember.disk }
+
+    /// Whether this node waits for a new cluster to be formed.
+    public var isForming: Bool { standing.isForming }
+
+    /// Why this node cannot decide for every key, for an operator; nil if it can.
+    ///
+    /// During a failover or a handover, requests only wait. All nodes go through it together, so a load balancer must
+    /// not eject them for that.
+    public func notReadyReason(now: ClockTime) -> String? {
+        standing.notReadyReason(of: replica, holder: holder, now: now)
+            ?? (accounts.leftovers.batches.isEmpty
+                ? nil : "this node has yet to return the tokens that it held when it stopped")
+    }
+
+    public var view: NodeView {
+        NodeView(
+            raft: replica.raft.status, members: replica.state.members, membership: replica.raft.membership,
+            contacts: standing.contacts.all,
+            cluster: replica.state.genesis?.cluster, format: replica.state.format, rules: replica.state.rules,
+            ranges: RangeID.all.map {
+                NodeView.Range(range: $0, owner: replica.state.owner(of: $0)?.node, epoch: replica.state.epoch(of: $0))
+            },
+            served: owner.served, buckets: owner.bucketCount(state: replica.state),
+            bounds: RangeID.all.reduce(0) { $0 + replica.state.boundCount(of: $1) },
+            maximumKeys: KeyBudget(replica.state).quietKeys,
+            keyBudgetUsed: owner.budgetUsed(state: replica.state),
+            waitingAtOwner: owner.waitingGroups,
+            waitingAtHolder: holder.waitingCount,
+            newestStamp: RangeID.all.map { replica.state.stamp(of: $0) }.max() ?? AxisTime(ns: 0),
+            ownerCounters: owner.counters,
+            holderCounters: holder.counters, lenderCounters: clients.lender.counters)
+    }
+
+    /// A copy of the rules and of what was spent; nil if there is no cluster yet.
+    public func image() -> StateImage? { directory == nil ? nil : replica.state.image() }
+
+    // MARK: Rules
+
+    /// The rules in force; nil until the cluster exists, and its log has a format in which nodes serve.
+    public var directory: RuleDirectory? { holder.directory }
+
+    /// Why the log counts a rule's rates; nil if its owners do.
+    public func home(ofRule name: String) -> MoveCause? { replica.state.home(ofRule: name) }
+
+    /// The recent rule changes, newest first.
+    public var ruleChanges: [PastRuleChange] { replica.state.ruleChanges }
+
+    /// The domains of Envoy's rate limit service, sorted by name.
+    public var domains: [Domain] { replica.state.domains }
+
+    /// The recent changes of domains, newest first.
+    public var domainChanges: [PastDomainChange] { replica.state.domainChanges }
+
+    /// How a domain is to count if its file names no way: as it does now, or else as new domains do.
+    public func counting(ofDomain name: String) -> Counting {
+        domains.first { $0.name.utf8.elementsEqual(name.utf8) }?.counting ?? .standard
+    }
+
+    // MARK: What a change of rules would do
+
+    /// Whether the log has ``RuleCondition/ifHarmless(surveyed:)``.
+    package var logChecksLosses: Bool { replica.state.format >= .rows }
+
+    /// Why these changes must not reach the log; nil if they may.
+    func refusal(ofProposing changes: [RuleChange]) -> String? {
+        replica.state.refusal(ofSize: changes)
+            ?? IneffectiveRules.refusal(of: changes, to: replica.state.rules.map(\.rule))
+    }
+
+    /// Begins to look for what these changes would take from keys. Throws if the cluster would refuse them anyway.
+    package func survey(of changes: [RuleChange]) throws(RuleRefusal) -> LossSurvey {
+        if let reason = refusal(ofProposing: changes) { throw RuleRefusal(reason) }
+        return try replica.state.survey(of: changes)
+    }
+
+    /// The survey after one more short step.
+    package func advanced(_ survey: LossSurvey) -> LossSurvey {
+        var next: LossSurvey = survey
+        next.advance(in: replica.state.accounts)
+        return next
+    }
+
+    // MARK: The cluster's clock
+
+    /// How far the cluster's clock is ahead of a majority's wall clocks, in nanoseconds; negative if it is behind.
+    public var clockOffset: Int64 { replica.state.accounts.clock.offset }
+
+    /// How far the cluster's clock has leapt ahead of the time by which past usage expires, in nanoseconds.
+    public var retentionLag: Int64 { replica.state.accounts.clock.time - replica.state.accounts.clock.retentionTime }
+
+    /// The cluster's clock at the last batch, in nanoseconds since 1970.
+    public var clockTime: Int64 { replica.state.accounts.clock.time }
+
+    // MARK: Accounts
+
+    /// The last changes of keys, newest first.
+    public var keyChanges: [PastKeyChange] { replica.state.accounts.pastChanges }
+
+    /// The place behind the last notice that this node has; nil while it knows no cluster.
+    public var endOfNotices: Notice.Cursor? {
+        replica.servedGenesis.map { Notice.Cursor(cluster: $0.cluster, count: replica.state.accounts.noticeCount) }
+    }
+
+    /// Up to `top` notices after a cursor, or from the oldest one that is kept. Only those of the rules that `isWanted`
+    /// count. Nil while this node knows no cluster.
+    ///
+    /// It reads this node's replica, and costs nearly nothing if there is no news. So a reader can ask again and again.
+    public func notices(
+        after cursor: Notice.Cursor?, top: Int, ofRules isWanted: (String) -> Bool
+    ) -> NoticePage? {
+        replica.servedGenesis.map {
+            replica.state.accounts.notices(
+                after: cursor, top: top, in: $0.cluster, isWanted: isWanted)
         }
     }
 
-    /// Calls `body` with the epoch and the floor that the log has for each range.
-    package func forEachRange(_ body: (RangeID, _ epoch: UInt64, _ floor: AxisTime) -> Void) {
-        for range in RangeID.all { body(range, state.epoch(of: range), state.floor(of: range)) }
+    public var accountFigures: AccountFigures { accounts.figures(of: replica) }
+
+    /// How many keys of a rule have a planned end, by the plan that follows it.
+    public func plannedEnds(ofRule rule: String) -> [String?: Int] { replica.state.accounts.plannedEnds(ofRule: rule) }
+
+    /// The time zones that keys have as their own.
+    public var renewableZones: [TimeZoneRules] { replica.state.accounts.zonesOfKeys }
+
+    /// The number of keys for which this plan is stored.
+    public func keyCount(onPlan plan: String, ofRule rule: String) -> Int {
+        replica.state.accounts.keyCount(onPlan: plan, ofRule: rule)
     }
 
-    /// The members that are committed, as far as this node knows.
-    package var committedMembership: Membership { raft.membership(at: raft.commitIndex) }
-    package var membership: Membership { raft.membership }
+    // MARK: The journal
 
-    package var role: Role { raft.role }
-    package var term: Term { raft.term }
-    package var leader: NodeID? { raft.leader }
-    package var commitIndex: LogIndex { raft.commitIndex }
-    package var appliedIndex: LogIndex { state.applied }
-    package var firstIndex: LogIndex { raft.firstIndex }
-    package var lastIndex: LogIndex { raft.lastIndex }
-
-    /// The entry at `index`, if the log still has it.
-    package func entry(at index: LogIndex) -> Entry? {
-        raft.entries(from: index, maximumBytes: 0).first.flatMap { $0.index == index ? $0 : nil }
+    /// The place behind the last line that this node has; nil while it knows no cluster.
+    public var endOfJournal: JournalPage.Cursor? {
+        replica.servedGenesis.map { replica.state.accounts.journal.end(in: $0.cluster) }
     }
 
-    /// The term of the entry at `index`, if that is known.
-    package func termOfEntry(at index: LogIndex) -> Term? { raft.term(at: index) }
+    public var journalFigures: JournalFigures {
+        replica.state.accounts.journal.figures(
+            at: max(replica.state.accounts.clock.time, replica.clock.lastReading.map { $0.wall + clockOffset } ?? 0))
+    }
 
-    /// The ranges that this process serves, one bit each.
-    package var served: UInt64 { owner.served }
-
-    package func epoch(of range: RangeID) -> UInt64 { state.epoch(of: range) }
-    package func stamp(of range: RangeID) -> AxisTime { state.stamp(of: range) }
-
-    /// The axis of a range that this process serves.
-    package func axis(of range: RangeID, now: ClockTime) -> AxisTime? { owner.axis(of: range, at: now) }
-
-    /// Whether a cover of this process's tenure of a range has been applied.
-    package func isCovered(_ range: RangeID) -> Bool { owner.isCovered(range) }
-
-    /// The ranges that this process is giving back, one bit each.
-    package var releasing: UInt64 { owner.releasing }
-
-    /// The replicated state as bytes: equal states give equal bytes. Nil before the log's switch.
-    package var stateBytes: [UInt8]? { state.awaitsSwitch ? nil : state.snapshot() }
-
-    package var ruleNames: [String] { state.rules.map(\.rule.name) }
-    package var waitingAtOwner: Int { owner.waitingGroups }
-    package var waitingAtHolder: Int { holder.waitingCount }
-    package var waitingForSlots: Int { slotBatcher.waitingCount }
-    package var queuedSlotOperations: Int { slotBatcher.queuedCount }
-    package func grant(of slot: SlotID) -> SlotTable.Grant? { state.slots.grant(of: slot) }
-
-    /// The slots that this process has asked for and has seen granted; none while its operations are under way.
-    package var settledSlots: [SlotID] {
-        guard slotBatcher.isSettled else { return [] }
-        let (origin, snapshot) = (configuration.incarnation, raft.snapshotIndex)
-        var ids: [SlotID] = []
-        state.slots.forEachGrant { claim, grant in
-            if claim.origin == origin, grant.generation / SlotTable.callersPerGrant > snapshot { ids.append(claim.id) }
+    /// Up to `top` lines after a cursor, or from the oldest one that the reader has not acknowledged. It costs nearly
+    /// nothing if there is no news, so a reader can ask again and again.
+    public func journal(after cursor: JournalPage.Cursor?, top: Int, for reader: String = JournalChange.defaultReader)
+        -> JournalAnswer
+    {
+        replica.servedGenesis.map {
+            replica.state.accounts.journal.page(after: cursor, top: top, for: reader, in: $0.cluster)
         }
-        return ids.sorted()
+            ?? .unavailable(.starting)
     }
-
-    package var boundCount: Int { RangeID.all.reduce(0) { $0 + state.boundCount(of: $1) } }
-    package var ownerCounters: Owner.Counters { owner.counters }
-    package var holderCounters: Holder.Counters { holder.counters }
-    /// Batches of covers that have been proposed and not been applied.
-    package var coversInFlight: Int { owner.coversInFlight }
-
-    package func rangesWithLostBounds(now: ClockTime) -> [RangeID] { owner.rangesWithLostBounds(state: state, at: now) }
-
-    /// How far a bucket's `tat` is ahead of the axis, in nanoseconds; nil if this node does not own or know the bucket.
-    package func inspect(_ bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> Int64? {
-        owner.inspect(bucket, key: holder.identity(of: bucket, key: KeyBytes(key)), state: state, at: now).map {
-            $0.tat - $0.axis
-        }
-    }
-}
-
-extension NodeRuntime {
-    /// Starts an election without a reason. Simulations use it to make rare events frequent.
-    package mutating func campaign() { raft.campaign() }
-
-    /// Limits the number of bounds in a command, for the same purpose.
-    package mutating func limitCommands(toBounds maximum: Int) { owner.maximumBounds = maximum }
-
-    /// Starts an election without pre-votes, for the same purpose.
-    package mutating func stand() { raft.stand() }
 }

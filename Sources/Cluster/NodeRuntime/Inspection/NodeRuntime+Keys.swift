@@ -21,8 +21,7 @@ extension NodeRuntime {
         var keys = hotKeys(count, refused: refused, now: now) { bucket in
             hash.map { bucket.ruleHash == $0 } ?? !directory.isTried(bucket)
         }
-        slotDecisions.keys.refresh(now: now)
-        for (pool, entry) in slotDecisions.keys.entries.sorted(by: { $0.key < $1.key }) {
+        for (pool, entry) in recentSlotKeys(now: now) {
             guard rule == nil || rule == entry.rule, let shown = figures(of: entry, pool, now: now) else { continue }
             // The keys with tokens are at the front.
             if let at = keys.prefix(count).firstIndex(where: { $0.key == shown.key && $0.rule == shown.rule }) {
@@ -37,16 +36,17 @@ extension NodeRuntime {
 
     /// A key whose slots are asked for. If its rule has no rate, free slots take the place of tokens.
     private mutating func figures(of entry: SlotKeys.Entry, _ pool: BucketID, now: ClockTime) -> HotKey? {
-        guard let at = state.rules.place(ofRule: entry.rule), let slots = state.rules[at].rule.concurrency?.slots,
+        guard let at = replica.state.rules.place(ofRule: entry.rule),
+            let slots = replica.state.rules[at].rule.concurrency?.slots,
             var shown = key(KeyText.text(of: entry.key), ofRule: entry.rule, now: now)
         else { return nil }
         shown.refusedPerSecond += entry.perSecond.refused
-        if state.rules[at].rule.limitsTokens {
+        if replica.state.rules[at].rule.limitsTokens {
             // A request that takes both tokens and a slot counts once.
             shown.admittedPerSecond = max(shown.admittedPerSecond, entry.perSecond.admitted)
         } else {
             shown.admittedPerSecond = entry.perSecond.admitted
-            shown.tokens = Int64(max(0, slots - state.slots.usage(of: pool).held))
+            shown.tokens = Int64(max(0, slots - replica.state.slots.usage(of: pool).held))
             shown.limit = Int64(slots)
         }
         return shown
@@ -63,7 +63,7 @@ extension NodeRuntime {
         _ count: Int, refused: Int = 0, now: ClockTime, where matches: (RequestedBucket) -> Bool
     ) -> [HotKey] {
         guard let directory else { return [] }
-        return holder.hotKeys(count, refused: refused, now: now, where: matches).map { hot in
+        return busiestKeys(count, refused: refused, now: now, where: matches).map { hot in
             let (tokens, limit, holders) = nearestLimit(of: hot.bucket, key: hot.key, known: hot.tokens, now: now)
             let key = HotKey(
                 key: KeyText.text(of: hot.key),
@@ -81,10 +81,10 @@ extension NodeRuntime {
         let (name, bytes) = (Array(rule.utf8), directory?.name(of: KeyText.key(of: key), inRule: rule) ?? [])
         guard var bucket = directory?.bucket(rule: name.span.bytes, key: bytes.span.bytes) else { return nil }
         if bucket.isAccount, !bucket.isInLog {
-            bucket =
-                directory?.rate(of: bucket, key: bytes, plan: look(at: bucket, key: bytes, now: now).plan) ?? bucket
+            let account: AccountAnswer = replica.look(at: bucket, key: bytes, in: directory, now: now)
+            bucket = directory?.rate(of: bucket, key: bytes, plan: account.plan) ?? bucket
         }
-        let rates = holder.rates(of: bucket.id, now: now)
+        let rates = traffic(of: bucket.id, now: now)
         let (tokens, limit, holders) = nearestLimit(
             of: bucket, key: bytes, known: bucket.with(.critical).burst, now: now)
         let found = HotKey(
@@ -97,7 +97,7 @@ extension NodeRuntime {
     public func located(_ key: HotKey, in range: RangeID) -> HotKey {
         var key = key
         key.range = range.index
-        key.owner = state.owner(of: range).map { Int($0.node.rawValue) }
+        key.owner = replica.state.owner(of: range).map { Int($0.node.rawValue) }
         return key
     }
 
@@ -119,10 +119,10 @@ extension NodeRuntime {
     private func nearestLimit(
         of bucket: RequestedBucket, key: [UInt8], known: Int64, now: ClockTime
     ) -> (tokens: Int64, limit: Int64, holders: Int) {
-        let (tokens, holders) = bucket.asksAccount ? (nil, 0) : standing(of: bucket, key: key, now: now)
+        let (tokens, holders) = bucket.asksAccount ? (nil, 0) : tokensLeft(in: bucket, key: key, now: now)
         var nearest = (tokens: tokens ?? known, limit: bucket.with(.critical).burst, holders: holders)
         guard bucket.asksAccount || bucket.ruleHash != 0 else { return nearest }
-        let answer: AccountAnswer = look(at: bucket, key: key, now: now)
+        let answer: AccountAnswer = replica.look(at: bucket, key: key, in: directory, now: now)
         if let rate = answer.rate {
             (nearest.tokens, nearest.limit) = (rate.terms.tokens(in: rate.terms.tolerance - rate.usage), rate.burst)
         }
@@ -137,26 +137,13 @@ extension NodeRuntime {
         return nearest
     }
 
-    /// A key's account in this node's replica, at the time that its own wall clock shows.
-    func look(at bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> AccountAnswer {
-        guard let id = directory?.account(of: bucket, key: key).id else { return AccountAnswer() }
-        var clock: ClusterClock = state.accounts.clock
-        clock.time = max(clock.time, min(Period.latestTime, (wallClock(at: now) ?? 0) + min(0, clock.offset)))
-        var request = AccountRequest(account: id, limits: bucket.accountLimits, cost: 0, count: 0)
-        if bucket.isInLog, let refill = refillWatch.estimate(of: clock.refill, drift: state.parameters.drift, now: now)
-        {
-            clock.refill.time = max(clock.refill.time, refill.time)
-        }
-        if bucket.isInLog { request.terms = CallTerms(range: bucket.range) }
-        return state.accounts.ruling(on: request, at: clock, drift: state.parameters.drift).answer
-    }
-
     /// The tokens left in a bucket and the number of its holders. Its owner knows both. Others know the `tat` that they
     /// last heard, or nothing.
-    private func standing(of bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> (tokens: Int64?, holders: Int) {
+    private func tokensLeft(in bucket: RequestedBucket, key: [UInt8], now: ClockTime) -> (tokens: Int64?, holders: Int)
+    {
         let terms = bucket.terms
         let identity: KeyIdentity? = holder.identity(of: bucket, key: KeyBytes(key))
-        if let known = owner.inspect(bucket, key: identity, state: state, at: now) {
+        if let known = owner.inspect(bucket, key: identity, state: replica.state, at: now) {
             return (terms.tokens(in: terms.tolerance - max(0, known.tat - known.axis)), known.holders)
         }
         let scaled = holder.drift.longest(now.ns)

@@ -6,7 +6,7 @@ struct SlotDecisions: Sendable {
     /// The requests that wait for their answers. The batcher limits their number.
     private var requests: [UInt64: (rule: DecisionCounts.RuleReference, name: String, key: [UInt8], pool: BucketID)] =
         [:]
-    var keys = SlotKeys()
+    private var keys = SlotKeys()
 
     mutating func asked(_ request: SlotRequest, number: UInt64, directory: RuleDirectory?) {
         guard case .take(_, let name, let key, _, _) = request, let directory,
@@ -28,5 +28,11 @@ struct SlotDecisions: Sendable {
         // The caller has left, or the rule has no slots.
         case .refused, .givenBack, .unknown: break
         }
+    }
+
+    /// The keys whose slots have been asked for recently, in the order of their ids.
+    mutating func recentKeys(now: ClockTime) -> [(key: BucketID, value: SlotKeys.Entry)] {
+        keys.refresh(now: now)
+        return keys.entries.sorted { $0.key < $1.key }
     }
 }

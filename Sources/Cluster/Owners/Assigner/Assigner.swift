@@ -13,7 +13,7 @@ public import MillraceLimiterCore
 /// released.
 ///
 /// This is the way from an `assign` entry to the first admission. `Assigner.tick` decides who gets a range, and
-/// `NodeRuntime.lead` proposes it. After the commit, `NodeRuntime.apply` runs at every node. `ReplicatedState.apply`
+/// `Leadership.lead` proposes it. After the commit, `NodeRuntime.apply` runs at every node. `ReplicatedState.apply`
 /// notes the new owner, `Holder.applied` sends requests for the range there from now on, and `Owner.applied` checks
 /// whether this process is the new owner. If it is, `Owner.takeOver` starts a tenure. It grants nothing yet: requests
 /// wait, and `Owner.flush` calls `Owner.proposeCovers`, which asks the log for a first cover. When this second entry is
