@@ -8,9 +8,9 @@ import PackageDescription
 // its folder with a prefix: Sources/Core/Accounts is MillraceAccounts. Only Raft and WriteAheadLog have none, since
 // they are products for programs that need a replicated log and no limiter.
 //
-// Targets follow use. A service that embeds the client builds neither Raft, ClusterState nor Owners, and a server
-// contains no measurements or studies. The traits Server and Hummingbird guard the dependencies that the client does
-// not need. Both are on by default, so that `swift build` works in a clone.
+// Targets follow use. A service that embeds the client builds neither Raft, the state machine nor Owners, and a
+// server contains no measurements or studies. The traits Server and Hummingbird guard the dependencies that the client
+// does not need. Both are on by default, so that `swift build` works in a clone.
 //
 // ExistentialAny shows where values are boxed. MemberImportVisibility and InternalImportsByDefault make imports mean
 // what they say, which ImportTests relies on. Warnings are errors only with MILLRACE_STRICT, so that a newer compiler
@@ -95,8 +95,9 @@ let sources: [Target] = [
         name: "MillraceBasics", path: "Sources/Core/Basics",
         swiftSettings: settings + [.enableExperimentalFeature("BuiltinModule")]),
     library("Sources/Core/LimiterCore", "MillraceBasics"),
+    library("Sources/Core/Operations", "MillraceLimiterCore"),
     // The judge works on values, so it must not depend on the tables.
-    library("Sources/Core/Judge", "MillraceLimiterCore"),
+    library("Sources/Core/Judge", "MillraceOperations"),
     library("Sources/Core/Tables", "MillraceLimiterCore"),
     library("Sources/Core/PlainKeys", "MillraceJudge", "MillraceTables"),
     library("Sources/Core/Accounts", "MillracePlainKeys"),
@@ -105,7 +106,7 @@ let sources: [Target] = [
 
     library("Sources/Cluster/Descriptors", "MillraceLimiterCore"),
     library("Sources/Cluster/ClusterState", "MillraceAccounts", "MillraceDescriptors", "Raft", "MillraceSlots"),
-    library("Sources/Cluster/Holders", "MillraceAccounts", "MillraceSlots"),
+    library("Sources/Cluster/Holders", "MillraceOperations", "MillraceSlots"),
     library("Sources/Cluster/Owners", "MillraceClusterState", "MillraceHolders"),
     library("Sources/Cluster/NodeRuntime", "MillraceOwners"),
     library("Sources/Cluster/Observations", "MillraceLimiterCore"),

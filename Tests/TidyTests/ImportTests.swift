@@ -48,16 +48,14 @@ import Testing
 
     @Test func theJudgeReachesNoTable() {
         let ours = Self.closure(of: "Judge").filter { Self.groups[$0] != nil }
-        #expect(ours == ["Judge", "LimiterCore", "Basics"])
+        #expect(ours == ["Judge", "Operations", "LimiterCore", "Basics"])
     }
 
     private static let client = closure(of: "MillraceThrottled", "MillraceOutgoing", "MillraceHummingbird")
 
     @Test func anApplicationBuildsOnlyWhatTheClientNeeds() {
         let ours = Self.client.filter { Self.groups[$0] != nil && Self.groups[$0] != "Client" }
-        let accounts: Set<Substring> = ["Accounts", "Judge", "PlainKeys", "Tables"]
-        #expect(
-            ours == accounts.union(["Basics", "Discovery", "Holders", "LimiterCore", "Slots", "SystemTime", "Wire"]))
+        #expect(ours == ["Basics", "Discovery", "Holders", "LimiterCore", "Operations", "Slots", "SystemTime", "Wire"])
     }
 
     /// The tests run on Linux with Glibc, where the compiler would not notice.

@@ -68,7 +68,7 @@ extension SimulatedCluster {
     /// The same for an admission on the caller's own thread.
     func localFields(_ question: Question) -> [(String, Trace.Value)] {
         guard !books.hasMoved(question.ledger) else {
-            return heardFields(Decision(outcome: .allowed, limit: question.bucket.burst), about: question)
+            return heardFields(.admitted(limit: question.bucket.burst), about: question)
         }
         return [("at", .int(time)), ("version", .int(Int64(question.bucket.ruleVersion)))]
             + owedFields(books.ledgers[question.ledger].key!, ledger: question.ledger)

@@ -28,7 +28,7 @@ extension SimulatedCluster {
         let (bucket, cost) = (question.bucket, question.cost)
         if bucket.isInLog {
             marks.reach(.loanOfLog)
-            book(hear(Decision(outcome: .allowed, limit: bucket.burst), about: question), of: question)
+            book(hear(.admitted(limit: bucket.burst), about: question), of: question)
             return
         }
         let number: Int = books.nextAdmission()

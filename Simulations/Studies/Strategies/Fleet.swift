@@ -238,13 +238,13 @@ package struct Fleet<C: Coordinator> {
         precondition(!isAnswered[request], "request \(request) was answered twice")
         isAnswered[request] = true
         outcome.latencies.append(time - requests[request])
-        let outcome: Decision.Outcome =
+        let decision: Decision =
             switch answer {
-            case .allowed: .allowed
-            case .limited: .limited
-            case .unavailable: .unavailable
+            case .allowed: .admitted(limit: conditions.limit.burst)
+            case .limited: .neverPasses(limit: conditions.limit.burst)
+            case .unavailable: .unavailable(.timeout, limit: conditions.limit.burst)
             }
-        ledger.settled(Decision(outcome: outcome, limit: conditions.limit.burst), cost: 1, node: i, at: time)
+        ledger.settled(decision, cost: 1, node: i, at: time)
     }
 
     private mutating func deliver(_ message: C.Message, from: Int, to: Int) {

@@ -71,17 +71,12 @@ final class BareLog {
     private func serveHolder() {
         holder.serveAccounts(store: store, now: clock)
         guard let (first, operations) = holder.takeAccountOperations() else { return }
+        var number: UInt64 = first
         for (i, var outcome) in apply(batchOf: operations).enumerated() {
-            if case .request(let request) = operations[i] { state.accounts.addReservations(to: &outcome, of: request) }
+            state.accounts.addReservations(to: &outcome, of: operations[i])
             if case .undo(let undo) = operations[i] { holder.expectTokens(of: undo, store: store, now: clock) }
-            switch outcome {
-            case .answer(let answer): holder.receive(answer, to: first + UInt64(i), store: store, now: clock)
-            case .ended(let ended): holder.receive(ended, to: first + UInt64(i), store: store, now: clock)
-            case .notEnded(let why): holder.receive(why, to: first + UInt64(i), now: clock)
-            case .undone(let undo): holder.receive(undo, to: first + UInt64(i), now: clock)
-            case .progressed(let progress): holder.receive(progress, to: first + UInt64(i), now: clock)
-            default: preconditionFailure("\(outcome) is no outcome of \(operations[i])")
-            }
+            holder.receive(outcome, to: number, store: store, now: clock)
+            number += UInt64(operations[i].records)
         }
         serveHolder()
     }

@@ -91,7 +91,7 @@ extension Model.Answer {
                 settled = Model.Settled(returned: returned.map(Int.init), isAfterFinalBill: joint.isAfterFinalBill)
             }
         case (.limited, _) where isOfCharge: self.init(.refused)
-        case (.limited, _) where decision.retryAfter < 0: self.init(.neverPasses)
+        case (.limited, _) where decision.wait == .forever: self.init(.neverPasses)
         case (.limited, _):
             self.init(.refused, retryAfter: Double(decision.retryAfter) / 1e9)
             blocked = (joint?.decisions ?? [decision]).map { $0.account?.blockedUntil != nil }

@@ -35,7 +35,7 @@ extension Mutant {
             "A node that cannot reach the owner says that the bucket was charged.",
             .expression(
                 ".unavailable(cause, limit: waiting.request.bucket.burst)",
-                becomes: "Decision(outcome: .allowed, limit: bucket.burst)",
+                becomes: "Decision.admitted(limit: bucket.burst)",
                 within: "return decide(waiting, .unavailable(cause, limit: waiting.request.bucket.burst))", in: requests
             )),
         Mutant(

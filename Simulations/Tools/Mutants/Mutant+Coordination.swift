@@ -271,7 +271,7 @@ extension Mutant {
             .insert(
                 """
                 if bucket.onIsolation == .deny {
-                    return decide(waiting, Decision(outcome: .allowed, limit: bucket.burst))
+                    return decide(waiting, .admitted(limit: bucket.burst))
                 }
                 """, before: "switch bucket.onIsolation {", in: callers)),
     ]

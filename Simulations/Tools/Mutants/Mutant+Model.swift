@@ -21,7 +21,7 @@ extension Mutant {
             "model.names-the-shorter-wait",
             "A refusal by a quota or a block ignores the longer wait of the rate (statement 1).",
             .remove(
-                "decision.wait(atLeast: byRate.retryAfter)", in: "Sources/Core/LimiterCore/Accounts/AccountView.swift")),
+                "decision.wait(atLeast: rate?.wait)", in: "Sources/Core/LimiterCore/Accounts/AccountView.swift")),
         Mutant(
             "model.invalid-call-blocks",
             "A call that can never pass blocks a key that is over its rate (statement 1).",
@@ -76,7 +76,7 @@ extension Mutant {
         Mutant(
             "model.refused-permit-sets-no-rate",
             "A refused call of several permits leaves its keys under their earlier rates (statement 4).",
-            .expression("penalty.verdict != .blocked", becomes: "false", in: accountCalls)),
+            .expression("penalty.answer.result != .refused(by: .block)", becomes: "false", in: accountCalls)),
         Mutant(
             "model.late-charge-brings-a-name-back",
             "A charge for a job from before an erasure counts, and names the key again (statement 14).",
@@ -125,7 +125,7 @@ extension Mutant {
             "model.permits-forget-their-id",
             "The log does not keep the idempotency key of a call for several permits (statement 8).",
             .remove(
-                "if verdict == .admitted { calls.remember(request, under: policy, receipt: receipt, at: now) }",
+                "if result == .admitted { calls.remember(request, under: policy, receipt: receipt, at: now) }",
                 in: "Sources/Core/Accounts/Operations/CallStep.swift")),
         Mutant(
             "model.grant-forgets-its-id",
@@ -138,6 +138,6 @@ extension Mutant {
             "A call that the log refuses for one quota stays counted in its others (statement 1).",
             .insert(
                 "for i in accounts.indices { accounts[i].tallies = tried[i].tallies }",
-                before: "let verdict: Verdict = verdicts[first]", in: accountCalls)),
+                before: "let result: CallResult = results[first]", in: accountCalls)),
     ]
 }

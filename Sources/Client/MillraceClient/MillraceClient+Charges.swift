@@ -86,8 +86,7 @@ extension MillraceClient {
     private func submit(charge call: Call, id: CallIdentity?, makesID: Bool) async throws -> Call.Answer {
         try await once(by: id, makesID: makesID) { id in
             let answer: Call.Answer = try await submit(call.identified(by: id))
-            let cause: MillraceLimiterCore.Decision.Cause = answer.decision.cause
-            guard answer.decision.outcome == .unavailable, cause != .journalFull else { return .answered(answer) }
+            guard let cause = answer.decision.cause, cause != .journalFull else { return .answered(answer) }
             return cause == .notUpgraded || cause.isShortage ? .notTaken(answer) : .unknown(answer)
         }
     }

@@ -96,15 +96,14 @@ extension MillraceClient {
                 switch core.cause {
                 case .timeout: .unavailable(.timeout)
                 case .overloaded, .journalFull, .idsFull: .unavailable(.overloaded)
-                case .isolated, .starting, .notUpgraded, .none: .unavailable(.isolated)
+                case .isolated, .starting, .notUpgraded, nil: .unavailable(.isolated)
                 }
             }
         }
 
         /// Nil unless that is why the outcome is ``Outcome/unavailable(_:)``.
         public var shortage: Shortage? {
-            guard core.outcome == .unavailable else { return nil }
-            return core.cause == .journalFull ? .journal : core.cause == .idsFull ? .idempotencyKeys : nil
+            core.cause == .journalFull ? .journal : core.cause == .idsFull ? .idempotencyKeys : nil
         }
 
         /// Whether the tokens were spent.
@@ -117,7 +116,7 @@ extension MillraceClient {
         /// How long until the same request could pass. Nil if it was allowed, if the time is unknown, if it costs
         /// more than the key's plan ever admits, or if the key ``needsCredits``.
         public var retryAfter: Duration? {
-            core.outcome == .limited && core.retryAfter >= 0 && !needsCredits ? .nanoseconds(core.retryAfter) : nil
+            core.outcome == .limited ? core.wait?.time.map { .nanoseconds($0) } : nil
         }
         /// Whether the key has a quota of 0 and too few credits. Waiting does not help it.
         public var needsCredits: Bool { core.needsCredits }

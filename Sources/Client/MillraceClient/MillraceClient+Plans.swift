@@ -73,9 +73,9 @@ extension Decision {
     /// How long until the quotas and the block that have refused a request let it pass. Nil if they did not refuse it,
     /// or if they never will.
     fileprivate func pauseForAccount(cost: Int64) -> Int64? {
-        guard outcome == .limited, retryAfter >= 0, !hasNoRoom, !needsCredits, let account,
+        guard outcome == .limited, let time = wait?.time, !hasNoRoom, let account,
             account.blockedUntil != nil || account.limits.contains(where: { $0.kind == .quota && $0.remaining < cost })
         else { return nil }
-        return max(retryAfter, Decision.shortestPause)
+        return max(time, Decision.shortestPause)
     }
 }

@@ -368,7 +368,7 @@ public final class MillraceClient: Service {
     func validate(_ decision: MillraceLimiterCore.Decision, about permit: JointCall.Permit, of rule: String)
         throws(MillraceClientError)
     {
-        guard decision.outcome == .limited, decision.retryAfter < 0, permit.cost > permit.bucket.burst,
+        guard decision.outcome == .limited, decision.wait == .forever, permit.cost > permit.bucket.burst,
             lookup.directory?.rule(of: permit.bucket)?.quotas.contains(where: \.countsRefused) != true
         else { return }
         throw .costAboveBurst(permit.cost, permit.bucket, rule: rule)

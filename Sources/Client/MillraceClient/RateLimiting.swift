@@ -102,8 +102,7 @@ extension MillraceClient.Decision {
     ) -> MillraceClient.Decision {
         MillraceClient.Decision(
             rule: rule,
-            core: MillraceLimiterCore.Decision(
-                outcome: .allowed, limit: Int64(limit), remaining: Int64(remaining), resetAfter: resetAfter.nanoseconds)
+            core: .admitted(limit: Int64(limit), remaining: Int64(remaining), resetAfter: resetAfter.nanoseconds)
         )
     }
 
@@ -113,9 +112,9 @@ extension MillraceClient.Decision {
     ) -> MillraceClient.Decision {
         MillraceClient.Decision(
             rule: rule,
-            core: MillraceLimiterCore.Decision(
-                outcome: .limited, limit: Int64(limit), remaining: Int64(remaining),
-                retryAfter: retryAfter.nanoseconds, resetAfter: retryAfter.nanoseconds))
+            core: .refused(
+                by: .rate, wait: .nanoseconds(retryAfter.nanoseconds), limit: Int64(limit), remaining: Int64(remaining),
+                resetAfter: retryAfter.nanoseconds))
     }
 
     /// The answer while the cluster cannot be reached, for stand-ins.

@@ -62,12 +62,16 @@ extension ReplicatedState {
         guard !secretRules.isEmpty else { return batch }
         var clean: AccountBatch = batch
         for (i, operation) in batch.operations.enumerated() {
-            if case .change(let request, let origin) = operation {
-                clean.operations[i] = .change(named(request), by: origin)
+            switch operation {
+            case .change(let request, let origin): clean.operations[i] = .change(named(request), by: origin)
+            case .request(var request) where request.key != nil:
+                withhold(credentialOf: &request)
+                if request.key == nil { clean.operations[i] = .request(request) }
+            case .call(var call):
+                for k in call.permits.indices { withhold(credentialOf: &call.permits[k]) }
+                clean.operations[i] = .call(call)
+            default: break
             }
-            guard case .request(var request) = operation, request.key != nil else { continue }
-            withhold(credentialOf: &request)
-            if request.key == nil { clean.operations[i] = .request(request) }
         }
         return clean
     }

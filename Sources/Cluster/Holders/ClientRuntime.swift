@@ -1,6 +1,6 @@
-import MillraceAccounts
 public import MillraceBasics
 public import MillraceLimiterCore
+import MillraceOperations
 public import MillraceSlots
 
 /// An embedded client as one value: its holder, and the rules from its node.

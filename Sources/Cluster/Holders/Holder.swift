@@ -1,6 +1,6 @@
-package import MillraceAccounts
 public import MillraceBasics
 public import MillraceLimiterCore
+package import MillraceOperations
 
 /// The part of a node or an embedded client that handles misses: the requests that its allowance table cannot decide
 /// (design, sections 4, 5 and 8).
@@ -121,7 +121,7 @@ public struct Holder: ~Copyable {
             // The cost exceeds the burst. That happens under a shadow rule, or under a plan with a smaller burst.
             keys.ask(request.bucket, key: request.keyBytes, asked: 0, now: now)
             keys.update(request.bucket.id) { $0.traffic.count(admitted: 0, refused: 1) }
-            callers.decide(waiting(&callers), Decision(outcome: .limited, limit: request.bucket.burst))
+            callers.decide(waiting(&callers), .neverPasses(limit: request.bucket.burst))
             return nil
         }
         if conversations.isIsolated(request.bucket.range, now: now) {
@@ -139,7 +139,7 @@ public struct Holder: ~Copyable {
         {
             waiting.move(to: bucket)
             guard waiting.request.time != nil else {
-                return callers.decide(waiting, Decision(outcome: .limited, limit: bucket.burst))
+                return callers.decide(waiting, .neverPasses(limit: bucket.burst))
             }
             return route(waiting, now: now)
         }
@@ -188,7 +188,7 @@ public struct Holder: ~Copyable {
         }
         if let obstacle { return callers.fail(waiting, obstacle) }
         guard request.cost <= Quota.maximumTokens else {
-            return callers.decide(waiting, Decision(outcome: .limited, limit: request.bucket.burst))
+            return callers.decide(waiting, .neverPasses(limit: request.bucket.burst))
         }
         let isOneStep: Bool =
             request.bucket.isInLog
@@ -367,10 +367,27 @@ public struct Holder: ~Copyable {
     /// Reuses the memory of a list that is no longer needed.
     package mutating func reuse(_ list: inout [AccountOperation]) { accounts.reuse(&list) }
 
-    /// A new ``AccountOperation/call``.
-    package mutating func nextCallNumber() -> UInt32 { accounts.nextCallNumber() }
+    /// Takes an operation's outcome. If the operation was given up, that is ignored, which only loses tokens.
+    @inline(__always)
+    package mutating func receive(
+        _ outcome: AccountOutcome, to number: UInt64, store: some AllowanceStore, now: ClockTime
+    ) {
+        switch outcome {
+        case .answer(let answer): receive(answer, to: number, store: store, now: now)
+        case .call(let call):
+            call.permits.span.forEachInPlace { receive($1, to: number + UInt64($0), store: store, now: now) }
+            guard let result = call.reservation else { return }
+            receive(AccountAnswer(result), to: number + UInt64(call.permits.count), store: store, now: now)
+        case .ended(let ended): receive(ended, to: number, store: store, now: now)
+        case .notEnded(let why): accounts.close(number, callers: &callers, now: now) { $0.take(why) }
+        case .undone(let undo): accounts.close(number, callers: &callers, now: now) { $0.take(end: JointAnswer(undo)) }
+        case .progressed(let progress):
+            accounts.close(number, callers: &callers, now: now) { $0.take(end: JointAnswer(progress)) }
+        case .changed, .journal, .plain, .unheard: preconditionFailure("no operation of a holder comes to \(outcome)")
+        }
+    }
 
-    /// Takes the answer to an operation. If the operation was given up, the answer is ignored, which only loses tokens.
+    /// Takes the answer to one record. An embedded client gets only these.
     package mutating func receive(
         _ answer: AccountAnswer, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
@@ -378,7 +395,7 @@ public struct Holder: ~Copyable {
     }
 
     /// Takes the log's answer that a reservation or a turn has ended.
-    package mutating func receive(
+    private mutating func receive(
         _ ended: EndedReservation?, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
         let isAwaited: Bool = accounts.close(number, callers: &callers, now: now) { call in
@@ -389,25 +406,6 @@ public struct Holder: ~Copyable {
             callers.noteUse(min(ended.actual[i], part.cost), of: part, now: now)
         }
         refundTurn(ended, store: store, now: now)
-    }
-
-    /// Takes the log's answer that the end of a reservation has changed nothing.
-    package mutating func receive(_ ineffective: IneffectiveEnd, to number: UInt64, now: ClockTime) {
-        accounts.close(number, callers: &callers, now: now) { $0.take(ineffective) }
-    }
-
-    /// Takes the log's answer to an undo.
-    package mutating func receive(_ outcome: UndoOutcome, to number: UInt64, now: ClockTime) {
-        var joint = JointAnswer()
-        joint.undo = outcome
-        accounts.close(number, callers: &callers, now: now) { $0.take(end: joint) }
-    }
-
-    /// Takes the log's answer to the progress of an open reservation.
-    package mutating func receive(_ outcome: ProgressOutcome, to number: UInt64, now: ClockTime) {
-        var joint = JointAnswer()
-        joint.progress = outcome
-        accounts.close(number, callers: &callers, now: now) { $0.take(end: joint) }
     }
 
     // MARK: Keys that have changed

@@ -210,25 +210,15 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     mutating func receive(_ operations: [AccountOperation], first: UInt64, from client: ClientID, now: ClockTime) {
-        guard clients.received(operations: operations.count, first: first, from: client) else { return }
-        var (call, hasRoom): (UInt32, Bool) = (0, true)
-        for (i, var operation) in operations.enumerated() {
-            // A call is taken or turned away whole.
-            if i == 0 || !operation.continuesCall(of: operations[i - 1]) {
-                hasRoom = clients.hasRoom(forOperationsOf: client)
-                // A client's number for a call may be that of its neighbour in the batch.
-                call = operation.call == 0 ? 0 : holder.nextCallNumber()
-            }
-            if case .request(var request) = operation, call != 0 {
-                request.call = call
-                operation = .request(request)
-            }
-            clients.expectAnswer(for: client)
-            let caller: AccountBatcher.Caller = .client(id: client.rawValue, number: first + UInt64(i))
-            if hasRoom {
+        guard clients.received(records: operations.records, first: first, from: client) else { return }
+        var number: UInt64 = first
+        for operation in operations {
+            let caller: AccountBatcher.Caller = .client(id: client.rawValue, number: number)
+            number += UInt64(operation.records)
+            if clients.expectAnswers(operation.records, for: client) {
                 submit(operation, for: caller, now: now)
             } else {
-                deliver(.answer(AccountAnswer(.overloaded)), to: caller, now: now)
+                deliver(AccountOutcome(.overloaded, of: operation), to: caller, now: now)
             }
         }
     }
@@ -725,7 +715,11 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     /// Passes the holder's operations to the proposer. Returns whether there were any.
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
         guard var own = holder.takeAccountOperations() else { return false }
-        for i in own.operations.indices { submit(own.operations[i], for: .holder(own.first + UInt64(i)), now: now) }
+        var number: UInt64 = own.first
+        own.operations.span.forEachInPlace { _, operation in
+            submit(operation, for: .holder(number), now: now)
+            number += UInt64(operation.records)
+        }
         holder.reuse(&own.operations)
         return true
     }
@@ -750,36 +744,23 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             }
             guard i < callers.count else { continue }
             var outcome: AccountOutcome = outcomes[i]
-            if replica.state.accounts.holds.count > 0, case .request(let request) = batch.operations[i] {
-                replica.state.accounts.addReservations(to: &outcome, of: request)
+            if replica.state.accounts.holds.count > 0 {
+                replica.state.accounts.addReservations(to: &outcome, of: batch.operations[i])
             }
             deliver(outcome, to: callers[i], now: now)
-            if case .client = callers[i], case .request(let request) = batch.operations[i],
-                case .answer(let answer) = outcomes[i], answer.lent > 0
-            {
-                returnIfUnheard(answer, to: request, of: callers[i], now: now)
-            }
+            // A client disconnects when the log is slow. Then its allowances go back.
+            guard case .client(let id, _) = callers[i], clients.hasLeft(ClientID(id)) else { continue }
+            for loan in outcome.loans(of: batch.operations[i]) { submit(.putBack(loan), for: callers[i], now: now) }
         }
-    }
-
-    /// Puts back an allowance whose client has disconnected, as it does when the log is slow.
-    private mutating func returnIfUnheard(
-        _ answer: AccountAnswer, to request: AccountRequest, of caller: AccountBatcher.Caller, now: ClockTime
-    ) {
-        guard case .client(let id, _) = caller, clients.hasLeft(ClientID(id)) else { return }
-        let returned = AccountReturn(answer.lent, of: request.account, request.limits, countedBy: answer)
-        submit(.putBack(returned), for: caller, now: now)
     }
 
     /// Passes an outcome to whoever waits for it.
     private mutating func deliver(_ outcome: AccountOutcome, to caller: AccountBatcher.Caller, now: ClockTime) {
         switch (caller, outcome) {
-        case (.holder(let number), .answer(let answer)): holder.receive(answer, to: number, store: store, now: now)
-        case (.holder(let number), .ended(let ended)): holder.receive(ended, to: number, store: store, now: now)
-        case (.holder(let number), .notEnded(let why)): holder.receive(why, to: number, now: now)
-        case (.holder(let number), .undone(let result)): holder.receive(result, to: number, now: now)
-        case (.holder(let number), .progressed(let result)): holder.receive(result, to: number, now: now)
+        case (.holder(let number), _): holder.receive(outcome, to: number, store: store, now: now)
         case (.client(let id, let number), .answer(let answer)): clients.add(answer, to: number, of: ClientID(id))
+        case (.client(let id, let number), .call(let call)):
+            for (number, answer) in zip(number..., call.permits) { clients.add(answer, to: number, of: ClientID(id)) }
         case (.client(let id, let number), .ended): clients.add(AccountAnswer(), to: number, of: ClientID(id))
         case (.keyRequest(let number), .changed(let answer)):
             perform(keyRequests.changed(answer, for: number, state: replica.state, holder: holder), now: now)
@@ -787,13 +768,13 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
             perform(keyRequests.read(answer, for: number, state: replica.state, holder: holder, now: now), now: now)
         case (.journal(let number), .journal(let answer)): outputs.journalAnswers.append((number, answer))
         case (.journal(let number), .answer(let answer)):
-            outputs.journalAnswers.append((number, .unavailable(answer.refusal.failure ?? .timeout)))
+            outputs.journalAnswers.append((number, .unavailable(answer.result.failure ?? .timeout)))
         case (.change(let number), .answer(let answer)):
-            let result: Completion.Result = answer.refusal == .quota ? .applied(replica.state.applied) : .unknown
+            let result: Completion.Result = answer.result == .admitted ? .applied(replica.state.applied) : .unknown
             changes.complete(number, result, into: &outputs)
         case (.plain(let number), _): plainLists.answer(number, outcome, into: &outputs, now: now)
         case (.nobody, _): break
-        case (.holder, _), (.client, _), (.keyRequest, _), (.change, _), (.journal, _):
+        case (.client, _), (.keyRequest, _), (.change, _), (.journal, _):
             preconditionFailure("\(outcome) is not the kind of outcome that \(caller) waits for")
         }
     }

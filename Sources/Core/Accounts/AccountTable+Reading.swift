@@ -65,8 +65,21 @@ extension AccountTable {
     /// Tells a caller which of its key's tokens are only reserved, and so may be back before their window ends.
     ///
     /// No verdict depends on this. So only the node that answers the caller works it out, and not each replica.
-    package func addReservations(to outcome: inout AccountOutcome, of request: borrowing AccountRequest) {
-        guard books.holds.hasAny(of: request.account), case .answer(var answer) = outcome else { return }
+    package func addReservations(to outcome: inout AccountOutcome, of operation: borrowing AccountOperation) {
+        guard books.holds.count > 0 else { return }
+        switch (copy operation, outcome) {
+        case (.request(let request), .answer(var answer)) where books.holds.hasAny(of: request.account):
+            addReservations(to: &answer, of: request)
+            outcome = .answer(answer)
+        case (.call(let call), .call(var answers)):
+            for i in call.permits.indices { addReservations(to: &answers.permits[i], of: call.permits[i]) }
+            outcome = .call(answers)
+        default: break
+        }
+    }
+
+    private func addReservations(to answer: inout AccountAnswer, of request: borrowing AccountRequest) {
+        guard books.holds.hasAny(of: request.account) else { return }
         var limits: AccountLimits = request.limits
         if case .rule(let rule, _) = limits { limits = .rule(rule, plan: answer.plan) }
         let account: Account = books.load(request.account, under: limits)
@@ -81,7 +94,6 @@ extension AccountTable {
         }
         guard held.count == answer.windows.count, held.contains(where: { $0.tokens > 0 }) else { return }
         answer.held = held
-        outcome = .answer(answer)
     }
 
     /// Whether the key of a request is new, if the request will take one of the short ways; nil if it will not.

@@ -97,7 +97,7 @@ package struct AccountTable: ~Copyable {
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound, isAnswered: Bool = true)
         -> [AccountOutcome]?
     {
-        advance(by: batch.clock, operations: batch.operations.count)
+        advance(by: batch.clock, operations: batch.operations.records)
         // A snapshot without calls would lack what a batch with a deadline does.
         guard batch.deadline.map({ !semantics.lacksCalls && clock.steady <= $0 }) ?? true,
             proposers.accept(batch, at: index)
@@ -105,26 +105,17 @@ package struct AccountTable: ~Copyable {
         var outcomes: [AccountOutcome] = []
         outcomes.reserveCapacity(batch.operations.count)
         let operations: Span<AccountOperation> = batch.operations.span
-        while outcomes.count < operations.count {
-            let first: Int = outcomes.count
-            // Each call, and each operation outside of a call, has a time of its own. So a time tells whether tokens
-            // were counted before a reset.
+        for i in operations.indices {
+            // Each operation has a time of its own. So a time tells whether tokens were counted before a reset.
             books.now.clock.time += 1
-            if first % 16 == 0, books.store.keys.isLarge { prefetch(operations.extracting(droppingFirst: first)) }
-            if case .request(let request) = operations[first], request.call == 0,
+            if i % 16 == 0, books.store.keys.isLarge { prefetch(operations.extracting(droppingFirst: i)) }
+            if case .request(let request) = operations[i],
                 let outcome = admitQuickly(request, drift: drift, isAnswered: isAnswered)
             {
                 outcomes.append(outcome)
-                continue
+            } else {
+                outcomes.append(apply(operations[i], at: index, drift: drift, isAnswered: isAnswered))
             }
-            let call: UInt32 = operations.inPlace(at: first) { $0.call }
-            let end: Int = call == 0 ? first + 1 : batch.operations[first...].prefix { $0.call == call }.endIndex
-            if call != 0,
-                admitQuickly(batch.operations[first..<end], drift: drift, isAnswered: isAnswered, into: &outcomes)
-            {
-                continue
-            }
-            apply(batch.operations[first..<end], at: index, drift: drift, into: &outcomes)
         }
         return outcomes
     }
@@ -162,7 +153,8 @@ package struct AccountTable: ~Copyable {
         -> AccountOutcome?
     {
         if let followed = precedents.follow(request, books, calls, at: books.now.clock) {
-            return admit(request, by: followed, drift: drift, isAnswered: isAnswered)
+            admit(request, by: followed, drift: drift)
+            return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
         }
         guard let increment = Increment(for: request, books, plain, at: books.now.clock) else { return nil }
         assert(
@@ -171,116 +163,105 @@ package struct AccountTable: ~Copyable {
         return isAnswered ? .answer(increment.answer(to: request, at: books.now.clock)) : .unheard
     }
 
-    /// Admits a call for several keys if a precedent admits each of them. Returns false if it needs the judge.
-    private mutating func admitQuickly(
-        _ call: ArraySlice<AccountOperation>, drift: DriftBound, isAnswered: Bool, into outcomes: inout [AccountOutcome]
-    ) -> Bool {
-        var permits: [(request: AccountRequest, followed: Precedents.Followed)] = []
-        permits.reserveCapacity(call.count)
-        for operation in call {
-            guard case .request(let request) = operation,
-                !permits.contains(where: { $0.request.account == request.account }),
-                let followed = precedents.follow(request, books, calls, at: books.now.clock)
-            else { return false }
-            permits.append((request, followed))
+    /// Admits a call for several keys if a precedent admits each of them; nil if it needs the judge.
+    private mutating func admitQuickly(_ call: LoggedCall, drift: DriftBound, isAnswered: Bool) -> AccountOutcome? {
+        guard call.reservation == nil else { return nil }
+        var found: [Precedents.Followed] = []
+        found.reserveCapacity(call.permits.count)
+        for i in call.permits.indices {
+            guard !(0..<i).contains(where: { call.permits[$0].account == call.permits[i].account }),
+                let followed = precedents.follow(call.permits[i], books, calls, at: books.now.clock)
+            else { return nil }
+            found.append(followed)
         }
-        permits.span.forEachInPlace {
-            outcomes.append(admit($1.request, by: $1.followed, drift: drift, isAnswered: isAnswered))
-        }
-        return true
+        call.permits.span.forEachInPlace { admit($1, by: found[$0], drift: drift) }
+        guard isAnswered else { return .unheard }
+        let answers: [AccountAnswer] = found.indices.map { found[$0].answer(to: call.permits[$0], at: books.now.clock) }
+        return .call(LoggedCall.Outcome(permits: answers, reservation: nil))
     }
 
     @inline(__always)
     private mutating func admit(
-        _ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed, drift: DriftBound,
-        isAnswered: Bool
-    ) -> AccountOutcome {
+        _ request: borrowing AccountRequest, by followed: borrowing Precedents.Followed, drift: DriftBound
+    ) {
         // An earlier permit of the same call may have filled the outbox.
         assert(
             books.journal.room != .forAll
                 || followed.answer(to: request, at: clock) == ruling(on: request, drift: drift).answer,
             "a wrong precedent")
         books.checking(request.account, rule: request.limits.rule) { followed.admit(request, &$0, &calls) }
-        return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
     }
 
-    /// Applies one operation, or the operations of one call.
-    private mutating func apply(
-        _ operations: ArraySlice<AccountOperation>, at index: LogIndex, drift: DriftBound,
-        into outcomes: inout [AccountOutcome]
-    ) {
-        let operation: AccountOperation = operations.first!
+    private mutating func apply(_ operation: AccountOperation, at index: LogIndex, drift: DriftBound, isAnswered: Bool)
+        -> AccountOutcome
+    {
+        if case .call(let call) = operation, let outcome = admitQuickly(call, drift: drift, isAnswered: isAnswered) {
+            return outcome
+        }
         if books.store.planEnds.earliest ?? .max <= clock.time {
-            for id in operations.flatMap({ accounts(of: $0) }) { endPlanIfDue(of: id) }
+            for id in accounts(of: operation) { endPlanIfDue(of: id) }
         }
         switch operation {
-        case .request(let request) where request.call == 0 && plain.has(request, at: clock):
-            outcomes.append(.answer(plain.decide(withoutLending: request, in: &books, drift: drift)))
-        case .request(let request) where request.call == 0: decide(operations, at: index, drift: drift, into: &outcomes)
-        case .request where operations.contains(where: \.isWholeRequest),
-            .reserve where operations.contains(where: \.isWholeRequest):
-            decide(operations, at: index, drift: drift, into: &outcomes)
-        case .request, .reserve:
-            let answers: [AccountAnswer] = QuotaCallStep(drift: drift).apply(operations, &books, &calls)
-            for case (.request(let request), let answer) in zip(operations, answers)
-            where answer.counted > 0 || answer.lent > 0 {
+        case .request(let request) where plain.has(request, at: clock):
+            return .answer(plain.decide(withoutLending: request, in: &books, drift: drift))
+        case .request(let request):
+            return .answer(decide(LoggedCall([request]), isAlone: true, at: index, drift: drift).permits[0])
+        case .call(let call) where call.permits.contains { $0.terms != nil }:
+            return .call(decide(call, isAlone: false, at: index, drift: drift))
+        case .call(let call):
+            let outcome: LoggedCall.Outcome = QuotaCallStep(drift: drift).apply(call, &books, &calls)
+            for (request, answer) in zip(call.permits, outcome.permits) where answer.counted > 0 || answer.lent > 0 {
                 books.notify(request.account)
             }
-            outcomes += answers.map { .answer($0) }
+            return .call(outcome)
         default:
             let changed: [BucketID] = books.rules.hasNotices ? accounts(of: operation) : []
             var ending: (reserved: Reserved, actual: ActualCosts)?
             if !changed.isEmpty, case .end(let id, let actual, _) = operation {
                 ending = books.holds[id].map { ($0, actual) }
             }
-            outcomes.append(apply(other: operation, at: index, drift: drift))
+            let outcome: AccountOutcome = apply(other: operation, at: index, drift: drift)
             if let ending, !books.holds.contains(ending.reserved.id) {
-                return books.notify(ofEnd: ending.reserved, actual: ending.actual)
+                books.notify(ofEnd: ending.reserved, actual: ending.actual)
+            } else {
+                for id in changed { books.notify(id) }
             }
-            for id in changed { books.notify(id) }
+            return outcome
         }
     }
 
     /// The accounts in which an operation counts.
     private func accounts(of operation: AccountOperation) -> [BucketID] {
         switch operation {
+        case .call(let call): call.permits.map(\.account)
         case .end(let id, _, _): books.reservation(id)?.parts.map(\.account) ?? []
         case .undo(let undo): undo.keys.map(\.account)
         default: operation.account.map { [$0] } ?? []
         }
     }
 
-    /// Lets the judge decide a request for each permit, and perhaps their reservation.
-    private mutating func decide(
-        _ operations: ArraySlice<AccountOperation>, at index: LogIndex, drift: DriftBound,
-        into outcomes: inout [AccountOutcome]
-    ) {
-        var (requests, reserved): ([AccountRequest], Reserved?) = ([], nil)
-        for operation in operations {
-            if case .request(let request) = operation { requests.append(request) }
-            if case .reserve(let reservation, _) = operation { reserved = reservation }
+    /// Lets the judge decide a call, or a request that `isAlone`.
+    private mutating func decide(_ call: LoggedCall, isAlone: Bool, at index: LogIndex, drift: DriftBound)
+        -> LoggedCall.Outcome
+    {
+        let step: CallStep.Result = CallStep(drift: drift, isAlone: isAlone).apply(call, &books, &calls)
+        for i in call.permits.indices where step.decision.rulings[i].movesRule {
+            move(for: call.permits[i], reserves: call.reservation != nil, at: index)
         }
-        let result: CallStep.Result = CallStep(drift: drift).apply(requests, reserving: reserved, &books, &calls)
-        for i in requests.indices where result.decision.rulings[i].verdict == .movesRule {
-            move(for: requests[i], reserves: reserved != nil, at: index)
+        if step.decision.result == .admitted, call.reservation == nil, step.keys == call.permits.count {
+            step.decision.rulings.span.forEachInPlace { precedents.learn(from: $1, about: call.permits[$0], &books) }
         }
-        if result.decision.verdict == .admitted, reserved == nil, result.keys == requests.count {
-            result.decision.rulings.span.forEachInPlace { precedents.learn(from: $1, about: requests[$0], &books) }
-        }
-        var next: IndexingIterator<[AccountAnswer]> = result.answers.makeIterator()
-        for operation in operations {
-            outcomes.append(.answer(operation.account == nil ? result.word : next.next()!))
-        }
+        return step.outcome
     }
 
     private mutating func apply(other operation: AccountOperation, at index: LogIndex, drift: DriftBound)
         -> AccountOutcome
     {
         switch operation {
-        case .request, .reserve: preconditionFailure("a call is not applied by itself")
+        case .request, .call: preconditionFailure("the judge decides calls")
         case .plain(let commands):
             return plain.execute(commands, in: &books, drift: drift).map { .plain($0) }
-                ?? .answer(AccountAnswer(.notYet))
+                ?? .answer(AccountAnswer(.postponed))
         case .change(let request, let origin): return .changed(change(request, by: origin, at: index))
         case .end(let id, let actual, let call):
             return ReturnStep.end(reservation: id, actual: actual, once: call, drift: drift, &books, &calls)
@@ -440,20 +421,29 @@ package struct AccountTable: ~Copyable {
     /// their waits overlap.
     @inline(never)
     private func prefetch(_ operations: Span<AccountOperation>) {
-        var wanted = InlineArray<16, (account: BucketID, isOfRule: Bool, hasLine: Bool)?>(repeating: nil)
-        operations.extracting(first: 16).forEachInPlace { i, operation in
-            guard case .request(let request) = operation else { return }
-            wanted[i] = (request.account, request.limits.rule != nil, request.note != nil)
+        var wanted = InlineArray<32, (account: BucketID, isOfRule: Bool, hasLine: Bool)?>(repeating: nil)
+        var count: Int = 0
+        func want(_ request: borrowing AccountRequest) {
+            guard count < 32 else { return }
+            wanted[count] = (request.account, request.limits.rule != nil, request.note != nil)
+            count += 1
         }
-        for i in wanted.indices {
+        operations.extracting(first: 16).forEachInPlace { _, operation in
+            switch operation {
+            case .request(let request): want(request)
+            case .call(let call): call.permits.span.forEachInPlace { want($1) }
+            default: break
+            }
+        }
+        for i in 0..<count {
             guard let key = wanted[i] else { continue }
             books.store.prefetch(key.account, isOfRule: key.isOfRule, hasLine: key.hasLine, .chunk)
         }
-        for i in wanted.indices {
+        for i in 0..<count {
             guard let key = wanted[i] else { continue }
             books.store.prefetch(key.account, isOfRule: key.isOfRule, hasLine: key.hasLine, .page)
         }
-        for i in wanted.indices {
+        for i in 0..<count {
             if let key = wanted[i], key.hasLine { books.store.prefetchName(of: key.account) }
         }
     }

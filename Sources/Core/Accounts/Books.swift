@@ -183,7 +183,8 @@ struct Books: Sendable {
     func notify(
         _ account: inout Account, of ruling: borrowing Ruling, on request: borrowing AccountRequest, at now: Moment
     ) {
-        guard ruling.verdict == .overQuota, account.policy?.bookkeeping.hasNotices == true, case .rule = request.limits,
+        guard ruling.answer.result == .refused(by: .quota), account.policy?.bookkeeping.hasNotices == true,
+            case .rule = request.limits,
             request.terms?.need != .optional, request.cost > 0, !now.semantics.notifiesOnlyOnce
         else { return }
         if holds.hasAny(of: account.id) {
@@ -206,7 +207,8 @@ extension Books: CallerWindows {
 
     mutating func decide(_ request: AccountRequest, drift: DriftBound) -> AccountAnswer {
         var accounts: [Account] = [load(request.account, under: request.limits)]
-        let decision: Judge.Decision = Judge(at: now, drift: drift).decide([Permit(request)], on: &accounts)
+        let decision: Judge.Decision = Judge(at: now, drift: drift).decide(
+            [Permit(request)], isAlone: true, on: &accounts)
         save(accounts[0])
         return decision.answers[0]
     }

@@ -76,6 +76,7 @@ extension PlainKeys {
                 .integer(old + answer.counted), renews && answer.admitted > 0 ? expiry(of: window) : .kept, to: &key,
                 room: &room)
         }
+        if answer.admitted < request.count { answer.result = .refused(by: .quota) }
         let end: Int64 = min(Period.latestTime, (Amount((key.value ?? found.value)?.expiry ?? 0) * 1_000_000).value)
         answer.time = clock.time
         answer.windows = [
@@ -102,8 +103,8 @@ extension PlainKeys {
             account: key.id, limits: .window(window), purpose: cost < 0 ? .giveBack : .take, cost: abs(cost), count: 1)
         request.mayOpen = room > 0
         let answer: AccountAnswer = decide(withoutLending: request, in: &windows, drift: drift)
-        if answer.refusal == .notYet { throw .notYet }
-        if answer.refusal == .noRoom { throw .noRoom }
+        if answer.result == .postponed { throw .notYet }
+        if answer.result == .refused(by: .room) { throw .noRoom }
         if key.value == nil, answer.admitted > 0 { room = max(0, room - 1) }
         var result = PlainResult(isDone: answer.admitted > 0, number: (Amount(old) + answer.counted).value)
         result.other = answer.counted

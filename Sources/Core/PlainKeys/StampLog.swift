@@ -1,4 +1,5 @@
 import MillraceBasics
+import MillraceOperations
 
 /// A caller's time for each token that a moving window has admitted, in the order of arrival.
 struct StampLog: Sendable {
@@ -12,8 +13,6 @@ struct StampLog: Sendable {
     /// The number of stamps. The first run may have lost some of its own.
     private(set) var count: Int64 = 0
 
-    /// The largest limit. Lua's numbers are exact up to it.
-    static let maximumCount: Int64 = 1 << 53
     private static let runsPerPlace: Int = 4
 
     /// What it takes of the budget, beside its key's place.
@@ -65,7 +64,7 @@ struct StampLog: Sendable {
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
         for _ in 0..<(try reader.readCount(bytesEach: 9)) {
             let time: Double = try reader.readFinite()
-            add(time, cost: try reader.readVarying(upTo: StampLog.maximumCount - count - 1) + 1, limit: .max)
+            add(time, cost: try reader.readVarying(upTo: PlainCommand.maximumStamps - count - 1) + 1, limit: .max)
         }
     }
 }

@@ -81,7 +81,7 @@ package struct DescriptorCheck {
         status.limitRemaining = UInt32(clamping: min(decision.limit, decision.remaining))
         // Envoy shows whole seconds, and must not tell callers to retry too early.
         let isWindow: Bool = decision.nearestLimit?.kind == .quota && !decision.hasNoRoom
-        var wait: Int64 = decision.retryAfter > 0 && !isWindow ? decision.finiteWait : decision.resetAfter
+        var wait: Int64 = decision.finiteWait > 0 && !isWindow ? decision.finiteWait : decision.resetAfter
         // A check without hits is refused here, so its decision has no time for the block.
         if isOver, decision.isAllowed { wait = max(wait, decision.account?.blockedFor ?? 0) }
         status.durationUntilReset.seconds = (Amount(wait) + 999_999_999).value / 1_000_000_000

@@ -129,7 +129,7 @@ struct RateLimitCheck: Exchange {
 
     mutating func take(_ answer: Call.Answer, to number: UInt64) {
         let (index, decision) = (Int(number), answer.decision)
-        if decision.outcome == .unavailable { failure = failure ?? decision.cause }
+        failure = failure ?? decision.cause
         if index == RateLimitCheck.jointNumber {
             jointDecision = decision
             for (index, own) in zip(joined, answer.joint?.decisions ?? []) where own.outcome != .unavailable {
@@ -168,7 +168,7 @@ extension CallFailure {
     package init(_ cause: Decision.Cause) {
         let reason =
             switch cause {
-            case .isolated, .none: "this node cannot reach the owner of a key: ask another node"
+            case .isolated: "this node cannot reach the owner of a key: ask another node"
             case .timeout: "the owner of a key did not answer in time, and the tokens may have been spent: try again"
             case .overloaded: "too many requests are waiting at this node: try again later, or at another node"
             case .journalFull: Shortage.journal.text

@@ -67,7 +67,7 @@ struct GubernatorCheck: Sendable {
     mutating func decided(_ decision: Decision, wallTime: Int64) -> GubernatorAnswer? {
         switch step {
         case .reset:
-            guard decision.isAllowed else { return .failure(GubernatorCheck.message(decision.cause)) }
+            guard decision.isAllowed else { return .failure(GubernatorCheck.message(decision.cause ?? .timeout)) }
             step = .take
             guard bucket.isAccount, decision.resetAfter > 0 else { return nil }
             // Gubernator ignores the hits if there was a window to forget.
@@ -87,7 +87,7 @@ struct GubernatorCheck: Sendable {
     }
 
     private func answer(_ decision: Decision, wallTime: Int64) -> GubernatorAnswer {
-        guard decision.outcome != .unavailable else { return .failure(GubernatorCheck.message(decision.cause)) }
+        if let cause = decision.cause { return .failure(GubernatorCheck.message(cause)) }
         return GubernatorAnswer(
             isOverLimit: !decision.isAllowed, limit: request.limit, remaining: decision.remaining,
             resetTime: resetTime(decision, wallTime: wallTime), hasNoRoom: decision.hasNoRoom)
@@ -98,7 +98,7 @@ struct GubernatorCheck: Sendable {
         func milliseconds(_ time: Int64) -> Int64 {
             (Amount(time) + (GubernatorRequest.millisecond - 1)).value / GubernatorRequest.millisecond
         }
-        if decision.hasNoRoom { return wallTime + milliseconds(decision.retryAfter) }
+        if decision.hasNoRoom { return wallTime + milliseconds(decision.finiteWait) }
         if let end = decision.account?.limits.first?.endsAt {
             // Gubernator names the last millisecond of a calendar unit.
             return milliseconds(end) - (request.behavior.contains(.durationIsGregorian) ? 1 : 0)
@@ -115,7 +115,7 @@ struct GubernatorCheck: Sendable {
     static func message(_ cause: Decision.Cause) -> String {
         switch cause {
         case .isolated: "this node cannot reach the owner of the key"
-        case .timeout, .none: "the cluster did not answer in time, and the tokens may have been spent"
+        case .timeout: "the cluster did not answer in time, and the tokens may have been spent"
         case .overloaded: "too many requests are waiting at this node"
         case .journalFull: Shortage.journal.text
         case .idsFull: Shortage.ids.text

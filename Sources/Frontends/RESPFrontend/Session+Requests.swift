@@ -185,11 +185,7 @@ extension Session {
     }
 
     mutating func count(_ decision: Decision) {
-        switch decision.outcome {
-        case .allowed: counts.add(.allowed)
-        case .limited: counts.add(.limited)
-        case .unavailable: counts.add(decision.cause.counter)
-        }
+        counts.add(decision.cause?.counter ?? (decision.isAllowed ? .allowed : .limited))
     }
 }
 
@@ -203,6 +199,6 @@ extension ThrottleReply {
         }
         self.init(
             isLimited: decision.outcome != .allowed, limit: limit, remaining: remaining,
-            retryAfterNs: decision.needsCredits ? -1 : decision.retryAfter, resetAfterNs: decision.resetAfter)
+            retryAfterNs: decision.wait?.time ?? -1, resetAfterNs: decision.resetAfter)
     }
 }

@@ -186,7 +186,7 @@ package struct Session: ~Copyable {
         undecided.remove(awaited)
         startDeletion()
         if !excessTexts.isEmpty, let text = excessTexts.removeValue(forKey: number), decision.outcome == .limited,
-            decision.retryAfter < 0, !decision.isConflict
+            decision.wait == .forever, !decision.isConflict
         {
             counts.add(.aboveBurst)
             replies[number] = encoded { $0.error(text) }
@@ -200,8 +200,8 @@ package struct Session: ~Copyable {
             return 0
         }
         count(decision)
-        if decision.outcome == .unavailable {
-            replies[number] = encoded { $0.error(decision.cause.errorText) }
+        if let cause = decision.cause {
+            replies[number] = encoded { $0.error(cause.errorText) }
             return 0
         }
         guard awaited.form == .throttle else {

@@ -4,7 +4,7 @@ extension Decision.Cause {
     /// The error for a request without a decision: the reason, and what to do.
     var errorText: String {
         switch self {
-        case .isolated, .none:
+        case .isolated:
             "CLUSTERDOWN this node cannot reach the owner of this key, and the rule says onIsolation: deny; "
                 + "retry, ask another node, or look at 'millrace status'"
         case .timeout:
@@ -35,7 +35,7 @@ extension Decision.Cause {
 
     var counter: RESPCounter {
         switch self {
-        case .isolated, .notUpgraded, .none: .isolated
+        case .isolated, .notUpgraded: .isolated
         case .timeout: .timedOut
         case .overloaded, .journalFull, .idsFull: .overloaded
         case .starting: .starting

@@ -102,7 +102,7 @@ struct RateLimitMiddlewareTests {
     /// Four tokens of 100 seconds are missing.
     @Test(arguments: [false, true]) func theFieldTellsWhenTheNextTokenComes(listsLimits: Bool) {
         let second: Int64 = 1_000_000_000
-        var core = Decision(outcome: .allowed, limit: 5, remaining: 1, resetAfter: 400 * second)
+        var core = Decision.admitted(limit: 5, remaining: 1, resetAfter: 400 * second)
         let rate = LimitStanding(kind: .rate, limit: 5, used: 4, resetAfter: 400 * second, window: 500 * second)
         if listsLimits { core.account = AccountDetails(limits: [rate]) }
         var headers = HTTPFields()
@@ -111,7 +111,7 @@ struct RateLimitMiddlewareTests {
     }
 
     @Test func aQuotaWithUnlimitedOverageIsInNoField() {
-        var core = Decision(outcome: .allowed, limit: Quota.maximumTokens)
+        var core = Decision.admitted(limit: Quota.maximumTokens)
         var quota = LimitStanding(kind: .quota, limit: 5, used: 9, resetAfter: 400, window: 500)
         quota.overage = Overage(used: 4, allowed: Overage.unlimited)
         core.account = AccountDetails(limits: [quota])

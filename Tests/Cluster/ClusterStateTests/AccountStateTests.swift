@@ -71,7 +71,10 @@ struct AccountStateTests {
         part.rate = Reserved.Rate(bucket: part.account, range: RangeID(3), takenAt: AxisTime(ns: 5), drainTime: 90)
         let steps: [(Log) throws -> Void] = [
             { $0.act(.grant(1)) }, { try $0.put(startDay: 20) }, { $0.wall += 20 * day }, { $0.act(.grant(2)) },
-            { $0.operate(.reserve(Reserved(id: 7, life: 100, caller: 2, cost: 9, parts: [part]), call: 1)) },
+            {
+                $0.operate(
+                    .call(LoggedCall([], reserving: Reserved(id: 7, life: 100, caller: 2, cost: 9, parts: [part]))))
+            },
             { $0.wall -= day }, { $0.act(.show) }, { $0.operate(.setClock) }, { $0.act(.grant(3)) },
             { $0.operate(.drains(part.account, interval: 1, unit: 1)) },
         ]

@@ -93,10 +93,10 @@ struct MoveStateTests {
     @Test func aCallMovesItsRuleAndWaitsForTheExactBound() throws {
         let log = try Log()
         log.cover(used: 70, hasFollowed: true)
-        #expect(log.ask().refusal == .notYet)
+        #expect(log.ask().result == .postponed)
         #expect(log.home == .severalPermits)
         log.cover(used: 75, hasFollowed: false)
-        for _ in 0..<2 { #expect(log.ask().refusal == .notYet) }
+        for _ in 0..<2 { #expect(log.ask().result == .postponed) }
         log.cover(used: 60, hasFollowed: true)
         log.operate([])
         // The margin for drifting clocks costs a hundredth of a token.
@@ -110,7 +110,7 @@ struct MoveStateTests {
         log.assign()
         log.cover(used: 0, hasFollowed: true)
         log.operate([])
-        #expect(log.ask(inherited: nil).refusal == .notYet)
+        #expect(log.ask(inherited: nil).result == .postponed)
         #expect(log.ask(inherited: 6 * Self.second).admitted == 94)
     }
 
@@ -125,7 +125,7 @@ struct MoveStateTests {
 
     @Test func aRuleThatStaysWithItsOwnersRejectsTheCall() throws {
         let log = try Log(countedBy: .owners)
-        #expect(log.ask().refusal == .staysWithOwners)
+        #expect(log.ask().result == .undecided(.starting))
         #expect(log.home == nil)
     }
 
@@ -140,7 +140,7 @@ struct MoveStateTests {
         let log = try Log(format: .calls)
         try log.addQuota()
         #expect(log.home == nil)
-        #expect(log.ask().refusal == .notUpgraded)
+        #expect(log.ask().result == .undecided(.notUpgraded))
         log.apply(.upgrade(to: .rates))
         #expect(log.home == .rule)
         log.cover(used: 60, hasFollowed: true)

@@ -30,12 +30,12 @@ struct SecretKeyTests {
             act(.plan("pro"), .credit(7), on: credential)
             operate(.request(request(60, of: credential)), .request(request(1, of: Array("address:192.0.2.7".utf8))))
             wall += 31 * day
-            var reserving: AccountRequest = request(30, of: credential)
-            reserving.call = 1
+            let reserving: AccountRequest = request(30, of: credential)
             var part = Reserved.Part(account: reserving.account, rule: reserving.limits.rule!, cost: 30)
             part.limits = reserving.limits
             operate(
-                .request(reserving), .reserve(Reserved(id: 9, life: day, caller: 0, cost: 30, parts: [part]), call: 1))
+                .call(
+                    LoggedCall([reserving], reserving: Reserved(id: 9, life: day, caller: 0, cost: 30, parts: [part]))))
         }
 
         func apply(_ command: Command) { _ = state.apply(command, at: state.applied + 1) }

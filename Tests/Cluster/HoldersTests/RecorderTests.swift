@@ -35,9 +35,11 @@ import Testing
     func story() throws {
         var recorder = recorder()
         // Seven of ten tokens were there, and two are spent.
-        let allowed = Decision(outcome: .allowed, limit: 10, remaining: 5, resetAfter: 500_000_000)
+        let allowed = Decision.admitted(limit: 10, remaining: 5, resetAfter: 500_000_000)
         recorder.note(try request("a", allowed, cost: 2, at: 30), by: directory)
-        recorder.note(try request("a", Decision(outcome: .limited, limit: 10, resetAfter: 1), at: 40), by: directory)
+        recorder.note(
+            try request("a", Decision.refused(by: .rate, wait: .forever, limit: 10, resetAfter: 1), at: 40),
+            by: directory)
         recorder.note(try request("b", allowed, cost: 0), by: directory)
         recorder.note(try request("b", allowed, purpose: .giveBack), by: directory)
         let first = recorder.takeBatch(now: ClockTime(ns: 100))
@@ -54,7 +56,7 @@ import Testing
 
     @Test("A limit that replaces its rule's is recorded as a caller's", arguments: [1, Rule.maximumKeyBytes])
     func replacedRule(length: Int) throws {
-        let allowed = Decision(outcome: .allowed, limit: 3)
+        let allowed = Decision.admitted(limit: 3)
         var request = try request(String(repeating: "a", count: length), allowed)
         let (limit, key) = (try Limit(tokens: 3, per: 1_000_000_000, burst: 3), request.key)
         let bucket = directory.bucket(limit: limit, replacing: request.bucket, key: key.span.bytes)
@@ -68,7 +70,7 @@ import Testing
 
     @Test("Requests beyond the limit are counted, and there is room again after the next batch")
     func maximumRequests() throws {
-        let allowed = Decision(outcome: .allowed, limit: 10)
+        let allowed = Decision.admitted(limit: 10)
         let request = try request("a", allowed)
         for (isClient, maximum) in [(false, Recorder.maximumRequests), (true, Recorder.maximumClientRequests)] {
             var recorder = recorder(isClient: isClient)
@@ -83,7 +85,7 @@ import Testing
     @Test("If there are too many keys, it goes on with half of them, and has all requests of those", .slow)
     func maximumKeys() throws {
         var recorder = recorder()
-        let allowed = Decision(outcome: .allowed, limit: 10)
+        let allowed = Decision.admitted(limit: 10)
         for i in 0..<Recorder.maximumKeys { recorder.note(try request("\(i)", allowed), by: directory) }
         let all = recorder.takeBatch(now: ClockTime(ns: 0))
         #expect(all.keys.count == Recorder.maximumKeys && all.sampled == .max)
@@ -98,7 +100,7 @@ import Testing
     @Test("Changed batches are refused, or are valid ones, and never end the process")
     func hostile() throws {
         var recorder = recorder(isClient: true)
-        let allowed = Decision(outcome: .allowed, limit: 10, dueIn: 5)
+        let allowed = Decision.admitted(limit: 10, dueIn: 5)
         for key in ["a", "b", "a"] { recorder.note(try request(key, allowed), by: directory) }
         let bytes = recorder.takeBatch(now: ClockTime(ns: 1_000)).bytes
         var random = SplitMix64(seed: 3)

@@ -62,12 +62,14 @@ struct ClientAccountTests {
     func clientAtItsLimit(room: Int) throws {
         let cluster = cluster(seed: 5, [])
         let (client, before) = (ClientID(99), EmbeddedClients.maximumOperations - room)
-        let operations: [AccountOperation] = (0..<before + 4).map { i in
+        let requests: [AccountRequest] = (0..<before + 4).map { i in
             var request = AccountRequest(
                 account: BucketID(high: 1, low: UInt64(i)), limits: .rule(1, plan: .none), cost: 1, count: 1)
-            (request.needsLog, request.call) = (true, (before..<before + 3).contains(i) ? 7 : 0)
-            return .request(request)
+            request.needsLog = true
+            return request
         }
+        var operations: [AccountOperation] = requests[..<before].map { .request($0) }
+        operations += [.call(LoggedCall(Array(requests[before..<before + 3]))), .request(requests[before + 3])]
         let turnedAway: [Int] = cluster.act(0) { runtime, now in
             runtime.receive(operations, first: 0, from: client, now: now)
             defer { runtime.clientDisconnected(client) }

@@ -28,7 +28,7 @@ struct ClientCorrectionTests {
     }
 
     private func admit(_ change: (inout JointAnswer) -> Void = { _ in }) throws {
-        try reply(Decision(outcome: .allowed, limit: 10), change)
+        try reply(Decision.admitted(limit: 10), change)
     }
 
     private var kinds: [JointCall.Kind] { client.calls.map(\.call.kind) }
@@ -44,7 +44,7 @@ struct ClientCorrectionTests {
     func onlyARefusalAfterALostAttemptIsUndone(isLost: Bool, outcome: Decision.Outcome) throws {
         try acquire()
         if isLost { try client.connect() }
-        try reply(Decision(outcome: outcome, limit: 10))
+        try reply(outcome == .allowed ? .admitted(limit: 10) : .neverPasses(limit: 10))
         #expect(client.outcomes == [outcome] && kinds.contains(.undo) == (isLost && outcome == .limited))
         let last: PendingRequest = try lastRequest()
         #expect(

@@ -70,7 +70,7 @@ struct PassedCallTests {
         var hasLeft: Bool { runtime.hasLeft }
     }
 
-    private static let allowed = Decision(outcome: .allowed, limit: 10)
+    private static let allowed = Decision.admitted(limit: 10)
     private static let admitted: CallReply = .answered(allowed, JointAnswer(decisions: [allowed]))
     private static let ended: CallReply = .answered(allowed, JointAnswer(end: .returned(1)))
 
@@ -148,7 +148,7 @@ struct PassedCallTests {
         let limits: [LimitStanding] = [.rate, .quota].map {
             .init(kind: $0, limit: 3, used: 3, resetAfter: 5, window: 6)
         }
-        var refusal = Decision(outcome: .limited, limit: 3, retryAfter: 5, resetAfter: 5)
+        var refusal = Decision.refused(by: .quota, wait: .nanoseconds(5), limit: 3, resetAfter: 5)
         func reply(naming limit: Int?) -> ClientMessage {
             refusal.account = AccountDetails(
                 plan: (nil, false), limits: limits, blockedUntil: nil, tokens: 0, view: nil, refusingLimit: limit)
@@ -209,7 +209,7 @@ struct PassedCallTests {
         let ends: [CallReply] = [late, listed, JointAnswer(end: .wrongLength(permits: 2))].map {
             .answered(Self.allowed, $0)
         }
-        var blocked = Decision(outcome: .limited, limit: 3, retryAfter: 5)
+        var blocked = Decision.refused(by: .block, wait: .nanoseconds(5), limit: 3)
         let limits: [LimitStanding] = [.init(kind: .quota, limit: 3, used: 4, resetAfter: 5, window: 6)]
         blocked.account = AccountDetails(plan: "pro", limits: limits, blockedUntil: 9)
         let replies: [ClientMessage] =

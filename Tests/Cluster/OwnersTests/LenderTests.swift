@@ -234,10 +234,11 @@ struct LenderTests {
             _ = node.lender.receive(
                 report, from: ClientID(1), holder: &node.holder, store: node.store,
                 applied: 20, now: ClockTime(ns: 10))
-            var decision = Decision(outcome: outcome, limit: 1_000)
+            var decision: Decision =
+                outcome == .allowed
+                ? .admitted(limit: 1_000) : .refused(by: .rate, wait: .nanoseconds(retry), limit: 1_000)
             decision.resetAfter = outcome == .allowed ? 500 * Node.token : 999 * Node.token
             decision.remaining = outcome == .allowed ? 500 : 1
-            decision.retryAfter = retry
             node.lender.decided(
                 Holder.Decided(sink: Holder.clientSink, number: 1, decision: decision), now: ClockTime(ns: 15))
             guard case .verdicts(let conversation, let batch) = node.lender.takePending().first?.message else {

@@ -121,17 +121,27 @@ struct AccountBatcherTests {
         for _ in 0..<before {
             _ = node.batcher.submit(.readClock, for: .nobody, table: node.ledger.table, context: context, now: node.now)
         }
-        var outcomes: [AccountOutcome?] = []
-        for (call, key) in [(1, "a"), (1, "b"), (1, "c"), (2, "d"), (2, "e")] as [(UInt32, String)] {
-            var request = node.ledger.named(1, key: key, id: "call \(call)")
-            request.call = call
-            outcomes.append(
-                node.batcher.submit(
-                    .request(request), for: .nobody, table: node.ledger.table, context: context, now: node.now))
+        let calls: [LoggedCall] = [["a", "b", "c"], ["d", "e"]].map { keys in
+            LoggedCall(keys.map { node.ledger.named(1, key: $0, id: "call \(keys[0])") })
         }
-        let overloaded: AccountOutcome? = .answer(AccountAnswer(.overloaded))
-        #expect(outcomes == Array(repeating: room == 0 ? overloaded : nil, count: 3) + [overloaded, overloaded])
-        #expect(node.batcher.pendingCount == before + (room == 0 ? 0 : 3))
+        let outcomes: [AccountOutcome?] = calls.map {
+            node.batcher.submit(.call($0), for: .nobody, table: node.ledger.table, context: context, now: node.now)
+        }
+        let expected: [AccountOutcome?] = calls.indices.map {
+            $0 < room ? nil : .call(LoggedCall.Outcome(.undecided(.overloaded), of: calls[$0]))
+        }
+        #expect(outcomes == expected && node.batcher.pendingCount == before + room)
+    }
+
+    @Test func aBatchHasNoMoreRecordsThanAnEntryMay() {
+        var node = Node()
+        let context = AccountBatcher.Context(room: ampleRoom, drift: .standard, isCurrent: true)
+        let call = LoggedCall(["a", "b", "c"].map { node.ledger.request(key: $0) })
+        for _ in 0..<2_000 {
+            _ = node.batcher.submit(
+                .call(call), for: .nobody, table: node.ledger.table, context: context, now: node.now)
+        }
+        #expect(node.batcher.flush(applied: 0, now: node.now, isTick: true).map(\.operations.count) == [1_365, 635])
     }
 
     @Test func aLateCopyFromAnEarlierProcessDoesNotCount() {
@@ -167,7 +177,7 @@ struct AccountBatcherTests {
         let batch = node.flush()[0]
         _ = node.ledger.apply(batch)
         let lost = node.batcher.restored(node.ledger.table)
-        #expect(lost.map(\.outcome) == [.answer(AccountAnswer(.timeout))])
+        #expect(lost.map(\.outcome) == [.answer(AccountAnswer(.undecided(.timeout)))])
         node.batcher.repeatBatches()
         #expect(node.flush().isEmpty)
     }

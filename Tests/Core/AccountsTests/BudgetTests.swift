@@ -20,12 +20,12 @@ final class BudgetTests {
 
     /// Makes a call through the batcher, and returns why it has not passed; nil if it has.
     private func refusal(of key: String, under rule: String = "api", id: String? = nil)
-        -> AccountAnswer.Refusal?
+        -> CallResult?
     {
         var request: AccountRequest = log.permit(1, rule: rule, key: key)
         request.id = id.flatMap { log.ledger.named(1, id: $0).id }
         let answer: AccountAnswer = propose(.request(request)).answer
-        return answer.admitted == 1 ? nil : answer.refusal
+        return answer.admitted == 1 ? nil : answer.result
     }
 
     private func propose(_ operation: AccountOperation) -> AccountOutcome {
@@ -63,7 +63,7 @@ final class BudgetTests {
         log.wait(until: date(10, 3))
         overfill()
         let refusals = ["k", "planned", "prepaid", "new"].map { refusal(of: $0, id: "call") }
-        #expect(refusals == [nil, nil, nil, .noRoom])
+        #expect(refusals == [nil, nil, nil, .refused(by: .room)])
         #expect(log.rows().map(\.used) == [7, 1])
     }
 

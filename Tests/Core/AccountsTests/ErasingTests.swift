@@ -49,7 +49,7 @@ struct ErasingTests {
     @Test func aRepeatOfAnEarlierCallDoesNotBringTheNameBack() {
         log.call([log.permit(5)], id: "a")
         log.edit(.erase)
-        #expect(log.call([log.permit(5)], id: "a")[0].refusal == .replayed && log.state == nil)
+        #expect(log.call([log.permit(5)], id: "a")[0].result == .replayed && log.state == nil)
     }
 
     @Test func aKeyOfADeletedRuleIsErased() {

@@ -40,7 +40,7 @@ struct ExpiredReservationTests {
         for first in stride(from: UInt64(2), to: 5_000, by: 1_000) {
             log.apply(
                 (first..<first + 1_000).map {
-                    .reserve(Reserved(id: $0, life: 1, caller: 9, cost: 0, parts: [part]), call: 0)
+                    .call(LoggedCall([], reserving: Reserved(id: $0, life: 1, caller: 9, cost: 0, parts: [part])))
                 })
             log.wait(second)
         }

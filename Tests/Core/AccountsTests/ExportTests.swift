@@ -40,11 +40,7 @@ struct ExportTests {
         ledger.take(5, key: "known")
         var requests = ["new", "known", "org"].map { ledger.named(1, key: $0) }
         requests[1].limits = ledger.limits(plan: "pro")
-        for i in requests.indices { requests[i].call = 1 }
-        _ = ledger.apply(
-            AccountBatch(
-                proposer: Ledger.process, number: ledger.index + 1, after: ledger.index,
-                operations: requests.map { .request($0) }))
+        _ = ledger.apply(.call(LoggedCall(requests)))
         let page = ledger.page()
         #expect(page.names.sorted() == ["known", "org"])
         #expect(page.keys.map(\.state.plan) == [nil, nil])
@@ -135,7 +131,8 @@ struct ExportTests {
         ledger.wait(hour)
         var part = Reserved.Part(account: ledger.account("k"), rule: 0, cost: 10)
         (part.limits, part.time) = (ledger.limits(), answer.time)
-        _ = ledger.apply(.reserve(Reserved(id: 1, life: hour, caller: 0, cost: 10, parts: [part]), call: 0))
+        _ = ledger.apply(
+            .call(LoggedCall([], reserving: Reserved(id: 1, life: hour, caller: 0, cost: 10, parts: [part]))))
         ledger.wait(62 * second)
         var lines = ledger.usage(.previous)
         _ = ledger.apply(.end(reservation: 1, actual: .all(4)))
@@ -151,7 +148,7 @@ struct ExportTests {
         var part = Reserved.Part(account: ledger.account("k"), rule: 0, cost: 10)
         (part.limits, part.time) = (ledger.limits(), ledger.take(30).time)
         let reserved = Reserved(id: 1, life: JointCall.maximumClientLife, caller: 0, cost: 10, parts: [part])
-        _ = ledger.apply(.reserve(reserved, call: 0))
+        _ = ledger.apply(.call(LoggedCall([], reserving: reserved)))
         ledger.wait(days * day)
         try ledger.restart()
         _ = ledger.apply(.readClock)

@@ -47,7 +47,7 @@ struct KeyChangeTests {
         let until = ledger.ask().blockedUntil
         ledger.wait(hour - second)
         let late = ledger.ask()
-        #expect(late.refusal == .blocked && late.blockedUntil == until)
+        #expect(late.result == .refused(by: .block) && late.blockedUntil == until)
         ledger.wait(2 * second)
         #expect(ledger.ask(3).admitted == 2)
         ledger.change(.reset)
@@ -97,7 +97,7 @@ struct KeyChangeTests {
         var (new, known) = (ledger.request(key: "new"), ledger.request(cost: 0, key: "0"))
         (new.mayOpen, known.mayOpen) = (false, false)
         let answers = [new, known].map { ledger.table.ruling(on: $0, at: ledger.table.clock, drift: .standard).answer }
-        #expect(answers[0].refusal == .noRoom && answers[1].windows[0].used == 1)
+        #expect(answers[0].result == .refused(by: .room) && answers[1].windows[0].used == 1)
         ledger.wait(3 * hour)
         ledger.ask()
         let counters = ledger.table.counts.counters

@@ -65,7 +65,7 @@ struct LoggedRateTests {
         let log = RateLog(rule(rate(), blockFor: 60 * second))
         #expect([log.take(101), log.take(100), log.take(1)].map { $0.blockedUntil > 0 } == [false, false, true])
         log.wait(59 * second)
-        #expect(log.take(1).refusal == .blocked)
+        #expect(log.take(1).result == .refused(by: .block))
         log.wait(2 * second)
         #expect(log.take(100).admitted == 1)
     }
@@ -189,7 +189,7 @@ struct LoggedRateTests {
         let first: AccountAnswer = log.ask(request)
         log.wait(second)
         let again: AccountAnswer = log.ask(request)
-        #expect(again.refusal == .replayed && Int64(again.firstResult) == first.time + 2 * second)
+        #expect(again.result == .replayed && Int64(again.firstResult) == first.time + 2 * second)
         #expect(log.used() == 110)
     }
 

@@ -22,7 +22,10 @@ struct ManyKeyTests {
         let part = Reserved.Part(account: log.ledger.account("k"), rule: 0, cost: 0)
         let last = UInt64(Holds.expiredAtOnce + 100)
         for ids in [1..<last / 2, last / 2..<last + 1] {
-            log.apply(ids.map { .reserve(Reserved(id: $0, life: second, caller: 9, cost: 0, parts: [part]), call: 0) })
+            log.apply(
+                ids.map {
+                    .call(LoggedCall([], reserving: Reserved(id: $0, life: second, caller: 9, cost: 0, parts: [part])))
+                })
         }
         log.wait(5 * second)
         log.apply([])

@@ -54,11 +54,13 @@ struct OutboxTests {
         log.acquire()
         fill()
         let (lines, used): (UInt64, [String]) = (figures.lines, log.bill)
-        #expect(log.ledger.shortWay(for: log.permit(1)) == nil && log.take(1).refusal == .journalFull)
-        #expect(log.reserve(Invoked(id: "stream")).refusal == .journalFull)
+        #expect(log.ledger.shortWay(for: log.permit(1)) == nil && log.take(1).result == .undecided(.journalFull))
+        #expect(log.reserve(Invoked(id: "stream")).result == .undecided(.journalFull))
         #expect(
-            log.call([log.permit(1, rule: "other"), log.permit(1)]).map(\.refusal) == [.journalFull, .journalFull])
-        #expect(log.take(0, want: 8).lent == 0 && log.take(0).admitted == 1 && log.acquire().refusal == .replayed)
+            log.call([log.permit(1, rule: "other"), log.permit(1)]).map(\.result) == [
+                .undecided(.journalFull), .undecided(.journalFull),
+            ])
+        #expect(log.take(0, want: 8).lent == 0 && log.take(0).admitted == 1 && log.acquire().result == .replayed)
         #expect(figures.lines == lines && figures.dropped == 0 && figures.timeLeft == 0 && log.bill == used)
         #expect(log.ask(log.permit(1, rule: "other")).admitted == 1)
         #expect(log.call([log.permit(1, rule: "other"), log.permit(1, need: .optional)]).map(\.admitted) == [1, 0])

@@ -38,7 +38,7 @@ struct RandomLog: ~Copyable {
         for step in 1...batches {
             if random.below(70) == 0 { try changeRules() }
             moveClocks()
-            apply((0...random.below(3)).flatMap { operations(call: UInt32($0 + 1)) })
+            apply((0...random.below(3)).flatMap { _ in operations() })
             if format >= 14 { readJournal() }
             guard step % 20 == 0 else { continue }
             if ledger.writesSnapshots { absorb(ledger.bytes) }
@@ -115,7 +115,7 @@ struct RandomLog: ~Copyable {
 
     // MARK: Operations
 
-    private mutating func operations(call: UInt32) -> [AccountOperation] {
+    private mutating func operations() -> [AccountOperation] {
         if format >= 14, one(in: 6) { return invocation() }
         switch random.below(format >= 12 ? 100 : 66) {
         case 0..<40: return [.request(request(isWhole: format >= 13 && !one(in: 8)))]
@@ -125,7 +125,7 @@ struct RandomLog: ~Copyable {
         case 65:
             let asked: AccountRequest = permit(isWhole: false)
             return [.lockOut(asked.account, rule: asked.limits.rule!, key: asked.key?.array)]
-        case 66..<84: return permits(call: call)
+        case 66..<84: return [.call(call())]
         case 84..<94: return end()
         case 94..<98: return [.plain(PlainCommands([plainCommand(), plainCommand()], room: random.pick([0, 4, 4])))]
         case 98: return [.setClock]
@@ -232,39 +232,38 @@ struct RandomLog: ~Copyable {
     }
 
     /// A call for up to three permits, which may be a reservation.
-    private mutating func permits(call: UInt32) -> [AccountOperation] {
+    private mutating func call() -> LoggedCall {
         let (isWhole, id): (Bool, CallID?) = (format >= 13 && !one(in: 8), one(in: 3) ? callID() : nil)
         let isCharge: Bool = one(in: 10)
         var parts: [Reserved.Part] = []
-        var operations: [AccountOperation] = (0...random.below(3)).map { _ in
+        var permits: [AccountRequest] = (0...random.below(3)).map { _ in
             var request: AccountRequest = permit(isWhole: isWhole)
-            (request.call, request.id, request.purpose) = (call, id, isCharge ? .charge : .take)
+            (request.id, request.purpose) = (id, isCharge ? .charge : .take)
             if one(in: 8) { request.terms?.need = .optional }
             parts.append(Reserved.Part(account: request.account, rule: request.limits.rule!, cost: request.cost))
             parts[parts.count - 1].limits = request.limits
-            return .request(request)
+            return request
         }
-        guard !isCharge, !one(in: 3) else { return operations }
+        guard !isCharge, !one(in: 3) else { return LoggedCall(permits) }
         var reserved = Reserved(
             id: random.next() >> 8, life: random.pick([3 * second, hour, 40 * day]), caller: 0,
             cost: parts.map(\.cost).max()!, parts: parts)
         reserved.billsProgress = format >= 14 && one(in: 3)
-        if format >= 14, id != nil { operations = named(operations, asReservation: reserved) }
+        if format >= 14, id != nil { permits = named(permits, asReservation: reserved) }
         reservations.append((reserved.id, parts.count))
-        operations.append(.reserve(reserved, call: call))
-        return operations
+        return LoggedCall(permits, reserving: reserved)
     }
 
     /// Gives a reservation's requests an id of that kind, with an attempt.
-    private mutating func named(_ operations: [AccountOperation], asReservation reserved: Reserved)
-        -> [AccountOperation]
+    private mutating func named(_ permits: [AccountRequest], asReservation reserved: Reserved)
+        -> [AccountRequest]
     {
         let call = Invoked(cost: reserved.cost, id: "job \(random.below(40))", attempt: random.pick([nil, 1, 2]))
         let asked: PendingRequest = call.request(ledger) { Call(reserving: $0, id: reserved.id, life: reserved.life) }
-        return operations.map { operation in
-            guard case .request(var request) = operation else { return operation }
+        return permits.map { permit in
+            var request: AccountRequest = permit
             (request.id, request.note) = (CallID(of: asked), asked.note)
-            return .request(request)
+            return request
         }
     }
 
@@ -346,17 +345,26 @@ struct RandomLog: ~Copyable {
         let batch = AccountBatch(
             proposer: Ledger.process, number: ledger.index + 1, after: ledger.index, operations: operations)
         var writer = ByteWriter()
+        func note(_ answer: AccountAnswer, to request: AccountRequest?) {
+            writer.write(answer)
+            writer.write(answer.firstResult)
+            guard let request,
+                answer.lent > 0
+                    || answer.admitted > 0 && request.purpose == .take && request.wait + (answer.rate?.dueIn ?? 0) > 0
+            else { return }
+            counted.append((request, answer))
+        }
         for (operation, outcome) in zip(operations, ledger.apply(batch)!) {
             switch outcome {
             case .answer(let answer):
-                writer.write(answer)
-                writer.write(answer.firstResult)
-                guard case .request(let request) = operation,
-                    answer.lent > 0
-                        || answer.admitted > 0 && request.purpose == .take
-                            && request.wait + (answer.rate?.dueIn ?? 0) > 0
-                else { break }
-                counted.append((request, answer))
+                if case .request(let request) = operation { note(answer, to: request) } else { note(answer, to: nil) }
+            case .call(let outcome):
+                guard case .call(let call) = operation else { preconditionFailure("only a call has such an outcome") }
+                for (request, answer) in zip(call.permits, outcome.permits) { note(answer, to: request) }
+                guard let result = outcome.reservation else { break }
+                var word = AccountAnswer(result)
+                word.admitted = result == .admitted ? 1 : 0
+                note(word, to: nil)
             case .changed(.refused): writer.write("refused")
             case .changed(let answer): writer.write(answer)
             case .ended(let ended):

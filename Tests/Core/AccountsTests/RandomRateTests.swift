@@ -88,12 +88,11 @@ struct RandomRateTests {
         (requests[3].purpose, requests[3].count, requests[4].purpose) = (.charge, 3, .giveBack)
         requests[5].limits = .ownRate(0, BucketTerms(rate(1 << 40, burst: 1 << 50)))
         log.apply(requests.prefix(3).map { .request($0) })
-        for i in 5..<7 { requests[i].call = 1 }
         let returned = AccountReturn(3, of: requests[0].account, requests[0].limits, countedBy: loan)
         let ends: [AccountOperation] = [
             .giveUp(log.turn(of: turn)), .putBack(returned), .end(reservation: 7, actual: .all(1)),
         ]
-        return (log, ends + requests.map { .request($0) })
+        return (log, ends + requests[..<5].map { .request($0) } + [.call(LoggedCall(Array(requests[5...])))])
     }
 
     private func batch(_ operations: [AccountOperation]) -> AccountBatch {

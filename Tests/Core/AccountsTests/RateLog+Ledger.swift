@@ -45,7 +45,8 @@ extension RateLog {
     @discardableResult
     func acquire(_ call: Invoked = Invoked(), within wait: Int64 = 0) -> AccountAnswer {
         let asked: PendingRequest = call.request(ledger) { Call(taking: $0) }
-        return apply(operations(of: call, asked, number: call.keys.count > 1 ? 1 : 0, wait: wait))[0].answer
+        let permits: [AccountRequest] = permits(of: call, asked, wait: wait)
+        return apply([permits.count > 1 ? .call(LoggedCall(permits)) : .request(permits[0])])[0].answer
     }
 
     /// The reservation lasts a minute.
@@ -59,18 +60,14 @@ extension RateLog {
         }
         var reserved = Reserved(id: id, life: 60 * second, caller: 0, cost: call.cost, parts: parts)
         reserved.billsProgress = billsProgress
-        return apply(operations(of: call, asked, number: 1, wait: 0) + [.reserve(reserved, call: 1)])[0].answer
+        return apply([.call(LoggedCall(permits(of: call, asked, wait: 0), reserving: reserved))])[0].answer
     }
 
-    private func operations(of call: Invoked, _ asked: PendingRequest, number: UInt32, wait: Int64)
-        -> [AccountOperation]
-    {
+    private func permits(of call: Invoked, _ asked: PendingRequest, wait: Int64) -> [AccountRequest] {
         call.keys.map { key in
             var request: AccountRequest = permit(call.cost, key: key)
-            (request.call, request.id, request.note, request.terms!.maximumWait) = (
-                number, CallID(of: asked), asked.note, wait
-            )
-            return .request(request)
+            (request.id, request.note, request.terms!.maximumWait) = (CallID(of: asked), asked.note, wait)
+            return request
         }
     }
 

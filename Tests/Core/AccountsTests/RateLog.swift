@@ -96,11 +96,8 @@ final class RateLog {
     /// Returns the answers to the permits.
     @discardableResult
     func call(_ permits: [AccountRequest], reserving id: UInt64? = nil, id key: String? = nil) -> [AccountAnswer] {
-        var operations: [AccountOperation] = permits.map { permit in
-            var request: AccountRequest = permit
-            (request.call, request.id) = (1, key.flatMap { ledger.named(1, id: $0).id })
-            return .request(request)
-        }
+        var call = LoggedCall(permits)
+        for i in permits.indices { call.permits[i].id = key.flatMap { ledger.named(1, id: $0).id } }
         if let id {
             let parts: [Reserved.Part] = permits.map { permit in
                 var part = Reserved.Part(account: permit.account, rule: permit.limits.rule!, cost: permit.cost)
@@ -108,9 +105,9 @@ final class RateLog {
                 return part
             }
             let cost: Int64 = permits.map(\.cost).max()!
-            operations.append(.reserve(Reserved(id: id, life: hour, caller: 0, cost: cost, parts: parts), call: 1))
+            call.reservation = Reserved(id: id, life: hour, caller: 0, cost: cost, parts: parts)
         }
-        return apply(operations).prefix(permits.count).map(\.answer)
+        return apply([.call(call)])[0].answers
     }
 
     func end(_ reservation: UInt64, actual: Int64) { apply([.end(reservation: reservation, actual: .all(actual))]) }
@@ -149,9 +146,15 @@ final class RateLog {
 }
 
 extension AccountOutcome {
-    var answer: AccountAnswer {
-        guard case .answer(let answer) = self else { preconditionFailure("no answer") }
-        return answer
+    var answer: AccountAnswer { answers[0] }
+
+    /// One for each permit.
+    var answers: [AccountAnswer] {
+        switch self {
+        case .answer(let answer): [answer]
+        case .call(let outcome): outcome.permits
+        default: preconditionFailure("no answer")
+        }
     }
 }
 

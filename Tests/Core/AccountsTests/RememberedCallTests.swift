@@ -15,7 +15,8 @@ struct RememberedCallTests {
         ledger.wait(3 * second)
         answers.append(ledger.take(5, id: "a"))
         #expect(
-            answers.map(\.refusal) == [.replayed, .conflict, .quota, .quota] && answers.map(\.counted) == [0, 0, 5, 5])
+            answers.map(\.result) == [.replayed, .conflict, .admitted, .admitted]
+                && answers.map(\.counted) == [0, 0, 5, 5])
     }
 
     @Test func theOldestGoEarlyButNoneWithinFiveMinutesAndNoGrant() throws {
@@ -38,10 +39,10 @@ struct RememberedCallTests {
         try ledger.restart()
         let later = (ledger.table.budget(of: room).hasID(besides: 64), ledger.table.shortenedLifeOfIDs)
         let (answers, repeated) = (
-            [8, 9].map { ledger.take(1, id: "\($0)").refusal }, ledger.apply(.change(grant, by: .unknown))
+            [8, 9].map { ledger.take(1, id: "\($0)").result }, ledger.apply(.change(grant, by: .unknown))
         )
         #expect(
-            later == (true, 300 * second) && answers == [.quota, .replayed] && repeated == .changed(.replayed(nil)))
+            later == (true, 300 * second) && answers == [.admitted, .replayed] && repeated == .changed(.replayed(nil)))
     }
 
     @Test func withoutMemoryARepeatStillPassesAndANewCallCountsNothing() {
@@ -50,12 +51,10 @@ struct RememberedCallTests {
         let refusals = ["a", "b"].map { id in
             var request = ledger.named(1, id: id)
             request.id!.use = .refuse
-            return if case .answer(let answer) = ledger.apply(.request(request)) { answer.refusal } else {
-                AccountAnswer.Refusal.timeout
-            }
+            return ledger.apply(.request(request)).answer.result
         }
         let used = ledger.look()[0].used
-        #expect(refusals == [.replayed, .idsFull] && used == 1)
+        #expect(refusals == [.replayed, .undecided(.idsFull)] && used == 1)
     }
 
     /// Counts 3 tokens under the id "a", with a turn in a minute. Returns what its first caller and a repeat give up.

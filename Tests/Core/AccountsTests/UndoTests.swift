@@ -12,14 +12,14 @@ struct UndoTests {
         log.take(5)
         log.acquire()
         #expect(log.undo() == .undone && log.undo() == .undone && log.billed() == 5 && log.used() >= 34)
-        #expect(log.acquire().refusal == .conflict && log.billed() == 5)
+        #expect(log.acquire().result == .conflict && log.billed() == 5)
         #expect(log.acquire(other).admitted == 1 && log.undo() == .undone && log.billed() == 35)
     }
 
     @Test func anAttemptThatComesAfterItsUndoCountsNothingEvenWithAPrecedent() {
         log.take(1)
         log.take(1)
-        #expect(log.undo() == .unknown && log.acquire().refusal == .conflict && log.undo() == .unknown)
+        #expect(log.undo() == .unknown && log.acquire().result == .conflict && log.undo() == .unknown)
         #expect(log.billed() == 2)
     }
 
@@ -41,7 +41,7 @@ struct UndoTests {
         log.acquire(other)
         log.wait(hour / 2 + 5 * second)
         log.acquire(Invoked(attempt: 3))
-        #expect(log.acquire(other).refusal == .replayed && log.billed() == 60)
+        #expect(log.acquire(other).result == .replayed && log.billed() == 60)
     }
 
     @Test func anotherCostIsAConflictAndChangesNothing() {
@@ -175,7 +175,7 @@ struct UndoTests {
         log.acquire()
         log.acquire(Invoked(id: "older"))
         log.wait(100 * second)
-        #expect(log.undo() == .final && log.acquire(other).refusal == .replayed)
+        #expect(log.undo() == .final && log.acquire(other).result == .replayed)
         log.wait(hour)
         #expect(log.undo(Invoked(id: "older")) == .tooLate)
     }
@@ -227,7 +227,7 @@ struct UndoTests {
         #expect(log.reserve(as: 2).fate == nil)
         log.end(1, actual: 0)
         #expect(log.reserve(as: 3).fate == .cancelled && log.reserve(Invoked(attempt: nil), as: 3).fate == .cancelled)
-        #expect(log.reserve(other, as: 4).admitted == 1 && log.reserve(as: 5).refusal == .conflict)
+        #expect(log.reserve(other, as: 4).admitted == 1 && log.reserve(as: 5).result == .conflict)
         log.end(4, actual: 9)
         let replay: AccountAnswer = log.reserve(Invoked(attempt: 3), as: 6)
         #expect(replay.fate == .committed && replay.firstResult == 4 && log.billed() == 9)

@@ -59,7 +59,7 @@ struct WholeCallTests {
     @Test func itsIdIsKeptOnlyIfItPasses() {
         let permits: [AccountRequest] = [log.permit(30), log.permit(6, rule: "small")]
         log.call(permits, id: "a")
-        #expect(log.call(permits, id: "a").map(\.refusal) == [.replayed, .replayed])
+        #expect(log.call(permits, id: "a").map(\.result) == [.replayed, .replayed])
         #expect(log.call(permits, id: "b").map(\.admitted) == [1, 0])
         log.wait(second)
         log.call(permits, id: "b")
@@ -97,7 +97,10 @@ struct WholeCallTests {
     }
 
     @Test func aPermitWithoutARuleStopsItsCall() {
-        #expect(log.call([log.permit(1), log.permit(1, rule: "gone")]).map(\.refusal) == [.noRule, .noRule])
+        #expect(
+            log.call([log.permit(1), log.permit(1, rule: "gone")]).map(\.result) == [
+                .undecided(.starting), .undecided(.starting),
+            ])
         #expect(usage == [0, 0, 0])
     }
 }

@@ -38,7 +38,7 @@ struct WindowInRuleTests {
         var ledger = Ledger(rule(quota(20, .aligned(day))))
         #expect(try ledger.bring(5, end, count: 3).admitted == 3)
         ledger.change(.block(hour))
-        #expect(try ledger.bring(5, end).refusal == .blocked)
+        #expect(try ledger.bring(5, end).result == .refused(by: .block))
         ledger.change(.reset)
         #expect(try ledger.bring(5, end, count: 9).admitted == 5)
     }

@@ -123,7 +123,7 @@ struct WindowTests {
 
     @Test(arguments: [0, 1, 300, Int64.max - 1, Int64.max])
     func aClientHearsWhatIsBorrowed(borrowed: Int64) throws {
-        var (answer, writer) = (AccountAnswer(.blocked), ByteWriter())
+        var (answer, writer) = (AccountAnswer(.refused(by: .block)), ByteWriter())
         (answer.borrowed, answer.counters) = (borrowed, borrowed % 2 == 0 ? [] : [5, .max])
         answer.lastTurn = borrowed % 7
         writer.write(answer)
@@ -135,9 +135,9 @@ struct WindowTests {
         var ledger = Ledger(rule(quota(100, .calendar(.day))))
         #expect(ledger.ask(want: 10).lent == 10)
         ledger.wall += 400 * day
-        #expect(ledger.ask().refusal == .notYet)
+        #expect(ledger.ask().result == .postponed)
         ledger.wait(AccountAnswer.maximumLife - 1_000)
-        #expect(ledger.ask().refusal == .notYet)
+        #expect(ledger.ask().result == .postponed)
         ledger.wait(second / 100)
         #expect(ledger.ask(101).admitted == 100)
     }

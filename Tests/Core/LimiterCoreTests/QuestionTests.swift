@@ -11,7 +11,7 @@ import Testing
     }
 
     /// An admission whose turn comes after a second.
-    private let later = Decision(outcome: .allowed, limit: 10, remaining: 3, resetAfter: 7, dueIn: 1_000_000_000)
+    private let later = Decision.admitted(limit: 10, remaining: 3, resetAfter: 7, dueIn: 1_000_000_000)
 
     private func asked(_ cost: Int64) -> (Question, PendingRequest) {
         let request: PendingRequest = Call(taking: cost, from: bucket, key: [7], within: 5).numbered(9).request
@@ -37,7 +37,9 @@ import Testing
     func neverPasses(cost: Int64) {
         let (question, request) = asked(cost)
         #expect(request.cost == 0)
-        #expect(question.answer(later) == Decision(outcome: .limited, limit: 10, remaining: 3, resetAfter: 7))
+        #expect(
+            question.answer(later)
+                == Decision.refused(by: .rate, wait: .forever, limit: 10, remaining: 3, resetAfter: 7))
         let nobody = Decision.unavailable(.isolated, limit: 10)
         #expect(question.answer(nobody) == nobody)
     }

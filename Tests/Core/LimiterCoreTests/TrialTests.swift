@@ -54,7 +54,9 @@ import Testing
     ) throws {
         var watched = WatchedRequest(
             try bucket(rule).with(.critical), key: key, cost: cost, purpose: purpose,
-            decision: Decision(outcome: outcome, limit: 10), arrived: now)
+            decision: outcome == .allowed
+                ? .admitted(limit: 10)
+                : outcome == .limited ? .neverPasses(limit: 10) : .unavailable(.timeout, limit: 10), arrived: now)
         if let wait { watched.maximumWait = wait }
         path.tell(watched)
     }
@@ -96,7 +98,7 @@ import Testing
     func maximumWaiting() throws {
         for _ in 0...Trials.maximumWaiting { try tell(1) }
         #expect(takeAsked().count == Trials.maximumWaiting && path.trials.waitingCount == Trials.maximumWaiting)
-        path.trials.deliver([(0, Decision(outcome: .allowed, limit: 1))])
+        path.trials.deliver([(0, Decision.admitted(limit: 1))])
         for _ in 0..<2 { try tell(1) }
         #expect(takeAsked().count == 1)
     }

@@ -27,7 +27,7 @@ import Testing
 
     private func allow(_ requests: [PendingRequest], in table: inout SubscriptionTable) -> [QuotaOrder] {
         for request in requests {
-            table.decided(request.number, Decision(outcome: .allowed, limit: 60, remaining: 30), at: now)
+            table.decided(request.number, Decision.admitted(limit: 60, remaining: 30), at: now)
         }
         return table.takeSteps().messages.map(\.order)
     }
@@ -62,7 +62,7 @@ import Testing
         #expect(first.cost == 30 && !first.isDemand)
         // Other nodes have used most of it.
         let day: Int64 = 86_400_000_000_000
-        var refusal = Decision(outcome: .limited, limit: 60, remaining: 10, resetAfter: day)
+        var refusal = Decision.refused(by: .rate, wait: .forever, limit: 60, remaining: 10, resetAfter: day)
         refusal.account = AccountDetails(limits: [
             .init(kind: .quota, limit: 60, used: 50, resetAfter: day, window: day)
         ])
@@ -74,8 +74,7 @@ import Testing
     @Test func aKeyWithoutRoomAsksAgainOnlyAfterAPause() throws {
         var table = SubscriptionTable()
         table.report(Self.report("a", .bucket(try Self.bucket(1), key: [])), from: stream, at: now)
-        var refusal = Decision(outcome: .limited, limit: 60, retryAfter: 10_000_000_000)
-        refusal.hasNoRoom = true
+        let refusal = Decision.refused(by: .room, wait: .nanoseconds(10_000_000_000), limit: 60)
         table.decided(try #require(table.takeSteps().calls.map(\.request).first).number, refusal, at: now)
         #expect(table.takeSteps().calls.map(\.request).isEmpty)
     }
@@ -112,7 +111,9 @@ import Testing
         let first = other.takeSteps().calls.map(\.request)
         #expect(first.map(\.cost) == [30])
         other.hear(DemandNotice([.init(bucket: bucket.id, demand: 9)]), from: NodeID(1), at: now)
-        other.decided(first[0].number, Decision(outcome: .limited, limit: 60, resetAfter: 31_000_000_000), at: now)
+        other.decided(
+            first[0].number, Decision.refused(by: .rate, wait: .forever, limit: 60, resetAfter: 31_000_000_000), at: now
+        )
         // It has a tenth of the demand: 1 of the 15 that are half of what is left, and one for the beginning.
         #expect(other.takeSteps().calls.map(\.request).map(\.cost) == [2])
 
@@ -198,8 +199,8 @@ import Testing
             let steps = table.takeSteps()
             assignments += RateLimitQuotaResponse(steps.messages).bucketAction.count
             for request in steps.calls.map(\.request) {
-                let outcome: Decision.Outcome = [.allowed, .limited, .unavailable][random.below(3)]
-                let decision = Decision(outcome: outcome, limit: random.number(), resetAfter: random.number())
+                let result: CallResult = [.admitted, .refused(by: .rate), .undecided(.timeout)][random.below(3)]
+                let decision = Decision.admitted(limit: random.number(), resetAfter: random.number()).showing(result)
                 table.decided(request.number, decision, at: time)
             }
         }

@@ -15,7 +15,7 @@ struct GubernatorCallTests {
         var call = GubernatorCall(
             [first, first, last], in: RuleDirectory(rules: [], hash: KeyedHash(secret: (1, 2)), drift: .standard),
             on: SharedAllowances(capacity: 16, shards: 4, clock: { now }), now: now, wallTime: 0)
-        let allowed = Decision(outcome: .allowed, limit: 100)
+        let allowed = Decision.admitted(limit: 100)
         let steps: [[PendingRequest]] = [
             call.start(maximum: 9), call.decided(0, allowed, wallTime: 0), call.decided(1, allowed, wallTime: 0),
         ]

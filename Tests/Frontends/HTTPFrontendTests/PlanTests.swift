@@ -120,7 +120,7 @@ import Testing
 
     @Test func theFieldsListAllLimits() throws {
         let all: [String] = try lines(
-            Decision(outcome: .allowed, limit: 100, remaining: 2), .init(plan: "free", limits: limits(used: (3, 98))))
+            Decision.admitted(limit: 100, remaining: 2), .init(plan: "free", limits: limits(used: (3, 98))))
         #expect(
             all.contains(#"RateLimit-Policy: "sold";q=10;w=1, "sold/month";q=100;w=2592000, "sold/900s";q=50;w=900"#))
         #expect(
@@ -129,13 +129,13 @@ import Testing
                     + #""sold/900s";r=49;t=60;a=49;w=60"#))
         #expect(all.contains("X-RateLimit-Remaining: 2") && all.last?.hasSuffix(#","plan":"free"}"#) == true)
         let huge = LimitStanding(kind: .quota, limit: 1 << 60, used: 0, resetAfter: 0, window: 1)
-        let one: [String] = try lines(Decision(outcome: .allowed, limit: 1 << 60), .init(limits: [huge]))
+        let one: [String] = try lines(Decision.admitted(limit: 1 << 60), .init(limits: [huge]))
         #expect(one.contains(#"RateLimit-Policy: "sold";q=999999999999999;w=1"#))
     }
 
     @Test func aRefusalNamesItsReason() throws {
         let hour: Int64 = 3_600 * Self.second
-        let refusal = Decision(outcome: .limited, limit: 100, retryAfter: hour, resetAfter: hour)
+        let refusal = Decision.refused(by: .quota, wait: .nanoseconds(hour), limit: 100, resetAfter: hour)
         let spent: [String] = try lines(refusal, .init(limits: limits(used: (0, 100))))
         #expect(
             spent.contains(
@@ -143,7 +143,9 @@ import Testing
                     + #""sold/900s";r=49;t=60;a=49;w=60"#))
         #expect(spent.last?.contains(#""violated-policies":["sold/month"]"#) == true)
         #expect(spent.last?.contains("blocked") == false)
-        let blocked: [String] = try lines(refusal, .init(limits: limits(used: (0, 0)), blockedUntil: 1))
+        let blocked: [String] = try lines(
+            refusal.showing(.refused(by: .block), wait: refusal.wait),
+            .init(limits: limits(used: (0, 0)), blockedUntil: 1))
         #expect(
             blocked.contains(
                 #"RateLimit: "sold";r=0;t=3600;a=0;w=3600, "sold/month";r=0;t=3600;a=0;w=3600, "#
@@ -152,16 +154,17 @@ import Testing
             blocked.contains("Retry-After: 3600")
                 && blocked.last?.hasSuffix(#","blocked":true,"refusedBy":"block"}"#) == true)
         let never: [String] = try lines(
-            Decision(outcome: .limited, limit: 100, remaining: 100), .init(plan: "free", limits: limits(used: (0, 0))))
+            Decision.refused(by: .quota, wait: .forever, limit: 100, remaining: 100),
+            .init(plan: "free", limits: limits(used: (0, 0))))
         #expect(never[0].contains("422") && never.last?.contains("the 100 tokens that the plan 'free' gets") == true)
     }
 
     @Test func noFieldDescribesALimitThatIsNotKnown() throws {
-        let free = Decision(outcome: .allowed, limit: Quota.maximumTokens, remaining: Quota.maximumTokens)
+        let free = Decision.admitted(limit: Quota.maximumTokens, remaining: Quota.maximumTokens)
         let unlimited: [String] = try lines(free, .init(plan: "office", limits: []))
         #expect(!unlimited.contains { $0.contains("RateLimit") })
         #expect(unlimited.last?.hasSuffix(#","plan":"office","unlimited":true}"#) == true)
-        let isolated: [String] = try lines(Decision(outcome: .allowed, limit: 10, remaining: 4), nil)
+        let isolated: [String] = try lines(Decision.admitted(limit: 10, remaining: 4), nil)
         #expect(isolated.filter { $0.hasPrefix("RateLimit") } == [#"RateLimit: "sold";r=4;t=0;a=4;w=0"#])
     }
 }

@@ -12,7 +12,7 @@ import Testing
         var conversation = Conversation(node)
         _ = conversation.send("MR.ACQUIRE slow k")
         let place = conversation.place(conversation.session.requests[0])
-        let decision = Decision(outcome: .allowed, limit: 1, resetAfter: 9_000_000_000, dueIn: 6_000_000_000)
+        let decision = Decision.admitted(limit: 1, resetAfter: 9_000_000_000, dueIn: 6_000_000_000)
         _ = conversation.session.decided(place, decision)
         conversation.session.due(place)
         #expect(conversation.take() == "*5|:0|:1|:0|:-1|:3")

@@ -9,8 +9,8 @@ import Testing
 @Suite struct StrayDecisionTests {
     /// A decision of a new owner that does not know the exact state of an empty bucket.
     static func allowedLater(_ seconds: Int64) -> Decision {
-        Decision(
-            outcome: .allowed, limit: 5, remaining: 0, retryAfter: -1, resetAfter: 200_000_000_000,
+        Decision.admitted(
+            limit: 5, remaining: 0, resetAfter: 200_000_000_000,
             dueIn: seconds * 1_000_000_000)
     }
 
@@ -116,10 +116,12 @@ import Testing
 
     static func anyDecision(_ random: inout SplitMix64) -> Decision {
         func number() -> Int64 { extremes[random.below(extremes.count)] }
-        var decision = Decision(
-            outcome: Decision.Outcome(rawValue: UInt8(random.below(3)))!, limit: number(), remaining: number(),
-            retryAfter: number(), resetAfter: number(), dueIn: number())
-        decision.cause = Decision.Cause(rawValue: UInt8(random.below(5)))!
+        let cause = Decision.Cause(rawValue: UInt8(1 + random.below(4)))!
+        let result: CallResult = [.admitted, .refused(by: .rate), .undecided(cause)][random.below(3)]
+        let wait: Wait? = [nil, .forever, .untilCredits, .nanoseconds(number()), .nanoseconds(number())][
+            random.below(5)]
+        var decision = Decision.admitted(limit: number(), remaining: number(), resetAfter: number(), dueIn: number())
+            .showing(result, wait: wait)
         decision.isIsolated = random.below(2) == 0
         decision.isShadowed = random.below(2) == 0
         return decision

@@ -29,7 +29,7 @@ import Testing
             let request = QuotaLedger.Request(cost: cost, plan: nil, caller: 0, asked: at)
             var standing = LimitStanding(kind: .quota, limit: 100, used: 0, resetAfter: 0, window: Tariff.day)
             standing.endsAt = end
-            request.decision = Decision(outcome: .allowed, limit: 100)
+            request.decision = Decision.admitted(limit: 100)
             request.decision?.account = AccountDetails(limits: [standing])
             (request.heard, request.wall) = (at, (at, at))
             key.requests.append(request)

@@ -29,8 +29,10 @@ import Testing
                 request.rate = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: rule.limit)
             }
             if rule.concurrency != nil { request.workEnd = 60_000 * ms }
-            let outcome: Decision.Outcome = answer == "+" ? .allowed : answer == "-" ? .limited : .unavailable
-            request.hear(Decision(outcome: outcome, limit: 3), at: request.asked + time)
+            let decision: Decision =
+                answer == "+"
+                ? .admitted(limit: 3) : answer == "-" ? .neverPasses(limit: 3) : .unavailable(.timeout, limit: 3)
+            request.hear(decision, at: request.asked + time)
             return request
         }
         return try RuleOutcomes(of: requests, in: schedule).rows[0]
@@ -53,7 +55,7 @@ import Testing
     @Test func aRequestThatWasHeldUpMayHaveCountedInALaterInterval() throws {
         let requests: [SeenRequest] = [(0, 1_500), (100, 100), (200, 200)].map { (asked: Int64, heard: Int64) in
             var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: asked * ms)
-            request.hear(Decision(outcome: .allowed, limit: 2), at: heard * ms)
+            request.hear(Decision.admitted(limit: 2), at: heard * ms)
             return request
         }
         let schedule: Schedule = try schedule("{name: r, quota: {tokens: 2, per: 1s, sliding: true}}")
@@ -109,7 +111,7 @@ import Testing
         let requests: [SeenRequest] = (0..<4).map { i in
             var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: Int64(i) * 500 * ms)
             request.rate = RequestedBucket(id: BucketID(high: 1, low: 1), range: RangeID(0), limit: limit)
-            request.hear(Decision(outcome: i == 0 ? .allowed : .limited, limit: 1), at: 2_200 * ms)
+            request.hear(i == 0 ? .admitted(limit: 1) : .neverPasses(limit: 1), at: 2_200 * ms)
             return request
         }
         let outcomes = try RuleOutcomes(of: requests, in: schedule)
@@ -123,7 +125,7 @@ import Testing
             Fault(at: $0 * ms, kind: $1, target: .leader, duration: 1_000 * ms)
         }
         var request = SeenRequest(rule: "r", key: "k", cost: 1, asked: 4_500 * ms)
-        request.hear(Decision(outcome: .limited, limit: 1), at: request.asked)
+        request.hear(Decision.neverPasses(limit: 1), at: request.asked)
         let story = FaultStory(try Run.run(schedule, keepsTrace: true), try RuleOutcomes(of: [request], in: schedule))
         #expect(
             story.text.contains(

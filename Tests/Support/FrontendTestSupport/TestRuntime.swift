@@ -22,9 +22,7 @@ package final class TestRuntime: PendingRequestHandler {
             let bucket: RequestedBucket = request.bucket
             if let failure { return .unavailable(failure, limit: bucket.burst) }
             guard !hasRoom else { return nil }
-            var refusal = Decision(outcome: .limited, limit: bucket.burst, retryAfter: 10_000_000_000)
-            refusal.hasNoRoom = true
-            return refusal
+            return .refused(by: .room, wait: .nanoseconds(10_000_000_000), limit: bucket.burst)
         }
     }
 

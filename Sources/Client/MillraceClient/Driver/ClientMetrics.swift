@@ -32,7 +32,7 @@ struct ClientMetrics: Sendable {
         case .limited: limited.increment()
         case .unavailable: unavailable.increment()
         }
-        if decision.isIsolated || decision.cause == .isolated { isolated.increment() }
+        if decision.isIsolated || decision.result == .undecided(.isolated) { isolated.increment() }
     }
 
     func messages(_ count: Int) { if count > 0 { sent.increment(by: count) } }

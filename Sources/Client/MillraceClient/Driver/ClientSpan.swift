@@ -50,11 +50,8 @@ struct ClientSpan {
         if decision.account?.blockedUntil != nil { span.attributes["millrace.blocked"] = true }
         if decision.isIsolated { span.attributes["millrace.isolated"] = true }
         if decision.hasNoRoom { span.attributes["millrace.no_room"] = true }
-        switch decision.outcome {
-        case .allowed: end(outcome: decision.isShadowed ? "shadowed" : "allowed")
-        case .limited: end(outcome: "limited")
-        case .unavailable: end(undecided: decision.cause)
-        }
+        if let cause = decision.cause { return end(undecided: cause) }
+        end(outcome: decision.isShadowed ? "shadowed" : decision.isAllowed ? "allowed" : "limited")
     }
 
     func end(_ answer: SlotAnswer) {

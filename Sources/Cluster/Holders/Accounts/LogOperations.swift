@@ -1,10 +1,12 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
-/// A holder's operations on their way to the log, by number, until each has its one answer.
+/// A holder's operations on their way to the log, by number, until each has its one outcome.
+///
+/// An operation takes a number for each of its ``AccountOperation/records``.
 struct LogOperations: ~Copyable {
-    /// An operation without an answer.
+    /// A record without an answer.
     struct Asked {
         /// The account with the limits that were asked for; nil if no account waits for the answer.
         var account: RequestedBucket?
@@ -16,14 +18,15 @@ struct LogOperations: ~Copyable {
         var since: ClockTime
         /// False if the clock may have stopped after ``since``, so that an allowance would have no known end.
         var mayLend: Bool = true
-        /// Whether the log decides it together with the other operations of its call.
+        /// Whether it is a permit of a ``LoggedCall``.
         var isOfCall: Bool = false
         let inPlace = InPlace()
     }
 
     private var asked = WorkTable<UInt64, Asked>()
-    /// The operations that have not left yet. Their numbers end just before ``nextNumber``.
+    /// The operations that have not left yet, and the number of the first one.
     private var unsent: [AccountOperation] = []
+    private var firstUnsent: UInt64 = 1
     private var nextNumber: UInt64 = 1
     /// No operation with a lower number waits for its answer.
     private var oldestNumber: UInt64 = 1
@@ -47,7 +50,7 @@ struct LogOperations: ~Copyable {
     var concernLoans: Bool { !asked.keys(where: \.concernsLoan).isEmpty }
 
     /// The numbers of the operations that have left and have no answer, in ascending order.
-    var sentNumbers: [UInt64] { asked.keys().filter { $0 < nextNumber - UInt64(unsent.count) }.sorted() }
+    var sentNumbers: [UInt64] { asked.keys().filter { $0 < firstUnsent }.sorted() }
 
     /// Those of the ``sentNumbers`` that have waited for longer than `patience`.
     func lostNumbers(after patience: Int64, now: ClockTime) -> [UInt64] {
@@ -61,11 +64,20 @@ struct LogOperations: ~Copyable {
         nextNumber += 1
     }
 
+    /// `waiting` has one for each permit, and then one for the reservation.
+    mutating func send(_ call: consuming LoggedCall, _ waiting: [Asked]) {
+        unsent.append(.call(call))
+        for one in waiting {
+            asked.insert(one, as: nextNumber)
+            nextNumber += 1
+        }
+    }
+
     /// The operations that have not left yet, with the number of the first one.
     mutating func takeUnsent() -> (first: UInt64, operations: [AccountOperation])? {
         guard !unsent.isEmpty else { return nil }
-        let first: UInt64 = nextNumber - UInt64(unsent.count)
-        return (first, unsent.takeAll())
+        defer { firstUnsent = nextNumber }
+        return (firstUnsent, unsent.takeAll())
     }
 
     /// Reuses the memory of a list that is no longer needed.
@@ -75,18 +87,30 @@ struct LogOperations: ~Copyable {
     /// their key out, long after their callers were answered. `emptied` gets the account of each operation outside a
     /// call that has lost all its requests.
     mutating func dropLateUnsent(emptied: (BucketID) -> Void) {
-        let first: UInt64 = nextNumber - UInt64(unsent.count)
+        var number: UInt64 = firstUnsent
         for i in unsent.indices {
-            let number: UInt64 = first + UInt64(i)
-            guard case .request(var request) = unsent[i], let late: Int = asked[number]?.timedOut, late > 0 else {
-                continue
+            switch unsent[i] {
+            case .request(var request):
+                guard dropLate(from: &request, number) else { break }
+                unsent[i] = .request(request)
+                if asked[known: number].requests.isEmpty { emptied(request.account) }
+            case .call(var call):
+                for k in call.permits.indices where dropLate(from: &call.permits[k], number + UInt64(k)) {
+                    unsent[i] = .call(call)
+                }
+            default: break
             }
-            (request.count, request.want) = (request.count - UInt32(late), 0)
-            unsent[i] = .request(request)
-            asked[known: number].requests = ShortList(asked[known: number].requests.dropFirst(late))
-            asked[known: number].timedOut = 0
-            if asked[known: number].requests.isEmpty, !asked[known: number].isOfCall { emptied(request.account) }
+            number += UInt64(unsent[i].records)
         }
+    }
+
+    /// Returns whether there were any.
+    private mutating func dropLate(from request: inout AccountRequest, _ number: UInt64) -> Bool {
+        guard let late: Int = asked[number]?.timedOut, late > 0 else { return false }
+        (request.count, request.want) = (request.count - UInt32(late), 0)
+        asked[known: number].requests = ShortList(asked[known: number].requests.dropFirst(late))
+        asked[known: number].timedOut = 0
+        return true
     }
 
     /// Closes the operation that an answer is for; nil if it was given up.

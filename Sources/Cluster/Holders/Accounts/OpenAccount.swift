@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
 /// An account that a holder is asking about, or has an allowance of.
 ///

@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
-package import MillraceLimiterCore
+import MillraceLimiterCore
+import MillraceOperations
 
 /// Requests to accounts that the table could not decide, on their way to the log and back, and the loans that come with
 /// the answers (design, section 10).
@@ -28,8 +28,6 @@ struct OpenAccounts: ~Copyable {
     /// Whether the holder asks for allowances. It stops asking before it leaves.
     private var borrows: Bool = true
     private var nextReview = ClockTime(ns: .min)
-    /// The last ``AccountOperation/call``.
-    private var lastCallNumber: UInt32 = 0
 
     /// The maximum number of accounts with an allowance.
     private static let maximumLoans: Int = 8_192
@@ -150,13 +148,22 @@ struct OpenAccounts: ~Copyable {
     /// Sends a group of equal requests to the log; with none, it only renews the allowance.
     private mutating func ask(
         _ id: BucketID, about bucket: RequestedBucket, _ requests: ShortList<WaitingRequest>, borrows: Bool,
-        call: UInt32 = 0, now: ClockTime
+        now: ClockTime
     ) {
+        let (request, asked) = question(to: id, about: bucket, requests, borrows: borrows, isOfCall: false, now: now)
+        operations.send(.request(request), asked)
+    }
+
+    /// What the log is asked about a group of equal requests, and who waits for its answer.
+    @inline(__always)
+    private mutating func question(
+        to id: BucketID, about bucket: RequestedBucket, _ requests: ShortList<WaitingRequest>, borrows: Bool,
+        isOfCall: Bool, now: ClockTime
+    ) -> (AccountRequest, Asked) {
         let at: Int = open.place(of: id)!
         let key: KeyBytes = open[at: at].key
         var request = AccountRequest(
             account: id, limits: bucket.limits(key: key, in: directory), cost: 0, count: UInt32(requests.count))
-        request.call = call
         if bucket.ruleHash != 0 { request.key = key }
         if bucket.isInLog { request.terms = terms(of: requests.first, to: bucket, isBusy: open[at: at].demand.isBusy) }
         var mayBorrow: Bool = borrows && hasRoomForLoan(of: id, bucket)
@@ -164,19 +171,18 @@ struct OpenAccounts: ~Copyable {
             let first: WaitingRequest = requests[0]
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
             (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.ownersWait)
-            request.needsLog = call != 0 || first.hasID
+            request.needsLog = isOfCall || first.hasID
             if request.id != nil { request.note = (first.step?.call?.waiting ?? first).request.note }
             // A look has numbers of its own, and a reset must leave the key unused.
             mayBorrow =
                 mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
         }
         if mayBorrow { request.want = open[at: at].demand.want }
-        open[at: at].noteAsked(requests: requests.count, isOfCall: call != 0, borrows: request.want > 0)
-        operations.send(
-            .request(request),
-            Asked(
-                account: bucket, requests: requests, concernsLoan: request.want > 0, since: now,
-                mayLend: request.id == nil, isOfCall: call != 0))
+        open[at: at].noteAsked(requests: requests.count, isOfCall: isOfCall, borrows: request.want > 0)
+        let asked = Asked(
+            account: bucket, requests: requests, concernsLoan: request.want > 0, since: now, mayLend: request.id == nil,
+            isOfCall: isOfCall)
+        return (request, asked)
     }
 
     /// What the log needs to decide a request whole.
@@ -230,24 +236,19 @@ struct OpenAccounts: ~Copyable {
             for only in steps { submit(only, callers: &callers, now: now) }
             return
         }
-        let number: UInt32 = nextCallNumber()
-        ask(together: steps, as: number, callers: &callers, keys: &keys, store: store, now: now)
-        guard reserves else { return }
-        let reserved: Reserved = call.reserved(first: uncounted, in: directory)
-        send(.reserve(reserved, call: number), for: call, callers: &callers, now: now)
+        var (logged, asked) = question(together: steps, callers: &callers, keys: &keys, store: store, now: now)
+        if reserves, let keeping = operationStep(of: call, callers: &callers, now: now) {
+            logged.reservation = call.reserved(first: uncounted, in: directory)
+            asked.append(keeping)
+        }
+        if !asked.isEmpty { operations.send(logged, asked) }
     }
 
-    /// A new ``AccountOperation/call``.
-    mutating func nextCallNumber() -> UInt32 {
-        lastCallNumber = max(1, lastCallNumber &+ 1)
-        return lastCallNumber
-    }
-
-    /// Sends the permits of a call to the log, which decides them together.
-    private mutating func ask(
-        together steps: [WaitingRequest], as call: UInt32, callers: inout Callers, keys: inout HotKeys,
-        store: some AllowanceStore, now: ClockTime
-    ) {
+    /// What the log is asked about the permits of a call, and who waits for the answer to each.
+    private mutating func question(
+        together steps: [WaitingRequest], callers: inout Callers, keys: inout HotKeys, store: some AllowanceStore,
+        now: ClockTime
+    ) -> (LoggedCall, [Asked]) {
         let ids: [BucketID?] = steps.map { openAccount(for: $0, callers: &callers, now: now) }
         // Allowances decide a call only if all its permits have one.
         let borrows: Bool =
@@ -256,20 +257,34 @@ struct OpenAccounts: ~Copyable {
         where !step.request.isDemand || !store.hasLentTokens(for: step.request, now: now) {
             returnAll(of: id, keys: &keys, store: store, now: now)
         }
+        var (call, all): (LoggedCall, [Asked]) = (LoggedCall([]), [])
+        call.permits.reserveCapacity(steps.count)
+        all.reserveCapacity(steps.count + 1)
         for case (let id?, let step) in zip(ids, steps) {
             let lacksLoan: Bool = !hasLoan(of: id) && !open[known: id].isBorrowing
-            ask(
-                id, about: step.request.bucket, [step], borrows: borrows && lacksLoan && step.request.isDemand,
-                call: call, now: now)
+            let (permit, asked) = question(
+                to: id, about: step.request.bucket, [step], borrows: borrows && lacksLoan && step.request.isDemand,
+                isOfCall: true, now: now)
+            call.permits.append(permit)
+            all.append(asked)
         }
+        return (call, all)
     }
 
-    /// Sends an operation that is in no account's queue. If the log cannot be asked, it tells the call so.
+    /// Sends an operation that is in no account's queue.
     mutating func send(_ operation: AccountOperation, for call: OpenCall, callers: inout Callers, now: ClockTime) {
+        if let asked = operationStep(of: call, callers: &callers, now: now) { operations.send(operation, asked) }
+    }
+
+    /// Lets a call wait for an answer that is about no account. If the log cannot be asked, it tells the call so.
+    private mutating func operationStep(of call: OpenCall, callers: inout Callers, now: ClockTime) -> Asked? {
         let step: WaitingRequest = call.operationStep(callers: &callers)
-        guard operations.reachesLog(now: now) else { return callers.decideAlone(step) }
+        guard operations.reachesLog(now: now) else {
+            callers.decideAlone(step)
+            return nil
+        }
         waitingCount += 1
-        operations.send(operation, Asked(requests: [step], since: now))
+        return Asked(requests: [step], since: now)
     }
 
     mutating func giveUp(_ turn: GivenUpTurn, now: ClockTime) {
@@ -345,7 +360,7 @@ struct OpenAccounts: ~Copyable {
         guard let asked = operations.answered(number, now: now) else { return }
         var waiting: Slice<ShortList<WaitingRequest>> { asked.requests.dropFirst(asked.timedOut) }
         guard let bucket = asked.account, let directory else {
-            if answer.admitted > 0, asked.timedOut > 0 { cancelReservation(of: asked.requests[0], now: now) }
+            if answer.result == .admitted, asked.timedOut > 0 { cancelReservation(of: asked.requests[0], now: now) }
             for request in waiting { takeWord(answer, for: request, callers: &callers, now: now) }
             return
         }
@@ -353,14 +368,14 @@ struct OpenAccounts: ~Copyable {
         let at: Int = open.place(of: account.id)!
         open[at: at].noteAnswered(requests: asked.requests.count, isOfCall: asked.isOfCall, borrows: asked.concernsLoan)
         due.append(account.id)
-        guard answer.refusal != .notYet || asked.isOfCall else { return open[at: at].repeatLater(waiting) }
-        guard answer.refusal != .withheld, answer.refusal != .notYet else {
+        guard answer.result != .postponed || asked.isOfCall else { return open[at: at].repeatLater(waiting) }
+        guard answer.result != .withheld, answer.result != .postponed else {
             for request in waiting { takeWord(answer, for: request, callers: &callers, now: now) }
             return
         }
         waitingCount -= asked.requests.count - asked.timedOut
         let policy: AccountPolicy? = directory.policy(of: account)
-        if let cause = answer.refusal.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
+        if let cause = answer.result.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
             for request in waiting { callers.fail(request, cause) }
             return
         }
@@ -395,10 +410,12 @@ struct OpenAccounts: ~Copyable {
         _ answer: AccountAnswer, for waiting: WaitingRequest, callers: inout Callers, now: ClockTime
     ) {
         waitingCount -= 1
-        if answer.isRepeat, let call = waiting.step?.call { return call.replay(answer, callers: &callers, now: now) }
-        if answer.admitted > 0 { return callers.decide(waiting, Decision(outcome: .allowed, limit: 0)) }
-        guard let step = waiting.step, answer.refusal == .withheld || answer.refusal == .notYet else {
-            return callers.fail(waiting, answer.refusal.failure ?? .timeout)
+        if answer.result.isRepeat, let call = waiting.step?.call {
+            return call.replay(answer, callers: &callers, now: now)
+        }
+        if answer.result == .admitted { return callers.decide(waiting, .admitted(limit: 0)) }
+        guard let step = waiting.step, answer.result == .withheld || answer.result == .postponed else {
+            return callers.fail(waiting, answer.result.failure ?? .timeout)
         }
         // The answers to its permits say whether a call has failed.
         if step.kind != .reservation { step.call?.postpone() }
@@ -450,7 +467,7 @@ struct OpenAccounts: ~Copyable {
             step.call?.take(result, for: step, request: waiting.request, now: now)
             return callers.answered(step)
         }
-        guard !result.view.answer.isRepeat else {
+        guard !result.view.answer.result.isRepeat else {
             let call = OpenCall(waiting, permits: PermitProgress.all(of: waiting.request, movingBy: nil))
             call.take(repeat: result.view, for: 0)
             return call.replay(result.view.answer, callers: &callers, now: now)
@@ -633,7 +650,8 @@ struct OpenAccounts: ~Copyable {
         }
         for number in role.isClient ? operations.lostNumbers(after: patience, now: now) : [] {
             receive(
-                AccountAnswer(.timeout), to: number, callers: &callers, turns: &turns, keys: &keys, store: store,
+                AccountAnswer(.undecided(.timeout)), to: number, callers: &callers, turns: &turns, keys: &keys,
+                store: store,
                 now: now)
         }
         for id in open.keys(where: { $0.needsReview(now: now) }).sorted() {
@@ -670,7 +688,7 @@ struct OpenAccounts: ~Copyable {
     ) {
         for number in operations.sentNumbers {
             receive(
-                AccountAnswer(.notYet), to: number, callers: &callers, turns: &turns, keys: &keys, store: store,
+                AccountAnswer(.postponed), to: number, callers: &callers, turns: &turns, keys: &keys, store: store,
                 now: now)
         }
         nextReview = now
@@ -685,21 +703,6 @@ extension AllowanceStore {
     fileprivate func hasLentTokens(for request: PendingRequest, now: ClockTime) -> Bool {
         withTable(for: request.bucket.id) { table in
             table.accounts.byAccount[request.bucket.id].map { now < $0.until && $0.tokens >= request.cost } ?? false
-        }
-    }
-}
-
-extension AccountAnswer.Refusal {
-    /// Why nobody could decide; nil if this is a decision.
-    package var failure: Decision.Cause? {
-        switch self {
-        case .quota, .blocked, .noRoom, .notYet, .withheld, .replayed, .conflict: nil
-        case .noRule, .staysWithOwners: .starting
-        case .timeout: .timeout
-        case .overloaded: .overloaded
-        case .notUpgraded: .notUpgraded
-        case .journalFull: .journalFull
-        case .idsFull: .idsFull
         }
     }
 }

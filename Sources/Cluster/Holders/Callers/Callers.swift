@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
 /// Where a holder's requests begin and end, whoever decides them.
 ///
@@ -128,10 +128,7 @@ struct Callers: ~Copyable {
         count(decision.outcome, about: request, ofCall: ofCall)
         decision.omitAccount(ifUnusedBy: request.bucket)
         if request.bucket.isWatched, tells { watched.append(WatchedRequest(request, decision, arrived: arrived)) }
-        if request.bucket.isShadow, decision.outcome == .limited {
-            decision.outcome = .allowed
-            decision.isShadowed = true
-        }
+        if request.bucket.isShadow, decision.outcome == .limited { decision.isShadowed = true }
         if request.bucket.isShadow, request.purpose == .take { (decision.dueIn, decision.turn) = (0, .distantPast) }
     }
 
@@ -180,7 +177,7 @@ struct Callers: ~Copyable {
                     asked: waiting.request, sink: waiting.sink, step: waiting.step, arrived: waiting.arrived,
                     cause: cause))
         case .allow:
-            var decision = Decision(outcome: .allowed, limit: bucket.burst)
+            var decision = Decision.admitted(limit: bucket.burst)
             decision.isIsolated = true
             decide(waiting, decision)
         }
@@ -215,7 +212,7 @@ struct Callers: ~Copyable {
         let (name, key) = (Array(directory.rules[place].rule.name.utf8), part.watchedKey)
         guard var bucket = directory.bucket(rule: name.span.bytes, key: key.span.bytes) else { return }
         if bucket.isAccount, case .rule(_, let plan)? = part.limits { bucket.plan = plan }
-        let decision = Decision(outcome: .allowed, limit: bucket.burst)
+        let decision = Decision.admitted(limit: bucket.burst)
         watched.append(WatchedRequest(bucket, key: key, cost: used, decision: decision, arrived: now))
     }
 

@@ -34,12 +34,12 @@ struct IsolationShares: ~Copyable {
         _ request: PendingRequest, knowing account: AccountAnswer, in directory: RuleDirectory?, now: ClockTime
     ) -> Decision? {
         let bucket: RequestedBucket = request.bucket
-        var decision = Decision(outcome: .allowed, limit: bucket.burst)
+        let blockedFor: Int64 = account.blockedUntil - account.time
+        var decision: Decision =
+            blockedFor > 0
+            ? .refused(by: .block, wait: .nanoseconds(blockedFor), limit: bucket.burst) : .admitted(limit: bucket.burst)
         decision.isIsolated = true
-        guard account.blockedUntil <= account.time else {
-            (decision.outcome, decision.retryAfter) = (.limited, account.blockedUntil - account.time)
-            return decision
-        }
+        guard decision.isAllowed else { return decision }
         if let rate = bucket.isAccount ? directory?.rate(of: bucket, key: request.keyBytes, plan: account.plan) : bucket
         {
             return decide(rate.with(bucket.priority), cost: request.cost, now: now)

@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
 /// A request that waits for its decision. It is in one queue or table at a time, and too large to be copied from each
 /// to the next.

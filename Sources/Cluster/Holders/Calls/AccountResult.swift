@@ -1,5 +1,5 @@
-import MillraceAccounts
 import MillraceLimiterCore
+import MillraceOperations
 
 /// The result of one request to an account, from the log or from an allowance.
 struct AccountResult {
@@ -37,17 +37,12 @@ struct AccountResult {
     }
 
     private func refusal(of request: PendingRequest, owners: Decision?, now: ClockTime) -> Decision {
-        guard var shown = owners else {
+        guard let owners else {
             return view.refusal(
                 of: request.cost, request.purpose, as: request.bucket, isOverRate: isOverRate, after: spent,
                 counted: tokens, listsLimits: !request.bucket.needsOnlyNumbers, now: now)
         }
-        let isOverRate: Bool = !shown.isAllowed
-        shown.outcome = .allowed
-        var decision: Decision = view.refusal(of: request.cost, after: spent, counted: tokens, rate: shown, now: now)
-        if isOverRate, shown.retryAfter < 0 { decision.retryAfter = -1 }
-        decision.wait(atLeast: shown.retryAfter)
-        return decision
+        return view.refusal(of: request.cost, after: spent, counted: tokens, rate: owners, now: now)
     }
 
     /// The answer to the repeat of a call that has passed. It shows the key's present state.
@@ -57,9 +52,7 @@ struct AccountResult {
             logged.dueIn = max(0, logged.usage - logged.terms.tolerance)
             rate?.dueIn = logged.debt
         }
-        var decision: Decision = view.decision(after: spent, tokens: 0, rate: rate, now: now)
-        decision.isReplayed = true
-        return decision
+        return view.decision(after: spent, tokens: 0, rate: rate, now: now).showing(.replayed)
     }
 }
 

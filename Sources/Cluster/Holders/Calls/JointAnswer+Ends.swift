@@ -1,7 +1,17 @@
-import MillraceAccounts
 import MillraceLimiterCore
+import MillraceOperations
 
 extension JointAnswer {
+    init(_ undo: UndoOutcome) {
+        self.init()
+        self.undo = undo
+    }
+
+    init(_ progress: ProgressOutcome) {
+        self.init()
+        self.progress = progress
+    }
+
     /// The answer to the end of a reservation. It has one result for each number in `actual`.
     init(_ actual: ActualCosts, results: [EndedReservation.Result]) {
         let rests: [Int64] = results.indices.map { results[$0].tokens - actual[$0] }

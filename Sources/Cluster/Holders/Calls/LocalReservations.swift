@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
 /// The reservations that the log does not know: at a client whose node has not taken their calls, or in isolation.
 ///

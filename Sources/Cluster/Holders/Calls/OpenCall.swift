@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
 /// A call that waits for more than one answer. It goes through these stages once, and nothing is ever undone:
 ///
@@ -143,7 +143,7 @@ final class OpenCall {
         guard let bucket = permits[i].ownersBucket else { return nil }
         // A plan's burst may be smaller than the largest cost of its rule.
         if permits[i].takes, bucket.time(of: permits[i].request.cost) == nil {
-            permits[i].rate = Decision(outcome: .limited, limit: bucket.burst)
+            permits[i].rate = Decision.neverPasses(limit: bucket.burst)
         }
         let onlyLooks: Bool = isRefused || permits[i].outcome != .allowed
         let onward: WaitingRequest = step(onlyLooks ? .look : .take, i, callers: &callers)
@@ -197,7 +197,7 @@ final class OpenCall {
     /// Takes what an account has said about a step.
     func take(_ result: AccountResult, for step: Step, request: PendingRequest, now: ClockTime) {
         switch step.kind {
-        case _ where result.view.answer.isRepeat: take(repeat: result.view, for: step.permit)
+        case _ where result.view.answer.result.isRepeat: take(repeat: result.view, for: step.permit)
         case .read: take(read: result, for: step.permit)
         case .count: (permits[step.permit].account, permits[step.permit].isCounted) = (result, true)
         case .remember: permits[step.permit].isCounted = true
@@ -214,7 +214,7 @@ final class OpenCall {
 
     /// Takes an account's answer that it knows the call's idempotency key.
     func take(repeat view: AccountView, for i: Int) {
-        if earlier?.refusal != .conflict { earlier = view.answer }
+        if earlier?.result != .conflict { earlier = view.answer }
         permits[i].account = AccountResult(view: view, spent: 0)
     }
 
@@ -247,38 +247,37 @@ final class OpenCall {
         if let verdict {
             callers.answer(waiting, verdict, JointAnswer())
         } else if let end {
-            var decision = Decision(outcome: .allowed, limit: 0)
-            decision.isReplayed = end.isReplayed
-            callers.answer(waiting, decision, end.answer)
+            callers.answer(
+                waiting, Decision.admitted(limit: 0).showing(end.isReplayed ? .replayed : .admitted), end.answer)
         }
         return verdict != nil || end != nil
     }
 
     /// Answers a call whose idempotency key the log knew, or that may only be replayed. Returns false for any other.
     func answerRepeat(callers: inout Callers, now: ClockTime) -> Bool {
-        if let earlier, !onlyRecalls || earlier.refusal != .conflict {
+        if let earlier, !onlyRecalls || earlier.result != .conflict {
             replay(earlier, callers: &callers, now: now)
             return true
         }
         guard onlyRecalls else { return false }
         let isKnown: Bool = permits.allSatisfy { $0.alone == nil }
-        callers.answer(waiting, isKnown ? Decision(outcome: .limited, limit: 0) : .unavailable(.timeout, limit: 0), nil)
+        callers.answer(waiting, isKnown ? .neverPasses(limit: 0) : .unavailable(.timeout, limit: 0), nil)
         return true
     }
 
     /// Answers a call whose idempotency key the log knew. That is no decision for the metrics, trials or recordings.
     func replay(_ earlier: AccountAnswer, callers: inout Callers, now: ClockTime) {
-        let isConflict: Bool = earlier.refusal == .conflict
+        let isConflict: Bool = earlier.result == .conflict
         let decisions: [Decision] = permits.map { permit in
             let burst: Int64 = permit.request.bucket.burst
             guard !isConflict else { return .conflict(limit: burst) }
-            return permit.account?.replay(of: permit.request, now: now) ?? Decision(outcome: .allowed, limit: burst)
+            return permit.account?.replay(of: permit.request, now: now) ?? .admitted(limit: burst)
         }
         var joint = JointAnswer(decisions, refusing: [])
         var decision: Decision =
             !decisions.isEmpty
-            ? decisions[joint.deciding] : isConflict ? .conflict(limit: 0) : Decision(outcome: .allowed, limit: 0)
-        decision.isReplayed = !isConflict
+            ? decisions[joint.deciding] : isConflict ? .conflict(limit: 0) : .admitted(limit: 0)
+        if !isConflict { decision = decision.showing(.replayed) }
         switch isConflict ? nil : waiting.request.joint?.kind {
         case .reserve?: (joint.reservation, joint.fate) = (earlier.firstResult, earlier.fate)
         case .charge?, .end?, .progress?, .undo?: break
@@ -323,7 +322,7 @@ final class OpenCall {
         }
         let joint = JointAnswer(decisions, refusing: refusing)
         var decision: Decision = decisions[joint.deciding]
-        if isAdmitted { decision.outcome = .allowed }
+        if isAdmitted, !decision.isAllowed { decision = decision.showing(.admitted) }
         // Only this node may know the reservation, and its caller must end it here.
         if verdict?.isIsolated == true { decision.isIsolated = true }
         callers.answer(waiting, decision, joint)

@@ -139,8 +139,7 @@ struct PassedCalls {
         if decision.cause == .timeout || call.caller == nil && decision.isAllowed { cancel(call, now: now) }
         // With an idempotency key, a turn stays for the repeat.
         if decision.turnNumber != 0, call.caller == nil, call.call.idempotencyKey == nil { lateTurns.append(number) }
-        let isUndecided: Bool = decision.outcome == .unavailable
-        if isUndecided, !decision.cause.isShortage, decision.cause != .notUpgraded { call.isInDoubt = true }
+        if let cause = decision.cause, !cause.isShortage, cause != .notUpgraded { call.isInDoubt = true }
         answer(&call, decision, joint, now: now)
         if call.isCorrection, !call.isConfirmed(by: decision, joint) { keep(call, as: number) }
         if joint.earlierEnd == .expired, let remedy = call.remedy?.rest(after: joint.billed) {
@@ -218,7 +217,7 @@ struct PassedCalls {
             guard cause == .timeout, bucket.onIsolation == .allow, !isCharge else {
                 return .unavailable(cause, limit: bucket.burst)
             }
-            var decision = Decision(outcome: .allowed, limit: bucket.burst)
+            var decision = Decision.admitted(limit: bucket.burst)
             decision.isIsolated = true
             return decision
         }

@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 import MillraceLimiterCore
+import MillraceOperations
 
 /// What the limits of one permit have said so far.
 struct PermitProgress {
@@ -80,16 +80,15 @@ struct PermitProgress {
         rate = look
         let wait: Int64? = takes ? bucket.wait(for: request.cost, usage: look.usage) : 0
         guard wait ?? .max > (bucket.mayWait ? request.maximumWait : 0) else { return }
-        (rate!.outcome, rate!.retryAfter) = (
-            .limited, wait.map { max(1, Loans.wait($0, borrowed: look.borrowed)) } ?? -1
-        )
+        let shown: Wait? = wait.map { .nanoseconds(max(1, Loans.wait($0, borrowed: look.borrowed))) }
+        rate = look.showing(.refused(by: .rate), wait: shown ?? .forever)
     }
 
     /// What its caller is told.
     func decision(now: ClockTime) -> Decision {
         if let alone, alone.outcome == outcome { return alone }
         return account?.decision(about: request, owners: rate, now: now) ?? rate
-            ?? Decision(outcome: .allowed, limit: request.bucket.burst, remaining: request.bucket.burst)
+            ?? .admitted(limit: request.bucket.burst, remaining: request.bucket.burst)
     }
 
     /// What its quotas have counted beyond `used`; nil if nothing must go back.

@@ -1,6 +1,6 @@
-import MillraceAccounts
 import MillraceBasics
 public import MillraceLimiterCore
+import MillraceOperations
 
 /// What a node says to a ``NamedCall``.
 public enum CallReply: Hashable, Sendable {
@@ -71,7 +71,7 @@ extension ByteWriter {
     fileprivate mutating func write(_ decision: Decision) {
         // The upper bits name the refusing limit, from 1.
         write(decision.outcome.rawValue | UInt8((decision.account?.refusingLimit ?? -1) + 1) << 2)
-        write(decision.cause.rawValue)
+        write(decision.cause?.rawValue ?? 0)
         for number in [decision.limit, decision.remaining, decision.retryAfter, decision.resetAfter, decision.dueIn] {
             write(number)
         }
@@ -125,26 +125,33 @@ extension ByteReader {
     fileprivate mutating func readDecision() throws(DecodingFailure) -> Decision {
         let first: UInt8 = try read()
         let refusingLimit: Int? = first >> 2 == 0 ? nil : Int(first >> 2) - 1
-        guard let outcome = Decision.Outcome(rawValue: first & 3), let cause = Decision.Cause(rawValue: try read())
-        else { throw DecodingFailure("an unknown outcome of a call") }
-        var decision = Decision(
-            outcome: outcome, limit: try read(), remaining: try read(), retryAfter: try read(), resetAfter: try read(),
-            dueIn: try read())
-        decision.cause = cause
-        (decision.isIsolated, decision.isShadowed, decision.hasNoRoom) = (
-            try readBool(), try readBool(), try readBool()
-        )
-        (decision.isReplayed, decision.isConflict) = (try readBool(), try readBool())
+        let (outcome, cause) = (Decision.Outcome(rawValue: first & 3), Decision.Cause(rawValue: try read()))
+        let (limit, remaining, retryAfter): (Int64, Int64, Int64) = try (read(), read(), read())
+        var figures: Decision = try .admitted(limit: limit, remaining: remaining, resetAfter: read(), dueIn: read())
+        (figures.isIsolated, figures.isShadowed) = try (readBool(), readBool())
+        let (hasNoRoom, isReplayed, isConflict): (Bool, Bool, Bool) = try (readBool(), readBool(), readBool())
         _ = try read(UInt8.self)
         guard case .done(let state) = try readKeyAnswer() else { throw DecodingFailure("a decision without a state") }
         guard refusingLimit ?? -1 < state?.limits.count ?? 0 else {
             throw DecodingFailure("a refusal by a limit that its key does not have")
         }
-        guard let state else { return decision }
-        for limit in state.limits where limit.kind == .rate { _ = try read(UInt8.self) }
-        decision.account = AccountDetails(
-            plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
-            tokens: try read(), view: nil, borrowed: try read(), refusingLimit: refusingLimit)
-        return decision
+        if let state {
+            for limit in state.limits where limit.kind == .rate { _ = try read(UInt8.self) }
+            figures.account = AccountDetails(
+                plan: (state.plan, state.isPlanStored), limits: state.limits, blockedUntil: state.blockedUntil,
+                tokens: try read(), view: nil, borrowed: try read(), refusingLimit: refusingLimit)
+        }
+        switch (outcome, cause) {
+        case (.allowed?, _) where isReplayed || !figures.isShadowed:
+            return figures.showing(isReplayed ? .replayed : .admitted)
+        case (.limited?, _) where isConflict: return figures.showing(.conflict, wait: .forever)
+        case (.allowed?, _), (.limited?, _):
+            let wait: Wait =
+                retryAfter < 0
+                ? .forever : retryAfter == Decision.untilCredits ? .untilCredits : .nanoseconds(retryAfter)
+            return figures.showing(.refused(by: hasNoRoom ? .room : .init(shownBy: figures.account)), wait: wait)
+        case (.unavailable?, let cause?): return figures.showing(.undecided(cause))
+        case (.unavailable?, nil), (nil, _): throw DecodingFailure("an unknown outcome of a call")
+        }
     }
 }

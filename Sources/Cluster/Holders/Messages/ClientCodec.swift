@@ -1,6 +1,6 @@
-import MillraceAccounts
 public import MillraceBasics
 public import MillraceLimiterCore
+import MillraceOperations
 import MillraceSlots
 
 /// Encodes and decodes the messages between embedded clients and their node. They follow the same rules as messages
@@ -85,7 +85,7 @@ public enum ClientCodec {
         case .accountOperations(let first, let operations):
             var writer = writer(.accountOperations, bytes: 12 + 48 * operations.count)
             writer.write(first)
-            writer.write(each: operations) { $0.write($1) }
+            writer.write(operations)
             return writer.bytes
         case .accountAnswers(let answers):
             var writer = writer(.accountAnswers, bytes: 4 + 96 * answers.count)

@@ -1,6 +1,6 @@
-public import MillraceAccounts
 public import MillraceBasics
 public import MillraceLimiterCore
+public import MillraceOperations
 public import MillraceSlots
 
 /// The number that a node gives to the connection of an embedded client. A new connection has a new number.
@@ -117,18 +117,17 @@ public enum ClientMessage: Hashable, Sendable {
 }
 
 extension ClientMessage {
-    /// The messages for a client's operations. Their keys can be long, and those of a call stay together.
+    /// The messages for a client's operations. Their keys can be long.
     static func split(_ operations: [AccountOperation], first: UInt64) -> [ClientMessage] {
-        var (messages, start, bytes): ([ClientMessage], Int, Int) = ([], 0, 0)
+        var messages: [ClientMessage] = []
+        var (start, number, records, bytes): (Int, UInt64, Int, Int) = (0, first, 0, 0)
         for (i, operation) in operations.enumerated() {
-            bytes += operation.keyBytes
+            (records, bytes) = (records + operation.records, bytes + operation.keyBytes)
             let isFull: Bool =
-                i + 1 - start > AccountOperation.maximumPerBatch - JointCall.maximumPermits || bytes > 128 << 10
-            guard i + 1 == operations.count || isFull && !operations[i + 1].continuesCall(of: operation) else {
-                continue
-            }
-            messages.append(.accountOperations(first: first + UInt64(start), Array(operations[start...i])))
-            (start, bytes) = (i + 1, 0)
+                records > AccountOperation.maximumPerBatch - JointCall.maximumPermits || bytes > 128 << 10
+            guard i + 1 == operations.count || isFull else { continue }
+            messages.append(.accountOperations(first: number, Array(operations[start...i])))
+            (start, number, records, bytes) = (i + 1, number + UInt64(records), 0, 0)
         }
         return messages
     }

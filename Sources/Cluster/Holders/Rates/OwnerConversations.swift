@@ -362,7 +362,7 @@ struct OwnerConversations: ~Copyable {
                         waiting.admit(decision, as: admission, callers: &callers, turns: &turns, now: now)
                     } else {
                         let isLong: Bool =
-                            decision.retryAfter > Loans.returningTime && verdict.refusalTat >= verdict.tat
+                            decision.finiteWait > Loans.returningTime && verdict.refusalTat >= verdict.tat
                         if isLong, aftermath.waits.last != waiting.request.bucket.id {
                             aftermath.waits.append(waiting.request.bucket.id)
                         }

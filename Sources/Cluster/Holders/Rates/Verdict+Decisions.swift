@@ -11,9 +11,10 @@ extension Verdict {
         let bucket = request.bucket
         let time = request.time ?? 0
         guard number < UInt64(admitted) else {
-            var decision = bucket.decision(allowed: false, cost: request.cost, tat: tat, at: axis)
-            decision.retryAfter = wait(of: request)
-            if hasNoRoom { (decision.hasNoRoom, decision.remaining) = (true, 0) }
+            let usage: Int64 = max(0, tat - axis)
+            let decision: Decision = .refused(
+                by: hasNoRoom ? .room : .rate, wait: .nanoseconds(wait(of: request)), limit: bucket.burst,
+                remaining: hasNoRoom ? 0 : bucket.terms.tokens(in: bucket.room - usage), resetAfter: usage)
             keys.update(bucket.id) { $0.traffic.count(decision, cost: request.cost, now: now) }
             return decision
         }

@@ -29,17 +29,20 @@ struct AccountProposer: ~Copyable {
         _ asked: consuming AccountOperation, for caller: Caller, to replica: borrowing Replica,
         holder: borrowing Holder, owner: borrowing Owner, now: ClockTime
     ) -> AccountOutcome? {
-        guard !replica.state.awaitsSwitch else { return .answer(AccountAnswer(.noRule)) }
+        guard !replica.state.awaitsSwitch else { return AccountOutcome(.starting, of: asked) }
         switch consume asked {
         case .request(var request):
-            replica.state.withhold(credentialOf: &request)
-            if request.terms != nil {
-                Self.addInheritance(to: &request, state: replica.state, holder: holder, owner: owner, now: now)
-            }
+            Self.complete(&request, state: replica.state, holder: holder, owner: owner, now: now)
             var outcome: AccountOutcome? = batcher.submit(
                 &request, for: caller, table: replica.state.accounts, context: context(of: replica), now: now)
-            if outcome != nil { replica.state.accounts.addReservations(to: &outcome!, of: request) }
+            if outcome != nil { replica.state.accounts.addReservations(to: &outcome!, of: .request(request)) }
             return outcome
+        case .call(var call):
+            for i in call.permits.indices {
+                Self.complete(&call.permits[i], state: replica.state, holder: holder, owner: owner, now: now)
+            }
+            return batcher.submit(
+                .call(call), for: caller, table: replica.state.accounts, context: context(of: replica), now: now)
         case let other:
             return batcher.submit(
                 other, for: caller, table: replica.state.accounts, context: context(of: replica), now: now)
@@ -175,6 +178,16 @@ struct AccountProposer: ~Copyable {
     private func context(of replica: borrowing Replica) -> AccountBatcher.Context {
         AccountBatcher.Context(
             room: room(in: replica.state), drift: replica.state.parameters.drift, isCurrent: replica.isCurrent)
+    }
+
+    /// Brings a request up to date with what this node has applied.
+    @inline(__always)
+    private static func complete(
+        _ request: inout AccountRequest, state: borrowing ReplicatedState, holder: borrowing Holder,
+        owner: borrowing Owner, now: ClockTime
+    ) {
+        state.withhold(credentialOf: &request)
+        if request.terms != nil { addInheritance(to: &request, state: state, holder: holder, owner: owner, now: now) }
     }
 
     /// Fills in ``CallTerms/inherited`` of a request that has terms (design, "The move").

@@ -74,20 +74,19 @@ struct EmbeddedClients: ~Copyable {
 
     // MARK: Operations on accounts
 
-    /// Notes that a client has sent so many operations, numbered from `first`. Returns false if they are copies.
-    mutating func received(operations count: Int, first: UInt64, from client: ClientID) -> Bool {
+    /// Notes that a client has sent so many records of operations, numbered from `first`. Returns false if they are copies.
+    mutating func received(records count: Int, first: UInt64, from client: ClientID) -> Bool {
         guard first >= operations[client, default: Operations()].nextNumber else { return false }
         operations[client, default: Operations()].nextNumber = first + UInt64(count)
         return true
     }
 
-    /// Whether more operations of a client may wait for the log.
-    func hasRoom(forOperationsOf client: ClientID) -> Bool {
-        operations[client]!.pending < EmbeddedClients.maximumOperations
+    /// Counts the records of a received operation, until they have their answers. Returns whether it may wait for the
+    /// log.
+    mutating func expectAnswers(_ count: Int, for client: ClientID) -> Bool {
+        defer { operations[client]!.pending += count }
+        return operations[client]!.pending < EmbeddedClients.maximumOperations
     }
-
-    /// Counts a received operation, until it has its answer.
-    mutating func expectAnswer(for client: ClientID) { operations[client]!.pending += 1 }
 
     /// Whether a client that has sent operations is gone.
     func hasLeft(_ client: ClientID) -> Bool { operations[client] == nil }

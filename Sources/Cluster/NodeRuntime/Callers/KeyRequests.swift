@@ -107,15 +107,15 @@ struct KeyRequests: ~Copyable {
         now: ClockTime
     ) -> Step? {
         guard let request = open[number]?.request else { return nil }
-        switch (found.refusal, request.query) {
-        case (.quota, let query?): return end(number, state.page(query, ofRule: request.rule))
-        case (.quota, nil) where state.accounts.loansHoldBack(request):
+        switch (found.result, request.query) {
+        case (.admitted, let query?): return end(number, state.page(query, ofRule: request.rule))
+        case (.admitted, nil) where state.accounts.loansHoldBack(request):
             open[number]?.resumesAt = now + KeyRequests.waitForLoans
             return nil
-        case (.quota, nil): return change(number, state: state, directory: holder.directory)
+        case (.admitted, nil): return change(number, state: state, directory: holder.directory)
         case (.replayed, _): return changed(.replayed(nil), for: number, state: state, holder: holder)
         case (.conflict, _): return end(number, .conflict)
-        case (.noRule, _): return end(number, .noSuchRule)
+        case (.undecided(.starting), _): return end(number, .noSuchRule)
         default: return end(number, .unknown)
         }
     }

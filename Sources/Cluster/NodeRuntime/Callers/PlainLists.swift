@@ -90,7 +90,7 @@ struct PlainLists: ~Copyable {
         let ended: Int = sent.firstIndex { $0.map { now <= $0.due } ?? false } ?? sent.count
         guard ended > 0 else { return }
         for i in 0..<ended where sent[i] != nil {
-            answer(firstSent + UInt64(i), .answer(AccountAnswer(.timeout)), into: &outputs, now: now)
+            answer(firstSent + UInt64(i), .answer(AccountAnswer(.undecided(.timeout))), into: &outputs, now: now)
         }
         sent.removeFirst(ended)
         firstSent += UInt64(ended)
@@ -103,10 +103,10 @@ struct PlainLists: ~Copyable {
         case .plain(let results):
             isFailing = false
             end(list, .results(results), into: &outputs)
-        case .answer(let answer) where answer.refusal == .notYet && now - list.since < Self.patience:
+        case .answer(let answer) where answer.result == .postponed && now - list.since < Self.patience:
             list.due = now + Self.pause
             unsent.append(list)
-        case .answer(let answer) where answer.refusal == .overloaded:
+        case .answer(let answer) where answer.result == .undecided(.overloaded):
             end(list, .unavailable(.overloaded), into: &outputs)
         default:
             isFailing = true

@@ -38,12 +38,12 @@ extension Lender {
         case .limited:
             verdict.axis = AxisTime(ns: 0)
             verdict.tat = decision.hasNoRoom ? .never : AxisTime(ns: decision.usage)
-            verdict.refusalTat = AxisTime(ns: max(0, decision.finiteWait) - request.time + request.tolerance)
+            verdict.refusalTat = AxisTime(ns: decision.finiteWait - request.time + request.tolerance)
         case .unavailable:
             switch decision.cause {
             case .overloaded, .journalFull, .idsFull: verdict.outcome = .overloaded
             case .timeout: verdict.outcome = .timeout
-            case .isolated, .starting, .notUpgraded, .none: verdict.outcome = .cutOff
+            case .isolated, .starting, .notUpgraded, nil: verdict.outcome = .cutOff
             }
         }
         if decision.isIsolated { verdict.outcome = .isolated }

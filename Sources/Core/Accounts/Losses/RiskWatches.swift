@@ -67,6 +67,7 @@ package struct RiskWatches: Sendable {
         for operation in batch.operations {
             switch operation {
             case .request(let request): count(in: request.account, of: request.limits.rule)
+            case .call(let call): for permit in call.permits { count(in: permit.account, of: permit.limits.rule) }
             case .end(let id, _, _):
                 for part in table.books.reservation(id)?.parts ?? [] { count(in: part.account, of: part.rule) }
             case .change(let request, _) where watches[table.hash(ofRule: request.rule)] != nil:

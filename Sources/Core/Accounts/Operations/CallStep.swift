@@ -5,24 +5,19 @@ import MillraceLimiterCore
 /// Applies a call: it loads the keys, asks the ``Judge``, and saves them.
 struct CallStep {
     let drift: DriftBound
+    /// See ``Judge/decide(_:isAlone:on:)``.
+    let isAlone: Bool
 
     /// What a call has come to.
     struct Result {
         let decision: Judge.Decision
         /// The number of different keys in it.
         let keys: Int
-        /// One for each request.
-        var answers: [AccountAnswer]
-        /// The answer to the call's `reserve` operation, if it has one.
-        var word = AccountAnswer(.withheld)
+        var outcome: LoggedCall.Outcome
     }
 
-    /// Decides the requests of a call, or a request by itself. They may be those of a reservation.
-    func apply(
-        _ requests: [AccountRequest], reserving reserved: Reserved?, _ books: inout Books, _ calls: inout CallMemory
-    )
-        -> Result
-    {
+    func apply(_ call: LoggedCall, _ books: inout Books, _ calls: inout CallMemory) -> Result {
+        let (requests, reserved): ([AccountRequest], Reserved?) = (call.permits, call.reservation)
         var (accounts, keys) = books.load(
             requests.map { ($0.account, $0.limits.rule, $0.limits.counters(of: $0.account)) })
         for i in keys.indices where requests[i].purpose == .giveBack { books.protectHolds(of: &accounts[keys[i]]) }
@@ -36,44 +31,49 @@ struct CallStep {
             (permit.key, permit.place, permit.isBilled) = (keys[i], reserved?.place(ofPart: i), isBilled)
             return permit
         }
-        let decision: Judge.Decision = Judge(at: books.now, drift: drift).decide(permits, on: &accounts)
-        var result = Result(decision: decision, keys: accounts.count, answers: decision.answers)
-        if decision.verdict == .admitted {
+        let decision: Judge.Decision = Judge(at: books.now, drift: drift).decide(
+            permits, isAlone: isAlone, on: &accounts)
+        var result = Result(
+            decision: decision, keys: accounts.count,
+            outcome: LoggedCall.Outcome(permits: decision.answers, reservation: reserved == nil ? nil : .withheld))
+        if decision.result == .admitted {
             if let reserved,
                 !books.keep(
                     held(reserved, for: requests, by: decision.rulings, at: books.now),
                     paying: zip(requests, decision.rulings).map { ($0.account, $1.paid) }, on: accounts)
             {
                 books.drop(accounts)
-                (result.answers, result.word) = (
-                    requests.map { _ in AccountAnswer(.withheld) }, AccountAnswer(.overloaded)
-                )
+                result.outcome = LoggedCall.Outcome(.withheld, of: call)
+                result.outcome.reservation = .undecided(.overloaded)
                 return result
             }
-            (result.word.refusal, result.word.admitted) = (.quota, 1)
+            if reserved != nil { result.outcome.reservation = .admitted }
         }
         books.drop(decision.dropped)
         notify(of: requests, keys: keys, reserves: reserved != nil, result, &accounts, &books)
         accounts.span.forEachInPlace { key, account in
-            books.save(account, as: cause(ofKey: key, among: keys, requests, result.answers, reserves: reserved != nil))
+            books.save(
+                account, as: cause(ofKey: key, among: keys, requests, result.outcome.permits, reserves: reserved != nil)
+            )
         }
-        let isReplay: Bool = decision.verdict == .repeated && decision.answers.allSatisfy { $0.refusal == .replayed }
+        let isReplay: Bool = decision.result.isRepeat && decision.answers.allSatisfy { $0.result == .replayed }
         for i in keys.indices where requests[i].id != nil {
-            if isReplay { result.answers[i].fate = calls.noteReplay(of: requests[i], at: books.now) }
+            if isReplay { result.outcome.permits[i].fate = calls.noteReplay(of: requests[i], at: books.now) }
             var receipt = Receipt(time: books.now.time)
             for k in keys.indices where keys[k] == keys[i] { receipt.add(decision.rulings[k], at: books.now) }
             remember(
-                requests[i], under: accounts[keys[i]].policy, decision.verdict, receipt, &result.answers[i], &calls,
+                requests[i], under: accounts[keys[i]].policy, decision.result, receipt, &result.outcome.permits[i],
+                &calls,
                 at: books.now)
-            guard receipt.plan == 0, receipt.tokens > 0, decision.verdict == .admitted,
+            guard receipt.plan == 0, receipt.tokens > 0, decision.result == .admitted,
                 !books.now.semantics.billsWholeWindows
             else { continue }
             let own: [Ruling] = keys.indices.filter { keys[$0] == keys[i] }.map { decision.rulings[$0] }
             calls.remember(partsOf: requests[i], countedBy: own, at: books.now)
         }
         // One rule may remember ids for longer than another.
-        if isReplay, let fate = result.answers.lazy.compactMap(\.fate).first {
-            for i in keys.indices { result.answers[i].fate = fate }
+        if isReplay, let fate = result.outcome.permits.lazy.compactMap(\.fate).first {
+            for i in keys.indices { result.outcome.permits[i].fate = fate }
         }
         return result
     }
@@ -86,13 +86,13 @@ struct CallStep {
     ) {
         guard books.rules.hasNotices else { return }
         let isCutOff: Bool =
-            result.decision.verdict.isDecision && result.decision.verdict != .admitted && !result.decision.isHopeless
+            result.decision.result.isDecision && result.decision.result != .admitted && !result.decision.isHopeless
         for i in keys.indices {
-            if result.answers[i].counted > 0 || result.answers[i].lent > 0 {
+            if result.outcome.permits[i].counted > 0 || result.outcome.permits[i].lent > 0 {
                 let own = keys.indices.lazy.filter {
                     keys[$0] == keys[i] && !reserves && !result.decision.rulings[$0].windows.isEmpty
                 }
-                let spent: Amount = own.reduce(Amount.zero) { $0 + result.answers[$1].counted }
+                let spent: Amount = own.reduce(Amount.zero) { $0 + result.outcome.permits[$1].counted }
                 books.notify(&accounts[keys[i]], spending: spent.value)
             }
             guard isCutOff else { continue }
@@ -125,16 +125,19 @@ struct CallStep {
 
     /// Remembers the idempotency key of a request that has passed. Only a request by itself can wait for a turn.
     private func remember(
-        _ request: AccountRequest, under policy: AccountPolicy?, _ verdict: Judge.Verdict, _ receipt: Receipt,
+        _ request: AccountRequest, under policy: AccountPolicy?, _ result: CallResult, _ receipt: Receipt,
         _ answer: inout AccountAnswer, _ calls: inout CallMemory, at now: Moment
     ) {
-        guard request.call == 0 else {
-            if verdict == .admitted { calls.remember(request, under: policy, receipt: receipt, at: now) }
+        guard isAlone else {
+            if result == .admitted { calls.remember(request, under: policy, receipt: receipt, at: now) }
             return
         }
         if request.sharesTurn(by: answer) { calls.joinTurn(of: request, due: answer.firstResult, at: now) }
         // Under a shadow rule, a refused call passes all the same.
-        guard answer.admitted > 0 || request.terms?.need == .optional && verdict.isDecision && verdict != .noRoom else {
+        guard
+            answer.admitted > 0
+                || request.terms?.need == .optional && result.isDecision && result != .refused(by: .room)
+        else {
             return
         }
         let waits: Bool = request.terms?.need == .required && request.purpose == .take

@@ -1,5 +1,5 @@
 import MillraceBasics
-package import MillraceJudge
+import MillraceJudge
 package import MillraceLimiterCore
 
 /// Applies an operator's request: all of its changes, or none. ``KeyChanges`` makes each.
@@ -26,8 +26,8 @@ struct ChangeStep {
     /// The answer to a request that is invalid or a repeat, whatever its keys have; nil for any other.
     func earlyAnswer(_ calls: borrowing CallMemory, at now: Moment) -> KeyAnswer? {
         if let reason = policy.refusal(ofPlan: request.plan, rule: request.rule) { return .refused(reason) }
-        if case .known(let refusal, let result) = calls.recall(CallID(of: request), in: accounts[0], at: now) {
-            return refusal == .replayed ? answer(returning: Int64(clamping: result), isReplayed: true) : .conflict
+        if case .known(let known, let result) = calls.recall(CallID(of: request), in: accounts[0], at: now) {
+            return known == .replayed ? answer(returning: Int64(clamping: result), isReplayed: true) : .conflict
         }
         return nil
     }

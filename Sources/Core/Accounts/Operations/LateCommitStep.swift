@@ -20,7 +20,7 @@ struct LateCommitStep {
             let more: Int64 = min(actual[i], part.cost) - min(billed[i], part.cost)
             if more > 0 {
                 guard charge(more, of: part, named: expired.names[i], to: &accounts[keys[i]], at: books.now) else {
-                    return .answer(AccountAnswer(.notYet))
+                    return .answer(AccountAnswer(.postponed))
                 }
                 charged[keys[i]] += more
             } else if more < 0, case .rule? = part.limits, !part.counters.isEmpty {
@@ -64,7 +64,7 @@ struct LateCommitStep {
         let examiner = Examiner(at: now, drift: drift)
         var ruling = Ruling()
         examiner.examine(permit, of: account, into: &ruling)
-        guard ruling.answer.refusal != .notYet else { return false }
+        guard ruling.answer.result != .postponed else { return false }
         examiner.enter(ruling, about: permit, in: &account)
         return true
     }

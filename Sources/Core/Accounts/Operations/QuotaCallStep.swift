@@ -13,30 +13,25 @@ struct QuotaCallStep {
 
     let drift: DriftBound
 
-    func apply(_ operations: ArraySlice<AccountOperation>, _ books: inout Books, _ calls: inout CallMemory)
-        -> [AccountAnswer]
-    {
+    func apply(_ call: LoggedCall, _ books: inout Books, _ calls: inout CallMemory) -> LoggedCall.Outcome {
         var (answers, counted): ([AccountAnswer], [Before]) = ([], [])
-        for operation in operations {
-            var answer = AccountAnswer(.withheld)
-            if case .request(let request) = operation {
-                // A call may name a key twice.
-                let (account, ruling) = examine(request, books, calls)
-                answer = ruling.answer
-                if answer.admitted > 0 {
-                    counted.append(Before(account: account, ruling: ruling, request: request))
-                    enter(ruling, about: request, in: account, &books)
-                }
-            } else if case .reserve(let reserved, _) = operation, answers.allSatisfy({ $0.admitted > 0 }) {
-                let paid = counted.filter { $0.request.cost > 0 }.map { ($0.account.id, $0.ruling.paid) }
-                (answer.refusal, answer.admitted) =
-                    books.keep(reserved, paying: paid, on: []) ? (.quota, 1) : (.overloaded, 0)
-            }
-            answers.append(answer)
+        for request in call.permits {
+            // A call may name a key twice.
+            let (account, ruling) = examine(request, books, calls)
+            answers.append(ruling.answer)
+            guard ruling.answer.admitted > 0 else { continue }
+            counted.append(Before(account: account, ruling: ruling, request: request))
+            enter(ruling, about: request, in: account, &books)
         }
-        guard answers.contains(where: { $0.admitted == 0 }) else {
+        let allPass: Bool = counted.count == call.permits.count
+        let reservation: CallResult? = call.reservation.map { reserved in
+            guard allPass else { return .withheld }
+            let paid = counted.filter { $0.request.cost > 0 }.map { ($0.account.id, $0.ruling.paid) }
+            return books.keep(reserved, paying: paid, on: []) ? .admitted : .undecided(.overloaded)
+        }
+        if allPass, reservation ?? .admitted == .admitted {
             for one in counted { calls.remember(one.request, under: one.account.policy, at: books.now) }
-            return answers
+            return LoggedCall.Outcome(permits: answers, reservation: reservation)
         }
         for one in counted.reversed() {
             var account: Account = books.load(
@@ -46,17 +41,20 @@ struct QuotaCallStep {
             // It may bring back a window that the request has dropped, which `Books.save` would take for new credits.
             books.store.save(account, at: books.clock)
         }
-        if answers.contains(where: \.isRepeat) { return answers.map { $0.isRepeat ? $0 : AccountAnswer(.withheld) } }
-        return refuse(operations, tried: answers, &books, calls)
+        let refusals: [AccountAnswer] =
+            answers.contains(where: \.result.isRepeat)
+            ? answers.map { $0.result.isRepeat ? $0 : AccountAnswer(.withheld) }
+            : refuse(call.permits, tried: answers, &books, calls)
+        return LoggedCall.Outcome(permits: refusals, reservation: reservation)
     }
 
-    private func refuse(
-        _ operations: ArraySlice<AccountOperation>, tried: [AccountAnswer], _ books: inout Books, _ calls: CallMemory
-    ) -> [AccountAnswer] {
-        let hopeless: [BucketID] = operations.compactMap { neverAdmitting($0, books, calls) }
-        return zip(operations.indices, tried).map { place, tried in
-            guard tried.admitted == 0, tried.refusal != .notYet else { return AccountAnswer(.withheld) }
-            guard case .request(let request) = operations[place] else { return tried }
+    private func refuse(_ permits: [AccountRequest], tried: [AccountAnswer], _ books: inout Books, _ calls: CallMemory)
+        -> [AccountAnswer]
+    {
+        let hopeless: [BucketID] = permits.compactMap { neverAdmitting($0, books, calls) }
+        return zip(permits.indices, tried).map { place, tried in
+            guard tried.admitted == 0, tried.result != .postponed else { return AccountAnswer(.withheld) }
+            let request: AccountRequest = permits[place]
             // Only a permit that is over its limit by itself blocks its key, or counts although it is refused.
             var answer: AccountAnswer = tried
             (answer.blockedUntil, answer.counted, answer.life) = (0, 0, 0)
@@ -64,7 +62,7 @@ struct QuotaCallStep {
             // A call that can never pass changes nothing for its other keys.
             guard hopeless.isEmpty || hopeless.contains(request.account) else { return answer }
             var whole: AccountRequest = request
-            whole.cost = totalCost(of: request, at: place, among: operations, books)
+            whole.cost = totalCost(of: request, at: place, among: permits, books)
             let (account, refusal) = examine(whole, books, calls)
             enter(refusal, about: whole, in: account, &books)
             answer = refusal.answer
@@ -91,7 +89,7 @@ struct QuotaCallStep {
 
     /// The permits of one key add up. Later ones with other quotas need not fit into this one's.
     private func totalCost(
-        of request: AccountRequest, at place: Int, among all: ArraySlice<AccountOperation>, _ books: Books
+        of request: AccountRequest, at place: Int, among all: [AccountRequest], _ books: Books
     )
         -> Int64
     {
@@ -100,17 +98,17 @@ struct QuotaCallStep {
                 .sorted { $0.id < $1.id }.map(\.tokens)
         }
         return all.indices.reduce(0) { sum, i in
-            guard case .request(let other) = all[i], other.account == request.account,
+            guard case let other = all[i], other.account == request.account,
                 i <= place || quotas(of: other) == quotas(of: request)
             else { return sum }
             return min(sum + other.cost, Quota.maximumTokens)
         }
     }
 
-    /// The account of a request that costs more than its quotas can ever admit; nil for any other operation.
-    private func neverAdmitting(_ operation: AccountOperation, _ books: Books, _ calls: CallMemory) -> BucketID? {
-        guard case .request(let request) = operation, case let ruling = examine(request, books, calls).ruling,
-            ruling.answer.admitted == 0, ruling.answer.refusal == .quota
+    /// The account of a request that costs more than its quotas can ever admit; nil for any other request.
+    private func neverAdmitting(_ request: AccountRequest, _ books: Books, _ calls: CallMemory) -> BucketID? {
+        guard case let ruling = examine(request, books, calls).ruling,
+            ruling.answer.admitted == 0, ruling.answer.isByRateOrQuota
         else { return nil }
         return ruling.windows.allSatisfy { $0.mayEverHave(request.cost, afterPaying: ruling.paid) }
             ? nil : request.account

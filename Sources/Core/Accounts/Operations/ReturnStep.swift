@@ -59,9 +59,9 @@ enum ReturnStep {
         let all: [Reserved.Part] = books.reservation(id)?.parts ?? []
         let parts: ArraySlice<Reserved.Part> = all.prefix(now.semantics.forgetsEndedReservations ? 1 : .max)
         for scope in [own[0]] + parts.map(\.account) {
-            guard case .known(let refusal, let first) = calls.recall(call, in: scope, at: now) else { continue }
-            guard refusal == .replayed else {
-                var answer = AccountAnswer(refusal)
+            guard case .known(let result, let first) = calls.recall(call, in: scope, at: now) else { continue }
+            guard result == .replayed else {
+                var answer = AccountAnswer(result)
                 answer.firstResult = first
                 return .answer(answer)
             }

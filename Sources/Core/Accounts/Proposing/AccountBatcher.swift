@@ -42,11 +42,19 @@ package struct AccountBatcher: Sendable {
         var account: BucketID?
         let inPlace = InPlace()
 
+        /// Adds 1 or -1 to the count of each account that it concerns.
+        @inline(__always)
+        func add(_ sign: Int, to counts: inout WorkTable<BucketID, Int>) {
+            if let account { return counts.add(sign, to: account) }
+            guard case .call(let call) = operation else { return }
+            call.permits.span.forEachInPlace { counts.add(sign, to: $1.account) }
+        }
+
         /// Whether nobody waits for it any more. Returned tokens are never too late.
         func isLate(at now: ClockTime) -> Bool {
             guard now - since > AccountBatcher.requestTimeout else { return false }
             return switch operation {
-            case .request, .lockOut, .reserve, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
+            case .request, .call, .lockOut, .end, .progress, .undo, .plain, .forgetIDs, .forgetWindows,
                 .forgetNotices:
                 true
             case .change, .setClock, .readClock, .acknowledge, .changeJournal:
@@ -74,6 +82,9 @@ package struct AccountBatcher: Sendable {
         }
     }
 
+    /// The cluster's clock at this process's last batch, with the time that the batch took.
+    private typealias Anchor = (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)
+
     private let process: NodeProcessID
     private var queue: [Pending] = []
     private var inFlight: [Batch] = []
@@ -92,8 +103,7 @@ package struct AccountBatcher: Sendable {
     package var needsBatch: Bool = false
     /// Whether operations have come back to the queue, so that ``expire(now:)`` is due before the next flush.
     package private(set) var hasRequeued: Bool = false
-    /// The cluster's clock at this process's last batch, with the time that the batch took.
-    private var anchor: (clock: ClusterClock, appliedAt: ClockTime, delay: Int64)?
+    private var anchor: Anchor?
     /// Requests for new keys that were refused for lack of memory.
     package private(set) var refusedKeys: UInt64 = 0
     /// The limit of the last of them.
@@ -141,6 +151,16 @@ package struct AccountBatcher: Sendable {
         var takes = AccountBudget.Amounts()
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         switch operation {
+        case .call(var call):
+            // Each permit must find what those before it have taken.
+            for i in call.permits.indices {
+                _ = prepare(&call.permits[i], by: table, context: context, now: now)
+                let more: AccountBudget.Amounts = budgetTaken(by: call.permits[i], now: now)
+                takes.add(more)
+                promised.add(more)
+            }
+            promised.add(takes, times: -1)
+            operation = .call(call)
         case .plain(let commands):
             let room = table.room(for: commands.all, pending: promised.places, in: budget)
             (operation, takes.places) = (.plain(PlainCommands(commands.all, room: room.allowed)), room.expected)
@@ -169,7 +189,7 @@ package struct AccountBatcher: Sendable {
             operation = .change(request, by: origin)
         case .lockOut(let account, let rule, _):
             guard table.hasRoom(toLockOut: account, of: rule, in: budget) else {
-                return .answer(AccountAnswer(.noRoom))
+                return .answer(AccountAnswer(.refused(by: .room)))
             }
             takes.places = 1
         default: break
@@ -183,19 +203,39 @@ package struct AccountBatcher: Sendable {
         now: ClockTime
     ) -> AccountOutcome? {
         if let answer = answer(&request, from: table, context: context, now: now) { return .answer(answer) }
+        let takes: AccountBudget.Amounts = budgetTaken(by: request, now: now)
+        return add(
+            Pending(operation: .request(request), caller: caller, since: now, takes: takes, account: request.account))
+    }
+
+    /// What the request that was prepared last may take.
+    @inline(__always)
+    private mutating func budgetTaken(by request: borrowing AccountRequest, now: ClockTime) -> AccountBudget.Amounts {
         var takes: AccountBudget.Amounts = request.mayOpen ? newKey : AccountBudget.Amounts()
         if request.id?.use == .record {
             takes.ids = 1
             recentIDs.add(1, to: request.limits.rule ?? 0, at: now)
         }
-        return add(
-            Pending(operation: .request(request), caller: caller, since: now, takes: takes, account: request.account))
+        return takes
     }
 
     /// Answers a request from the replica. If only the log can, it readies the request for that, and returns nil.
     package mutating func answer(
         _ request: inout AccountRequest, from table: borrowing AccountTable, context: Context, now: ClockTime
     ) -> AccountAnswer? {
+        guard prepare(&request, by: table, context: context, now: now), context.isCurrent, !request.needsLog,
+            ruling.isReadOnly, pendingByAccount[request.account] == nil, !table.plain.has(request, at: table.clock),
+            !table.hasChangedRules,
+            let answer = Self.answer(to: request, by: ruling, delay: freshAnchor(at: now)?.delay)
+        else { return nil }
+        count(answer.result, of: request)
+        return answer
+    }
+
+    /// Fills in what only the proposing node decides. Returns whether it has asked the replica for a ``ruling``.
+    private mutating func prepare(
+        _ request: inout AccountRequest, by table: borrowing AccountTable, context: Context, now: ClockTime
+    ) -> Bool {
         if request.note != nil, !table.hasJournal(request.limits.rule ?? 0) { request.note = nil }
         let budget: AccountBudget = table.budget(of: context.room, pending: promised)
         if request.id?.use == .record, !budget.hasID(besides: recentIDs.count(of: request.limits.rule ?? 0, at: now)),
@@ -207,34 +247,28 @@ package struct AccountBatcher: Sendable {
         // The replica could only say whether its key is new. While few are, it does no harm to assume that.
         if request.needsLog, request.mayOpen, promised.places < context.room.places / 64 {
             newKey = AccountBudget.Amounts(places: request.places, buckets: 1)
-            return nil
+            return false
         }
-        let estimate: ClusterClock? = clock(of: table, now: now)
-        if let isNew = table.isNewOnShortWay(request, at: estimate ?? table.clock) {
+        let estimate: ClusterClock = clock(of: table, now: now) ?? table.clock
+        if let isNew = table.isNewOnShortWay(request, at: estimate) {
             newKey = AccountBudget.Amounts(places: isNew ? request.places : 0)
-            return nil
+            return false
         }
-        table.examine(request, at: estimate ?? table.clock, drift: context.drift, into: &ruling)
+        table.examine(request, at: estimate, drift: context.drift, into: &ruling)
         newKey = AccountBudget.Amounts()
         if ruling.isNew { newKey = ruling.windows.isEmpty ? .init(buckets: 1) : .init(places: request.places) }
-        guard context.isCurrent, request.call == 0, !request.needsLog, ruling.isReadOnly,
-            pendingByAccount[request.account] == nil, !table.plain.has(request, at: table.clock),
-            !table.hasChangedRules,
-            let answer = Self.answer(to: request, by: ruling, delay: estimate == nil ? nil : anchor?.delay)
-        else { return nil }
-        count(answer.refusal, of: request)
-        return answer
+        return true
     }
 
-    /// Returns a failure if the queue is full. A call that has begun to enter the queue enters it whole.
+    /// Returns a failure if the queue is full.
     private mutating func add(_ pending: consuming Pending) -> AccountOutcome? {
-        if queue.count >= Self.maximumQueued, !pending.operation.continuesCall(of: queue[queue.count - 1].operation) {
+        if queue.count >= Self.maximumQueued {
             // Tokens that come back have room of their own.
             guard pending.operation.returnsTokens, queue.count < 2 * Self.maximumQueued else {
                 return Self.failure(.overloaded, of: pending.operation)
             }
         }
-        if let account = pending.account { pendingByAccount.add(1, to: account) }
+        pending.add(1, to: &pendingByAccount)
         promised.add(pending.takes)
         queue.append(pending)
         return nil
@@ -242,7 +276,7 @@ package struct AccountBatcher: Sendable {
 
     /// The cluster's clock now at the earliest; nil if this node has not seen it lately.
     package func clock(of table: borrowing AccountTable, now: ClockTime) -> ClusterClock? {
-        guard let anchor, now - anchor.appliedAt < Self.anchorLife else { return nil }
+        guard let anchor = freshAnchor(at: now) else { return nil }
         let passed: Int64 = now - anchor.appliedAt
         var clock: ClusterClock = table.clock
         clock.time = max(clock.time, anchor.clock.time + passed)
@@ -251,16 +285,20 @@ package struct AccountBatcher: Sendable {
         return clock
     }
 
+    private func freshAnchor(at now: ClockTime) -> Anchor? {
+        anchor.flatMap { now - $0.appliedAt < Self.anchorLife ? $0 : nil }
+    }
+
     /// The answer of a ruling that stores nothing, if the log would give the same one. `delay` is how long the last
     /// batch took; nil if this node does not know the cluster's time.
     private static func answer(to request: borrowing AccountRequest, by ruling: borrowing Ruling, delay: Int64?)
         -> AccountAnswer?
     {
         var answer: AccountAnswer = ruling.answer
-        guard answer.refusal != .notYet, answer.refusal != .noRule else { return nil }
+        guard answer.result != .postponed, answer.result != .undecided(.starting) else { return nil }
         guard ruling.dependsOnTime else { return answer }
         guard let delay else { return nil }
-        if answer.refusal == .noRoom { return answer }
+        if answer.result == .refused(by: .room) { return answer }
         // The time may be later by as much as the last batch took.
         answer.life -= delay
         if request.cost == 0, answer.rate?.usage ?? 0 > 0, delay > Self.longestDelayOfLook { return nil }
@@ -278,14 +316,12 @@ package struct AccountBatcher: Sendable {
     package mutating func flush(applied: LogIndex, now: ClockTime, isTick: Bool) -> [AccountBatch] {
         while !queue.isEmpty, inFlight.count < Self.maximumBatches {
             guard inFlight.isEmpty || isTick || queue.count >= GroupCommit.largeBatch else { break }
-            var (count, bytes): (Int, Int) = (0, 0)
+            var (count, records, bytes): (Int, Int, Int) = (0, 0, 0)
             queue.span.extracting(first: AccountOperation.maximumPerBatch).forEachInPlace { i, pending in
+                records += pending.operation.records
                 bytes += pending.operation.maximumBytes
-                if i == 0 || bytes <= Self.maximumBytes { count += 1 }
+                if i == 0 || bytes <= Self.maximumBytes && records <= AccountOperation.maximumPerBatch { count += 1 }
             }
-            // The operations of a call stay together.
-            let call: UInt32 = count < queue.count ? queue[count].operation.call : 0
-            while call != 0, count > 1, queue[count - 1].operation.call == call { count -= 1 }
             let taken: [Pending] = count == queue.count ? queue.takeBatch() : Array(queue.prefix(count))
             if !queue.isEmpty { queue.removeFirst(count) }
             inFlight.append(Batch(number: nextBatch, pending: taken, since: now))
@@ -388,21 +424,24 @@ package struct AccountBatcher: Sendable {
         return lost.map { ($0.caller, Self.failure(.timeout, of: $0.operation)) }
     }
 
-    private static func failure(_ refusal: AccountAnswer.Refusal, of operation: AccountOperation) -> AccountOutcome {
-        guard case .change = operation else { return .answer(AccountAnswer(refusal)) }
-        return .changed(refusal == .timeout ? .unknown : .unavailable("too many requests are waiting: try again"))
+    private static func failure(_ cause: Decision.Cause, of operation: AccountOperation) -> AccountOutcome {
+        guard case .change = operation else { return AccountOutcome(cause, of: operation) }
+        return .changed(cause == .timeout ? .unknown : .unavailable("too many requests are waiting: try again"))
     }
 
     private mutating func end(_ pending: Pending) {
         promised.add(pending.takes, times: -1)
-        if let account = pending.account { pendingByAccount.add(-1, to: account) }
+        pending.add(-1, to: &pendingByAccount)
     }
 
     /// Counts refusals for lack of memory.
     private mutating func count(_ outcome: AccountOutcome, of pending: Pending) {
         switch outcome {
-        case .answer(let answer) where answer.refusal != .quota:
-            if case .request(let request) = pending.operation { count(answer.refusal, of: request) }
+        case .answer(let answer) where answer.result != .admitted:
+            if case .request(let request) = pending.operation { count(answer.result, of: request) }
+        case .call(let outcome):
+            guard case .call(let call) = pending.operation else { break }
+            call.permits.span.forEachInPlace { count(outcome.permits[$0].result, of: $1) }
         case .plain(let results) where results.contains { $0.failure == .noRoom }:
             refusedKeys += UInt64(results.count { $0.failure == .noRoom })
             limitWithoutRoom = .plainKeys
@@ -410,16 +449,21 @@ package struct AccountBatcher: Sendable {
         }
     }
 
-    private mutating func count(_ refusal: AccountAnswer.Refusal, of request: AccountRequest) {
-        if refusal == .noRoom {
+    private mutating func count(_ result: CallResult, of request: AccountRequest) {
+        if result == .refused(by: .room) {
             refusedKeys += UInt64(request.count)
             limitWithoutRoom = BudgetedLimit(request.limits)
         }
-        if refusal == .idsFull || refusal == .overloaded, request.id?.use == .refuse { refusedIDs += 1 }
+        if result == .undecided(.idsFull) || result == .undecided(.overloaded), request.id?.use == .refuse {
+            refusedIDs += 1
+        }
     }
 }
 
 extension AccountRequest {
+    /// Its size in a log entry at most.
+    fileprivate var maximumBytes: Int { 232 + (key?.count ?? 0) + (note?.byteCount ?? 0) }
+
     /// What a new key takes of the budget.
     fileprivate var places: Int {
         LimitNumber(limits).placesPerKey + 2 * (key?.count ?? 0) / AccountBudget.bytesPerPlace
@@ -431,13 +475,15 @@ extension AccountOperation {
     fileprivate var maximumBytes: Int {
         switch self {
         case .change(let request, _): 1_024 + 12 * request.items.count + request.textBytes
-        case .reserve(let reserved, _): reserved.parts.reduce(64) { $0 + 144 + $1.watchedKey.count }
+        case .call(let call):
+            call.permits.reduce(0) { $0 + $1.maximumBytes }
+                + (call.reservation?.parts.reduce(64) { $0 + 144 + $1.watchedKey.count } ?? 0)
         case .plain(let commands): commands.maximumBytes
         case .putBack(let returned): 128 + 8 * returned.counters.count
         case .giveUp: 512
         case .end(_, .each(let list), _), .progress(_, .each(let list)): 64 + 9 * list.count
         case .undo(let undo): 1_024 + 24 * undo.keys.count
-        case .request(let request): 232 + keyBytes + (request.note?.byteCount ?? 0)
+        case .request(let request): request.maximumBytes
         default: 224 + keyBytes
         }
     }

@@ -188,5 +188,5 @@ struct CallMemory: Sendable {
 
 extension Semantics {
     /// The answer to a call whose idempotency key finds no memory.
-    var lackOfIDs: AccountAnswer.Refusal { callsFullIDsOverload ? .overloaded : .idsFull }
+    var lackOfIDs: CallResult { .undecided(callsFullIDsOverload ? .overloaded : .idsFull) }
 }

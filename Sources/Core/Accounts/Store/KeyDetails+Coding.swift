@@ -99,22 +99,6 @@ extension ByteWriter {
         write(varying: window.fromCredits)
         write(varying: window.granted)
     }
-
-    mutating func write(_ key: KeyBytes) {
-        key.withBytes { bytes in
-            write(varying: Int64(bytes.count))
-            write(raw: bytes)
-        }
-    }
-
-    /// Its time zone keeps only its name.
-    mutating func write(_ terms: KeyTerms) {
-        write(UInt8(terms.startDay ?? 0))
-        write(terms.timeZone != nil)
-        if let zone = terms.timeZone { write(zone.withoutOffsets) }
-        write(plain: terms.quotas)
-        write(varying: terms.credits)
-    }
 }
 
 extension ByteReader {
@@ -122,17 +106,5 @@ extension ByteReader {
         try Bill.Window(
             start: readTime(), end: readTime(), limit: readVarying() - 1, plan: PlanID(rawValue: read()),
             fromCredits: readVarying(), granted: readVarying(upTo: Quota.maximumTokens))
-    }
-
-    mutating func readKey() throws(DecodingFailure) -> KeyBytes {
-        try read(rawCount: Int(try readVarying())) { KeyBytes(copying: $0) }
-    }
-
-    mutating func readKeyTerms() throws(DecodingFailure) -> KeyTerms {
-        var terms = KeyTerms()
-        if case let day = try readVarying(upTo: 31), day > 0 { terms.startDay = Int(day) }
-        if try readBool() { terms.timeZone = try readZone() }
-        (terms.quotas, terms.credits) = (try readPlainQuotas(), try readVarying(upTo: Quota.maximumTokens))
-        return terms
     }
 }

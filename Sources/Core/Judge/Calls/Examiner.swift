@@ -41,13 +41,14 @@ package struct Examiner {
             return
         }
         ruling.begin(at: now.time)
-        guard let rule = findLimits(of: request, account, into: &ruling) else { return ruling.stop(.noRule) }
+        guard let rule = findLimits(of: request, account, into: &ruling) else {
+            return ruling.stop(.undecided(.starting))
+        }
         let quotas = QuotaSurvey(of: ruling.windows, for: request, at: now)
         describe(quotas, of: account, in: &ruling)
         guard findRate(of: request, account, into: &ruling), isNew(permit, ruling: &ruling) else { return }
         guard hasRoomForLine(of: request, account) || ruling.windows.isEmpty else {
-            // A shadow rule must not keep the other permits of its call from passing.
-            return ruling.stop(.journalFull, as: request.terms?.need == .optional ? .noRoom : .undecided)
+            return ruling.stop(.undecided(.journalFull))
         }
 
         // A holder would admit the next requests by itself, since the answer shows no limit.
@@ -55,7 +56,7 @@ package struct Examiner {
         {
             ruling.answer.life = 0
         }
-        ruling.verdict = weigh(request, against: quotas, answer: &ruling.answer)
+        ruling.answer.result = weigh(request, against: quotas, answer: &ruling.answer)
         weighRate(of: request, isBilled: permit.isBilled, cost: rateCost ?? (request.cost, 0), account, ruling: &ruling)
         if rule.lends, quotas.mayLend, account.setting.journalRoom == .forAll {
             ruling.answer.lent = loan(for: request, room: quotas.room, account, ruling)
@@ -64,14 +65,14 @@ package struct Examiner {
         let opens: Bool = Examiner.opens(request, with: ruling.answer, options: quotas.options)
         // In a pipeline of INCREX, a look or a refusal must not overtake a request that waits for the next window.
         let keepsOrder: Bool = quotas.options.contains(.isBounded) && request.purpose != .reset
-        if opens || keepsOrder, quotas.waitsForLoans { return ruling.stop(.notYet) }
+        if opens || keepsOrder, quotas.waitsForLoans { return ruling.stop(.postponed) }
         ruling.bringsName = request.key != nil && lacksName(account, quotas, ruling.answer)
         // The answer to a call that waits does not count its tokens among those that may come back.
         ruling.answer.allowsRefusals =
             rule.blockFor == nil && !quotas.countsRefusals(after: ruling.answer.counted) && request.wait == 0
         ruling.isNew = opens && (ruling.windows.isEmpty ? ruling.rate?.isNew == true : quotas.lacksCounter)
         if ruling.isNew, !request.mayOpen {
-            (ruling.verdict, ruling.answer.refusal, ruling.answer.admitted) = (.noRoom, .noRoom, 0)
+            (ruling.answer.result, ruling.answer.admitted) = (.refused(by: .room), 0)
             (ruling.answer.counted, ruling.answer.lent, ruling.answer.life) = (0, 0, 0)
         } else {
             let extends: Bool = quotas.options.contains(.extends) && ruling.answer.admitted > 0
@@ -146,7 +147,7 @@ package struct Examiner {
     private func findRate(of request: AccountRequest, _ account: Account, into ruling: inout Ruling) -> Bool {
         guard let call = request.terms else { return true }
         guard !now.semantics.leavesRatesToOwners else {
-            ruling.stop(.notUpgraded)
+            ruling.stop(.undecided(.notUpgraded))
             return false
         }
         switch KeyRate.open(for: request, call, under: ruling.answer.plan, of: account, at: now) {
@@ -154,10 +155,12 @@ package struct Examiner {
         case .open(let rate):
             (ruling.rate, ruling.answer.rate) = (rate, rate.standing)
             return true
-        case .moving: ruling.stop(.notYet)
-        case .atOwners where account.policy == nil: ruling.stop(.noRule)
-        case .atOwners where account.policy?.staysWithOwners == true: ruling.stop(.staysWithOwners)
-        case .atOwners: ruling.stop(.notYet, as: .movesRule)
+        case .moving: ruling.stop(.postponed)
+        case .atOwners where account.policy?.staysWithOwners == false:
+            ruling.stop(.postponed)
+            ruling.movesRule = true
+        // The caller's node has not seen yet that the rule is gone, or that it says `countedBy: owners`.
+        case .atOwners: ruling.stop(.undecided(.starting))
         }
         return false
     }
@@ -174,10 +177,9 @@ package struct Examiner {
                 ruling.answer.counters.removeAll { $0 == counter }
             }
             return true
-        case .known(let refusal, let firstResult):
-            (ruling.answer.refusal, ruling.answer.firstResult) = (refusal, firstResult)
+        case .known(let result, let firstResult):
+            (ruling.answer.result, ruling.answer.firstResult) = (result, firstResult)
             (ruling.answer.windows, ruling.rate) = (ShortList(ruling.windows.lazy.compactMap(\.figures)), nil)
-            ruling.verdict = ruling.answer.isRepeat ? .repeated : .undecided
             ruling.needsLog = permit.request.sharesTurn(by: ruling.answer)
             return false
         }
@@ -202,7 +204,7 @@ package struct Examiner {
 
     /// Decides how many of the requests the block and the quotas admit, and how many tokens count.
     private func weigh(_ request: AccountRequest, against quotas: QuotaSurvey, answer: inout AccountAnswer)
-        -> Judge.Verdict
+        -> CallResult
     {
         let (room, first, options) = (quotas.room, quotas.first, quotas.options)
         let all: Int64 = min(Quota.maximumTokens, (Amount(request.cost) * Int64(request.count)).value)
@@ -214,7 +216,7 @@ package struct Examiner {
             let wanted: Int64 = used + (request.purpose == .giveBack ? -all : all)
             guard (0...limit).contains(wanted) || options.contains(.saturates) else {
                 answer.admitted = 0
-                return .overQuota
+                return .refused(by: .quota)
             }
             answer.counted = min(max(0, wanted), limit) - used
             return .admitted
@@ -225,8 +227,8 @@ package struct Examiner {
         case .giveBack: answer.counted = -min(all, first?.used ?? all)
         case .take where request.cost == 0: break
         case .take where answer.blockedUntil > 0:
-            (answer.refusal, answer.admitted) = (.blocked, 0)
-            return .blocked
+            answer.admitted = 0
+            return .refused(by: .block)
         case .take where options.contains(.saturates): answer.counted = min(all, room)
         case .take:
             answer.admitted = UInt32(min(Int64(request.count), room / request.cost))
@@ -238,7 +240,7 @@ package struct Examiner {
             let refused: Int64 = now.semantics.countsRefusedGroups ? all : isCertain ? request.cost : 0
             answer.counted = countsAll ? max(min(all, admitted + refused), admitted) : admitted
         }
-        return answer.admitted == request.count ? .admitted : .overQuota
+        return answer.admitted == request.count ? .admitted : .refused(by: .quota)
     }
 
     /// Lets the rate refuse what the quotas have admitted. What only the rate refuses counts in no quota.
@@ -261,7 +263,7 @@ package struct Examiner {
         else { return }
         ruling.answer.admitted = fitting
         ruling.answer.counted = min(ruling.answer.counted, (Amount(request.cost) * Int64(fitting)).value)
-        if ruling.verdict != .blocked { ruling.verdict = .overRate }
+        if ruling.answer.result != .refused(by: .block) { ruling.answer.result = .refused(by: .rate) }
     }
 
     /// The size of the allowance that comes with the answer. One loan covers the quotas and the rate.
@@ -285,7 +287,7 @@ package struct Examiner {
     /// pass.
     private func earnsBlock(_ request: AccountRequest, room: Int64, ruling: Ruling) -> Bool {
         let (answer, rate): (AccountAnswer, RateRuling?) = (ruling.answer, ruling.rate)
-        guard answer.admitted < request.count, answer.refusal == .quota, rate?.neverPasses != true else { return false }
+        guard answer.admitted < request.count, answer.isByRateOrQuota, rate?.neverPasses != true else { return false }
         let isOverQuota: Bool =
             ruling.returnsUntil == 0 && answer.lacksMoreThanMayReturn(request.cost, room: room)
             && (request.mayOpen || ruling.windows.contains { $0.stored != nil })
@@ -372,7 +374,7 @@ extension AccountAnswer {
 extension AccountRequest {
     /// Whether it repeats a call that waits for an owner's turn, and so might still be given up.
     package func sharesTurn(by answer: AccountAnswer) -> Bool {
-        answer.refusal == .replayed && id?.reservation == 0 && answer.firstResult != 0 && terms == nil
+        answer.result == .replayed && id?.reservation == 0 && answer.firstResult != 0 && terms == nil
     }
 }
 

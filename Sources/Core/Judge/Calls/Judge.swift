@@ -8,7 +8,7 @@ package struct Permit: Sendable {
         /// Nothing, or the request has no key.
         case new
         /// The request must not be decided. A repeat gets the first call's result.
-        case known(AccountAnswer.Refusal, firstResult: UInt64)
+        case known(CallResult, firstResult: UInt64)
         /// The first call was given up, but the windows of these counters had to keep it.
         case givenUp(keptIn: [BucketID])
     }
@@ -31,28 +31,9 @@ package struct Judge {
     private let examiner: Examiner
     private let inPlace = InPlace()
 
-    /// What has become of a permit or a call.
-    package enum Verdict: Equatable, Sendable {
-        case admitted
-        case overRate
-        case overQuota
-        case blocked
-        /// The key is new, and there is no memory for it.
-        case noRoom
-        /// The log knows the idempotency key.
-        case repeated
-        /// The request needs the log, and moves its rule there. Its caller must ask again.
-        case movesRule
-        /// The limits were not asked. The answer says why.
-        case undecided
-
-        /// Whether the limits were asked.
-        package var isDecision: Bool { self != .repeated && self != .movesRule && self != .undecided }
-    }
-
     /// What the judge has decided.
     package struct Decision: Sendable {
-        package let verdict: Verdict
+        package let result: CallResult
         /// One for each permit.
         package var answers: [AccountAnswer]
         /// What each permit has found by itself, on top of the permits before it. If the call was refused, that is
@@ -69,12 +50,11 @@ package struct Judge {
 
     /// All permits count, or none does. The accounts of a refused call get only its penalties: a block, or tokens that
     /// a quota counts although it has refused them.
-    package func decide(_ permits: [Permit], on accounts: inout [Account]) -> Decision {
-        assert(!permits.isEmpty, "a call has no permits")
-        // A request that stands alone (`call` is 0) may be a group, of which only a part passes. So it changes its
-        // account directly, and nothing is dropped.
-        let isAlone: Bool = permits[0].request.call == 0
-        assert(!isAlone || permits.count == 1, "a request that stands alone has come with others")
+    ///
+    /// A request that `isAlone` may be a group, of which only a part passes. So it changes its account directly, and
+    /// nothing is dropped.
+    package func decide(_ permits: [Permit], isAlone: Bool, on accounts: inout [Account]) -> Decision {
+        precondition(isAlone ? permits.count == 1 : !permits.isEmpty, "a call of \(permits.count) permits")
         // The permits of one key add up, each under its own plan. So each is tried on top of those before it.
         var tried: [Account] = isAlone ? accounts.takeAll() : accounts
         var rulings: [Ruling] = []
@@ -85,19 +65,21 @@ package struct Judge {
             examiner.enter(rulings[i], about: permit, in: &tried[permit.key])
         }
         if isAlone { accounts = tried }
-        if rulings.indices.contains(where: { rulings[$0].verdict == .movesRule }),
+        if rulings.indices.contains(where: { rulings[$0].movesRule }),
             let refusal = refusalWithoutMoving(permits, on: &accounts)
         {
             return refusal
         }
-        if isAlone { return Decision(verdict: rulings[0].verdict, answers: [rulings[0].answer], rulings: rulings) }
+        if isAlone {
+            return Decision(result: rulings[0].result(for: permits[0]), answers: [rulings[0].answer], rulings: rulings)
+        }
 
-        let verdicts: [Verdict] = rulings.indices.map { rulings[$0].verdict }
-        if let stop = verdicts.firstIndex(of: .repeated) ?? verdicts.firstIndex(where: { !$0.isDecision }) {
+        let results: [CallResult] = rulings.indices.map { rulings[$0].result(for: permits[$0]) }
+        if let stop = results.firstIndex(where: \.isRepeat) ?? results.firstIndex(where: { !$0.isDecision }) {
             let answers: [AccountAnswer] = permits.map {
                 answer(to: $0, of: accounts[$0.key], stoppedBy: rulings[stop].answer)
             }
-            return Decision(verdict: verdicts[stop], answers: answers, rulings: rulings, dropped: tried)
+            return Decision(result: results[stop], answers: answers, rulings: rulings, dropped: tried)
         }
         let needs: [(JointCall.Need, Bool)] = permits.indices.map {
             (permits[$0].request.terms?.need ?? .required, rulings[$0].answer.admitted > 0)
@@ -108,13 +90,13 @@ package struct Judge {
             }
             let (answers, isHopeless) = refuse(permits, by: sums, tried: rulings, on: &accounts)
             // A request for no tokens at all has not passed either.
-            let verdict: Verdict = verdicts[first] == .admitted ? .overQuota : verdicts[first]
+            let result: CallResult = results[first] == .admitted ? .refused(by: .quota) : results[first]
             return Decision(
-                verdict: verdict, answers: answers, rulings: sums, dropped: tried, isHopeless: isHopeless)
+                result: result, answers: answers, rulings: sums, dropped: tried, isHopeless: isHopeless)
         }
         accounts = tried
         return Decision(
-            verdict: .admitted, answers: answers(to: permits, admittedBy: rulings, accounts), rulings: rulings)
+            result: .admitted, answers: answers(to: permits, admittedBy: rulings, accounts), rulings: rulings)
     }
 
     /// The refusal of a call that would move a rule, but is a mistake; nil for any other call.
@@ -123,15 +105,14 @@ package struct Judge {
     /// admit is refused at any usage.
     private func refusalWithoutMoving(_ asked: [Permit], on accounts: inout [Account]) -> Decision? {
         guard !examiner.now.semantics.movesForHopelessCalls else { return nil }
-        var (permits, moved): ([Permit], [Account]) = (asked, accounts)
-        for i in permits.indices { permits[i].request.call = 1 }
+        var moved: [Account] = accounts
         for i in moved.indices where moved[i].setting.home == nil && moved[i].policy?.staysWithOwners == false {
             moved[i].setting.home = RuleHome(cause: .rule, since: 0, awaited: 0)
         }
-        var decision: Decision = decide(permits, on: &moved)
-        if decision.rulings.contains(where: { $0.answer.refusal == .conflict }) {
+        var decision: Decision = decide(asked, isAlone: false, on: &moved)
+        if decision.rulings.contains(where: { $0.answer.result == .conflict }) {
             return Decision(
-                verdict: .repeated, answers: asked.map { _ in AccountAnswer(.conflict) }, rulings: decision.rulings)
+                result: .conflict, answers: asked.map { _ in AccountAnswer(.conflict) }, rulings: decision.rulings)
         }
         guard decision.isHopeless else { return nil }
         // No holder may decide later requests by these buckets.
@@ -158,9 +139,9 @@ package struct Judge {
 
     /// The answer to each permit of a call that the log knows already, or cannot decide.
     private func answer(to permit: Permit, of account: Account, stoppedBy stop: AccountAnswer) -> AccountAnswer {
-        guard stop.isRepeat else { return AccountAnswer(stop.refusal) }
+        guard stop.result.isRepeat else { return AccountAnswer(stop.result) }
         var answer: AccountAnswer = look(at: permit, of: account, recalls: true)
-        if !answer.isRepeat { (answer.refusal, answer.firstResult) = (stop.refusal, stop.firstResult) }
+        if !answer.result.isRepeat { (answer.result, answer.firstResult) = (stop.result, stop.firstResult) }
         return answer
     }
 
@@ -188,7 +169,7 @@ package struct Judge {
             }
             (penalty.rate, penalty.answer.lent) = (nil, 0)
             examiner.enter(penalty, about: permit, in: &accounts[permit.key])
-            if permit.request.cost > 0, penalty.verdict != .blocked {
+            if permit.request.cost > 0, penalty.answer.result != .refused(by: .block) {
                 examiner.putRateInForce(for: permit.request, under: penalty.answer.plan, in: &accounts[permit.key])
             }
         }

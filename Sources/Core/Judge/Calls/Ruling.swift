@@ -4,7 +4,6 @@ package import MillraceLimiterCore
 /// What the ``Examiner`` has found about one permit, and what that would change. One value can serve many requests, so
 /// that its list keeps its memory.
 package struct Ruling: Sendable {
-    package var verdict: Judge.Verdict = .undecided
     package var answer = AccountAnswer()
     package var windows: [Window] = []
     /// Nil unless it judges the key's rate.
@@ -16,6 +15,8 @@ package struct Ruling: Sendable {
     package var bringsName: Bool = false
     /// Whether a replica that lags behind must not give this answer, although it changes nothing.
     package var needsLog: Bool = false
+    /// Whether the request needs the log, and moves its rule there. Its caller must ask again.
+    package var movesRule: Bool = false
     /// Whether the request costs more than one of its limits can ever admit.
     package var neverPasses: Bool = false
     /// Whether the key's plan ends by itself, or has ended since the last batch.
@@ -31,12 +32,12 @@ package struct Ruling: Sendable {
     /// Whether nothing is stored.
     package var isReadOnly: Bool {
         !windows.indices.contains { windows[$0].isChanged } && block == nil && !bringsName && rate?.isChanged != true
-            && verdict != .movesRule && !needsLog
+            && !movesRule && !needsLog
     }
 
     /// Whether the same request could get another ruling a moment later.
     package var dependsOnTime: Bool {
-        !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.isRepeat || hasPlanEnd
+        !answer.windows.isEmpty || answer.rate != nil || answer.blockedUntil > 0 || answer.result.isRepeat || hasPlanEnd
     }
 
     /// The ``Period/counter``s of its windows.
@@ -52,13 +53,17 @@ package struct Ruling: Sendable {
     /// Forgets the last request.
     mutating func begin(at time: Int64) {
         windows.removeAll(keepingCapacity: true)
-        (verdict, answer, block, rate, paid, returnsUntil) = (.undecided, AccountAnswer(), nil, nil, 0, 0)
+        (movesRule, answer, block, rate, paid, returnsUntil) = (false, AccountAnswer(), nil, nil, 0, 0)
         (bringsName, needsLog, neverPasses, isNew, hasPlanEnd, answer.time) = (false, false, false, false, false, time)
     }
 
     /// Ends it without a decision.
-    mutating func stop(_ obstacle: AccountAnswer.Refusal, as verdict: Judge.Verdict = .undecided) {
-        (self.verdict, answer, rate) = (verdict, AccountAnswer(obstacle), nil)
+    mutating func stop(_ result: CallResult) { (answer, rate) = (AccountAnswer(result), nil) }
+
+    /// What it means for the permit's call. The full outbox of a shadow rule must not keep the other permits from passing.
+    func result(for permit: Permit) -> CallResult {
+        answer.result == .undecided(.journalFull) && permit.request.terms?.need == .optional
+            ? .refused(by: .room) : answer.result
     }
 
     /// Tells the holder of credits and sliding windows. The counter that credits pay for comes first.

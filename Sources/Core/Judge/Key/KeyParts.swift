@@ -109,8 +109,3 @@ package struct Block: Hashable, Sendable, BitwiseCopyable {
         Block(until: until.moved(by: step), limit: limit, isLockOut: isLockOut)
     }
 }
-
-extension TimeZoneRules {
-    /// It cannot fail, since the name is that of a valid zone.
-    package var withoutOffsets: TimeZoneRules { try! TimeZoneRules(name: name, offset: 0, changes: []) }
-}

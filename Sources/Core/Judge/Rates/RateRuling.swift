@@ -116,7 +116,7 @@ package struct RateRuling: Sendable {
         let granted: Int64 = Int64(answer.admitted) * time + bucket.cell.rate.time(of: answer.lent)
         if granted > 0 { bucket.pledges.shares.count(granted, for: call.borrower) }
         // A refused request puts its rate in force too, unless it is blocked or can never pass.
-        let reachesRate: Bool = time > 0 && answer.refusal != .blocked
+        let reachesRate: Bool = time > 0 && answer.result != .refused(by: .block)
         let gives: Bool = request.purpose == .reset || request.purpose == .giveBack
         isChanged = granted > 0 || !isNew && (gives || reachesRate && isOtherRate)
         if reachesRate, !isNew, fitting == answer.admitted, standing.isShort, call.borrower != 0, keepsPlaces,

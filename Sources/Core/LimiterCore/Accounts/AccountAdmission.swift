@@ -13,7 +13,7 @@ package struct AccountAdmission: Sendable {
         let decided: Decision? =
             rate.limit == 0
             ? nil
-            : Decision(outcome: .allowed, limit: rate.limit, remaining: rate.remaining, resetAfter: rate.resetAfter)
+            : .admitted(limit: rate.limit, remaining: rate.remaining, resetAfter: rate.resetAfter)
         return view.decision(after: spent, tokens: 0, rate: decided, now: now).account
     }
 }

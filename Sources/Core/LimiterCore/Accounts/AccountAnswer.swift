@@ -2,32 +2,6 @@
 ///
 /// Times are nanoseconds since 1970 by the cluster's clock.
 public struct AccountAnswer: Hashable, Sendable {
-    /// Why the requests beyond ``admitted`` did not pass.
-    package enum Refusal: UInt8, Sendable {
-        /// A quota or the rate has too few tokens left, or all requests have passed.
-        case quota
-        case blocked
-        /// The key is new, and its limit has used up its part of the memory for keys.
-        case noRoom
-        /// The rule is moving to the log, or allowances of the last window may still be in use. Ask again.
-        case notYet
-        case noRule
-        /// The log did not answer. The requests may have been counted.
-        case timeout
-        case overloaded
-        case notUpgraded
-        /// Another operation of the same call has not passed, or must wait. Nothing was counted.
-        case withheld
-        /// A call with the same idempotency key has passed. Nothing was counted.
-        case replayed
-        /// The idempotency key was used for another call.
-        case conflict
-        /// The call needs the log, and its rule says `countedBy: owners`.
-        case staysWithOwners
-        case journalFull
-        case idsFull
-    }
-
     /// One quota before the requests. Its ``end`` is that after them, since they may have opened the window.
     package struct Window: Hashable, Sendable, BitwiseCopyable {
         package var limit: Int64
@@ -69,7 +43,8 @@ public struct AccountAnswer: Hashable, Sendable {
         package init(tokens: Int64, firstEnd: Int64) { (self.tokens, self.firstEnd) = (tokens, firstEnd) }
     }
 
-    package var refusal: Refusal
+    /// That of the last request. The ``admitted`` ones before it have passed in any case.
+    package var result: CallResult
     package var plan: PlanID = .none
     package var isPlanStored: Bool = false
     /// When the requests were decided. Tokens that come back name this time, and so their window.
@@ -115,13 +90,15 @@ public struct AccountAnswer: Hashable, Sendable {
     /// By when an allowance is back in the log after its life has ended, without faults.
     package static let returningTime: Int64 = 400_000_000
 
-    package init(_ refusal: Refusal = .quota) { self.refusal = refusal }
+    package init(_ result: CallResult = .admitted) { self.result = result }
 
-    /// The wait for tokens that a window lacks. If they may come back, it ends when that is known.
-    static func wait(_ wait: Int64, lacking tokens: Int64, borrowed: Int64, lastTurnIn: Int64 = 0) -> Int64 {
-        tokens <= borrowed ? min(wait, max(maximumLife, lastTurnIn)) : wait
+    /// Whether only the key's rate and quotas had a say: no block, lack of room or idempotency key came first.
+    package var isByRateOrQuota: Bool {
+        result == .admitted || result == .refused(by: .rate) || result == .refused(by: .quota)
     }
 
-    /// Whether the log knew the call's idempotency key.
-    package var isRepeat: Bool { refusal == .replayed || refusal == .conflict }
+    /// The wait for tokens that a window lacks. If they may come back, it ends when that is known.
+    static func wait(_ wait: Int64, lacking tokens: Int64, borrowed: Int64) -> Int64 {
+        tokens <= borrowed ? min(wait, maximumLife) : wait
+    }
 }

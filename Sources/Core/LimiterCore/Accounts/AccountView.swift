@@ -82,18 +82,14 @@ package final class AccountView: @unchecked Sendable {
             return refusal(
                 of: quotaCost, after: spent, counted: counted, rate: shown, listsLimits: listsLimits, now: now)
         }
-        var byRate: Decision = rate.refusal(
+        let byRate: Decision = rate.refusal(
             of: cost, purpose, by: rate.bucket(for: asked), after: min(spent, mostOfRate))
         let isBlocked: Bool = answer.blockedUntil > 0 && purpose != .charge
         guard isBlocked || remaining(after: spent) < quotaCost else {
             guard listsLimits || answer.blockedUntil > 0 else { return byRate }
             return decision(after: spent, tokens: 0, rate: byRate, listsLimits: listsLimits, now: now)
         }
-        byRate.outcome = .allowed
-        var decision: Decision = refusal(
-            of: quotaCost, after: spent, counted: counted, rate: byRate, listsLimits: listsLimits, now: now)
-        if byRate.retryAfter < 0 { decision.retryAfter = -1 } else { decision.wait(atLeast: byRate.retryAfter) }
-        return decision
+        return refusal(of: quotaCost, after: spent, counted: counted, rate: byRate, listsLimits: listsLimits, now: now)
     }
 
     /// The tokens that the nearest quota has left, after `spent` more than the answer says.
@@ -118,17 +114,42 @@ package final class AccountView: @unchecked Sendable {
             .max { answer.windows[$0].length < answer.windows[$1].length } == window
     }
 
-    /// How long a request waits until a quota has its tokens. Those that were taken since the answer come back last.
-    private func wait(for cost: Int64, in window: Int, _ standing: LimitStanding, now: ClockTime) -> Int64 {
+    /// How long a request waits until a quota has the `missing` tokens. Those that were taken since the answer come back
+    /// last.
+    private func wait(for cost: Int64, missing: Int64, in window: Int, _ standing: LimitStanding, now: ClockTime)
+        -> Wait
+    {
+        var whole: Wait
         if largestCost(in: window) == .max, takesCredits(window), cost > standing.overage?.allowed ?? 0 {
-            return Decision.untilCredits
+            whole = .untilCredits
+        } else if let slide = answer.particulars?[window].slide {
+            let end: Int64? = slide.end(ofFirst: (Amount(standing.used) + cost - standing.limit).value)
+            whole = .nanoseconds(end.map { time(until: $0, now: now) } ?? standing.window)
+        } else {
+            whole = .nanoseconds(standing.endsAt == nil && standing.limit == 0 ? standing.window : standing.resetAfter)
         }
-        guard let slide = answer.particulars?[window].slide else {
-            return standing.endsAt == nil && standing.limit == 0 ? standing.window : standing.resetAfter
+        // If the tokens may come back, the wait ends when that is known.
+        if let held = answer.held?[window], held.tokens > 0, missing - held.tokens <= answer.borrowed {
+            whole = min(whole, .nanoseconds(max(1, time(until: held.firstEnd, now: now))))
         }
-        let missing: Int64 = (Amount(standing.used) + cost - standing.limit).value
-        return slide.end(ofFirst: missing).map { time(until: $0, now: now) } ?? standing.window
+        guard missing <= answer.borrowed else { return whole }
+        return min(whole, .nanoseconds(max(AccountAnswer.maximumLife, time(until: answer.lastTurn, now: now))))
     }
+
+    /// The figures of the limit that has the fewest tokens left.
+    @inline(__always)
+    private func nearest(after spent: Int64, rate: Decision?, now: ClockTime) -> Figures {
+        var nearest: Figures? = rate.map { ($0.limit, $0.remaining, $0.resetAfter) }
+        // In a debug build, an array's iterator allocates memory.
+        for i in 0..<answer.windows.count {
+            let standing: LimitStanding = standing(of: i, after: spent, now: now)
+            guard nearest.map({ standing.remaining < $0.remaining }) ?? true else { continue }
+            nearest = (standing.limitWithCredits, standing.remaining, standing.resetAfter)
+        }
+        return nearest ?? (Quota.maximumTokens, Quota.maximumTokens, 0)
+    }
+
+    private typealias Figures = (limit: Int64, remaining: Int64, resetAfter: Int64)
 
     /// The decision about a request that the account has admitted. `rate` is the token bucket's, which may refuse it.
     ///
@@ -136,65 +157,54 @@ package final class AccountView: @unchecked Sendable {
     package func decision(
         after spent: Int64, tokens: Int64, rate: Decision?, listsLimits: Bool = true, now: ClockTime
     ) -> Decision {
-        var decision: Decision =
-            rate ?? Decision(outcome: .allowed, limit: Quota.maximumTokens, remaining: Quota.maximumTokens)
-        var isNearestKnown: Bool = rate != nil
-        // In a debug build, an array's iterator allocates memory.
-        for i in 0..<answer.windows.count where decision.isAllowed {
-            let standing: LimitStanding = standing(of: i, after: spent, now: now)
-            guard !isNearestKnown || standing.remaining < decision.remaining else { continue }
-            isNearestKnown = true
-            (decision.limit, decision.remaining) = (standing.limitWithCredits, standing.remaining)
-            decision.resetAfter = standing.resetAfter
+        var decision: Decision = rate ?? .admitted(limit: 0)
+        if decision.isAllowed {
+            (decision.limit, decision.remaining, decision.resetAfter) = nearest(after: spent, rate: rate, now: now)
         }
         if answer.blockedUntil > 0 { decision.remaining = 0 }
-        if listsLimits { decision.account = details(after: spent, tokens: tokens, rate: rate, now: now) }
+        guard listsLimits else { return decision }
+        decision.account = details(
+            after: spent, tokens: tokens, rate: rate, isOverRate: decision.outcome == .limited, now: now)
         return decision
     }
 
-    /// The decision about a request for `cost` tokens that the account has refused. `counted` of them count anyway.
+    /// The decision about a request for `cost` tokens that the account has refused. `counted` of them count anyway. If
+    /// `rate` refuses it too, it has the longer of both waits.
     package func refusal(
         of cost: Int64, after spent: Int64, counted: Int64, rate: Decision?, listsLimits: Bool = true, now: ClockTime
     ) -> Decision {
         let after: Int64 = (Amount(spent) + counted).value
-        let shown: Decision? = rate?.isAllowed == true ? rate : nil
-        var decision: Decision = decision(after: after, tokens: 0, rate: shown, listsLimits: false, now: now)
+        var (shown, longest): (Figures, Wait) = (nearest(after: after, rate: rate, now: now), .nanoseconds(0))
         var refusing: Int?
-        (decision.outcome, decision.retryAfter, decision.dueIn) = (.limited, 0, 0)
         // The request must wait for the last of the windows that have too little left.
-        for i in answer.windows.indices {
+        for i in 0..<answer.windows.count where longest != .forever {
             let missing: Int64 = cost - standing(of: i, after: spent, now: now).remaining
             guard missing > 0 else { continue }
             let short: LimitStanding = standing(of: i, after: after, now: now)
-            var whole: Int64 = wait(for: cost, in: i, short, now: now)
-            if let held = answer.held?[i], held.tokens > 0, missing - held.tokens <= answer.borrowed {
-                whole = min(whole, max(1, time(until: held.firstEnd, now: now)))
-            }
-            let wait: Int64 = AccountAnswer.wait(
-                whole, lacking: missing, borrowed: answer.borrowed, lastTurnIn: time(until: answer.lastTurn, now: now))
-            guard decision.retryAfter >= 0, cost > largestCost(in: i, after: spent) || wait >= decision.retryAfter
-            else {
-                continue
-            }
-            (decision.limit, decision.remaining) = (short.limitWithCredits, short.remaining)
-            (decision.resetAfter, refusing) = (short.resetAfter, i)
-            decision.retryAfter = cost > largestCost(in: i, after: spent) ? -1 : wait
+            let own: Wait =
+                cost > largestCost(in: i, after: spent)
+                ? .forever : wait(for: cost, missing: missing, in: i, short, now: now)
+            guard own >= longest else { continue }
+            (shown, longest, refusing) = ((short.limitWithCredits, short.remaining, short.resetAfter), own, i)
         }
-        if answer.refusal == .noRoom {
-            (decision.hasNoRoom, decision.retryAfter) = (true, AccountView.roomPause)
-            decision.resetAfter = 0
-        }
-        if answer.blockedUntil > 0 { decision.wait(atLeast: time(until: answer.blockedUntil, now: now)) }
-        if decision.hasNoRoom || answer.blockedUntil > 0 { (decision.remaining, refusing) = (0, nil) }
+        let lacksRoom: Bool = answer.result == .refused(by: .room)
+        let kind: CallResult.Limit =
+            lacksRoom || rate?.hasNoRoom == true ? .room : answer.blockedUntil > 0 ? .block : .quota
+        if kind != .quota { (shown.remaining, refusing) = (0, nil) }
+        var decision: Decision = .refused(
+            by: kind, wait: lacksRoom ? .nanoseconds(AccountView.roomPause) : longest, limit: shown.limit,
+            remaining: shown.remaining, resetAfter: lacksRoom ? 0 : shown.resetAfter)
+        if answer.blockedUntil > 0 { decision.wait(atLeast: .nanoseconds(time(until: answer.blockedUntil, now: now))) }
+        decision.wait(atLeast: rate?.wait)
         if listsLimits {
-            decision.account = details(after: after, tokens: 0, rate: shown, refusingQuota: refusing, now: now)
+            decision.account = details(after: after, tokens: 0, rate: rate, refusingQuota: refusing, now: now)
         }
         return decision
     }
 
     /// A bucket that was not asked belongs to a key whose requests are refused. So it is full, or soon will be.
     private static func unasked(_ rate: RequestedBucket) -> Decision {
-        Decision(outcome: .allowed, limit: rate.burst, remaining: rate.burst)
+        .admitted(limit: rate.burst, remaining: rate.burst)
     }
 
     /// How long a key without room is told to wait.
@@ -218,7 +228,8 @@ package final class AccountView: @unchecked Sendable {
     }
 
     private func details(
-        after spent: Int64, tokens: Int64, rate decided: Decision?, refusingQuota: Int? = nil, now: ClockTime
+        after spent: Int64, tokens: Int64, rate decided: Decision?, isOverRate: Bool = false, refusingQuota: Int? = nil,
+        now: ClockTime
     ) -> AccountDetails {
         var limits: [LimitStanding] = []
         limits.reserveCapacity(answer.windows.count + 1)
@@ -229,8 +240,7 @@ package final class AccountView: @unchecked Sendable {
             limits.append(
                 LimitStanding(rate: answer.rate == nil ? rate : rate.with(priority), decided ?? Self.unasked(rate)))
         }
-        let isOverRate: Bool = decided?.outcome == .limited && !limits.isEmpty
-        let refusing: Int? = isOverRate ? 0 : refusingQuota.map { limits.count + $0 }
+        let refusing: Int? = isOverRate && !limits.isEmpty ? 0 : refusingQuota.map { limits.count + $0 }
         for window in answer.windows.indices { limits.append(standing(of: window, after: spent, now: now)) }
         return AccountDetails(
             plan: (tier?.name, answer.isPlanStored), limits: limits,

@@ -73,7 +73,7 @@ extension AllowanceStore {
             if view.rate != nil,
                 let known = knownRefusal(of: cost, by: view.rate(for: account)!, drift: drift, now: now)
             {
-                decision.wait(atLeast: known.retryAfter)
+                decision.wait(atLeast: known.wait)
             }
         case .short(let view, let spent):
             guard view.answer.allowsRefusals, let rate = view.rate(for: account), rate.maximumWait == 0,
@@ -90,7 +90,7 @@ extension AllowanceStore {
         case .taken, .unknown: return nil
         }
         decision.omitAccount(ifUnusedBy: account)
-        if account.isShadow { (decision.outcome, decision.isShadowed) = (.allowed, true) }
+        decision.isShadowed = account.isShadow
         return decision
     }
 

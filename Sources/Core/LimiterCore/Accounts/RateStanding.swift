@@ -66,13 +66,13 @@ package struct RateStanding: Hashable, Sendable, BitwiseCopyable {
     package func refusal(of cost: Int64, _ purpose: Purpose, by bucket: RequestedBucket, after spent: Int64) -> Decision
     {
         let (used, total): (Int64, Int64) = (usage(after: spent, elapsed: 0), (Amount(cost) + earlier).value)
-        var decision: Decision = bucket.decision(allowed: false, cost: 0, tat: AxisTime(ns: used), at: AxisTime(ns: 0))
         let time: Int64? = purpose == .charge ? terms.time(ofCharge: total) : bucket.time(of: total)
         let room: Int64 = bucket.room + (purpose == .charge ? terms.maximumDebt : 0)
-        decision.retryAfter = time.map { max(1, shortened(used + closed + $0 - room, by: lent + closed)) } ?? -1
+        let wait: Wait? = time.map { .nanoseconds(max(1, shortened(used + closed + $0 - room, by: lent + closed))) }
+        var remaining: Int64 = bucket.terms.tokens(in: bucket.room - used)
         // Tokens that are closed to this caller are not left for it.
-        if closed > 0 { decision.remaining = min(decision.remaining, max(0, total - 1)) }
-        return decision
+        if closed > 0 { remaining = min(remaining, max(0, total - 1)) }
+        return .refused(by: .rate, wait: wait ?? .forever, limit: bucket.burst, remaining: remaining, resetAfter: used)
     }
 
     /// How long a charge leaves its key in debt if all borrowed tokens come back.

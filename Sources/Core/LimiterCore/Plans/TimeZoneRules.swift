@@ -80,3 +80,8 @@ public struct TimeZoneRules: Hashable, Sendable {
         return low
     }
 }
+
+extension TimeZoneRules {
+    /// It cannot fail, since the name is that of a valid zone.
+    package var withoutOffsets: TimeZoneRules { try! TimeZoneRules(name: name, offset: 0, changes: []) }
+}

@@ -93,7 +93,7 @@ extension AllowanceStore {
             let decision = refusal(of: permit.cost, by: permit.bucket, drift: drift, now: now)
         else { return nil }
         var decisions: [Decision] = joint.permits.map {
-            Decision(outcome: .allowed, limit: $0.bucket.burst, remaining: $0.bucket.burst)
+            Decision.admitted(limit: $0.bucket.burst, remaining: $0.bucket.burst)
         }
         decisions[i] = decision
         tell(decision, about: permit.bucket, key: permit.key, cost: permit.cost, at: now)
@@ -112,8 +112,7 @@ extension JointAnswer {
                 return Int128(a.remaining) * Int128(max(1, b.limit)) < Int128(b.remaining) * Int128(max(1, a.limit))
             }
             guard a.outcome == b.outcome else { return a.outcome == .limited }
-            // A request that can never pass has a wait of -1, which is the longest.
-            return UInt64(bitPattern: a.retryAfter) > UInt64(bitPattern: b.retryAfter)
+            return a.wait ?? .forever > b.wait ?? .forever
         }
         self.init(decisions: decisions, deciding: deciding ?? 0)
     }

@@ -1,5 +1,6 @@
 /// The answer to one request.
 public struct Decision: Equatable, Sendable {
+    /// What the caller should do.
     public enum Outcome: UInt8, Sendable {
         /// The tokens were spent.
         case allowed
@@ -10,10 +11,9 @@ public struct Decision: Equatable, Sendable {
     }
 
     /// Why a request got no answer from the limiter.
-    public enum Cause: UInt8, Sendable {
-        case none
+    public enum Cause: UInt8, Sendable, BitwiseCopyable {
         /// The range's owner cannot be reached, and the rule says `onIsolation: deny`.
-        case isolated
+        case isolated = 1
         /// No answer came in time; the tokens may have been spent.
         case timeout
         /// Too many requests are waiting at this node already.
@@ -32,26 +32,17 @@ public struct Decision: Equatable, Sendable {
         package var isShortage: Bool { self == .overloaded || self == .journalFull || self == .idsFull }
     }
 
-    public var outcome: Outcome
-    /// Why the outcome is ``Outcome/unavailable``.
-    public var cause: Cause = .none
+    public private(set) var result: CallResult
+    /// How long until the same request could pass; nil unless it was refused.
+    public private(set) var wait: Wait?
     /// True if the node was cut off from the owner and the rule's `onIsolation` decided.
-    public var isIsolated = false
-    /// True if the rule is a shadow rule that would have refused.
-    public var isShadowed = false
-    /// True if the key was refused because it is new, and its limit has used up its part of the memory for keys.
-    public var hasNoRoom = false
-    /// True if an earlier call with the same idempotency key has passed, so that this one has counted nothing.
-    public var isReplayed: Bool = false
-    /// True if it can never pass, because its idempotency key was used for another call or cost.
-    public var isConflict: Bool = false
+    public var isIsolated: Bool = false
+    /// True if the request passes although its ``result`` is against it, because its rule is a shadow rule.
+    public var isShadowed: Bool = false
     /// Tokens in a full bucket, or in a whole window: see ``LimitStanding/limitWithCredits``.
     public var limit: Int64
     /// Whole tokens left, as far as the deciding node knows.
     public var remaining: Int64
-    /// Nanoseconds until the same request could pass; -1 if it was allowed, or if it never can pass. It is longer than
-    /// any real wait if the key ``needsCredits``.
-    public var retryAfter: Int64
     /// Nanoseconds until the bucket is full.
     public var resetAfter: Int64
     /// Nanoseconds that an allowed request must still wait for its turn (`onLimit: delay`); 0 if it may go ahead at
@@ -70,28 +61,70 @@ public struct Decision: Equatable, Sendable {
 
     /// A node that stops still answers the requests whose turn comes within this time, in nanoseconds.
     package static let shortWait: Int64 = 500_000_000
-    /// The ``retryAfter`` of a prepaid key. As a time, it outranks the waits for other limits and permits.
-    package static let untilCredits: Int64 = 1 << 62
 
-    public init(
-        outcome: Outcome, limit: Int64, remaining: Int64 = 0, retryAfter: Int64 = -1, resetAfter: Int64 = 0,
-        dueIn: Int64 = 0
-    ) {
-        self.outcome = outcome
-        self.limit = limit
-        self.remaining = remaining
-        self.retryAfter = retryAfter
-        self.resetAfter = resetAfter
-        self.dueIn = dueIn
+    private init(_ result: CallResult, wait: Wait?, limit: Int64, remaining: Int64, resetAfter: Int64, dueIn: Int64) {
+        (self.result, self.wait, self.limit) = (result, wait, limit)
+        (self.remaining, self.resetAfter, self.dueIn) = (remaining, resetAfter, dueIn)
+    }
+
+    public static func admitted(limit: Int64, remaining: Int64 = 0, resetAfter: Int64 = 0, dueIn: Int64 = 0) -> Decision
+    {
+        Decision(.admitted, wait: nil, limit: limit, remaining: remaining, resetAfter: resetAfter, dueIn: dueIn)
+    }
+
+    public static func refused(
+        by kind: CallResult.Limit, wait: Wait, limit: Int64, remaining: Int64 = 0, resetAfter: Int64 = 0
+    ) -> Decision {
+        Decision(.refused(by: kind), wait: wait, limit: limit, remaining: remaining, resetAfter: resetAfter, dueIn: 0)
+    }
+
+    /// The refusal of a request that costs more than a bucket can ever hold.
+    package static func neverPasses(limit: Int64) -> Decision { .refused(by: .rate, wait: .forever, limit: limit) }
+
+    package static func conflict(limit: Int64) -> Decision {
+        Decision(.conflict, wait: .forever, limit: limit, remaining: 0, resetAfter: 0, dueIn: 0)
+    }
+
+    /// A request that nobody could decide, with the reason.
+    public static func unavailable(_ cause: Cause, limit: Int64) -> Decision {
+        Decision(.undecided(cause), wait: nil, limit: limit, remaining: 0, resetAfter: 0, dueIn: 0)
+    }
+
+    /// Another result with the same figures, such as the replay that shows a look at its key.
+    package func showing(_ result: CallResult, wait: Wait? = nil) -> Decision {
+        var other: Decision = self
+        (other.result, other.wait) = (result, wait)
+        return other
+    }
+
+    public var outcome: Outcome {
+        if isShadowed { return .allowed }
+        return switch result {
+        case .admitted, .replayed: .allowed
+        case .refused, .conflict: .limited
+        case .undecided, .postponed, .withheld: .unavailable
+        }
     }
 
     public var isAllowed: Bool { outcome == .allowed }
+    /// Why the outcome is ``Outcome/unavailable``; nil for any other outcome.
+    public var cause: Cause? { isShadowed ? nil : result.failure }
+    public var hasNoRoom: Bool { result == .refused(by: .room) }
+    public var isReplayed: Bool { result == .replayed }
+    public var isConflict: Bool { result == .conflict }
 
     /// Whether the key has a quota of 0 and too few credits. Waiting does not help it.
-    public var needsCredits: Bool { outcome == .limited && retryAfter == Decision.untilCredits }
+    public var needsCredits: Bool { !isShadowed && wait == .untilCredits }
 
-    /// The ``retryAfter`` for a protocol that must name a time. A key that needs credits waits for its window's end.
-    package var finiteWait: Int64 { retryAfter == Decision.untilCredits ? max(resetAfter, 1_000_000_000) : retryAfter }
+    /// The ``wait`` as one number of nanoseconds, as embedded clients are sent it. It is -1 if there is no wait or no end
+    /// to it.
+    package var retryAfter: Int64 { wait == .untilCredits ? Decision.untilCredits : wait?.time ?? -1 }
+    /// The ``retryAfter`` of ``Wait/untilCredits``.
+    package static let untilCredits: Int64 = 1 << 62
+
+    /// The ``wait`` for a protocol that must name a time, in nanoseconds. A key that needs credits waits for its window's
+    /// end.
+    package var finiteWait: Int64 { wait == .untilCredits ? max(resetAfter, 1_000_000_000) : wait?.time ?? 0 }
 
     /// The virtual time of the tokens that a rate's bucket lacks.
     package var usage: Int64 { resetAfter }
@@ -124,22 +157,9 @@ public struct Decision: Equatable, Sendable {
         if !bucket.isAccount, account?.blockedUntil == nil { account = nil }
     }
 
-    /// Lets a refusal wait at least so long, unless it can never pass.
-    package mutating func wait(atLeast time: Int64) {
-        guard retryAfter >= 0, time > retryAfter else { return }
-        (retryAfter, resetAfter) = (time, max(resetAfter, time))
-    }
-
-    package static func conflict(limit: Int64) -> Decision {
-        var decision = Decision(outcome: .limited, limit: limit)
-        decision.isConflict = true
-        return decision
-    }
-
-    /// A request that nobody could decide, with the reason.
-    public static func unavailable(_ cause: Cause, limit: Int64) -> Decision {
-        var decision = Decision(outcome: .unavailable, limit: limit)
-        decision.cause = cause
-        return decision
+    /// Lets a refusal wait at least so long.
+    package mutating func wait(atLeast other: Wait?) {
+        guard let own = wait, let other, other > own else { return }
+        (wait, resetAfter) = (other, max(resetAfter, other.time ?? 0))
     }
 }

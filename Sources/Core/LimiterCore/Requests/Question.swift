@@ -20,9 +20,8 @@ package enum Question: Equatable, Sendable {
         case .take: break
         case .look, .giveBack: decision.dueIn = 0
         case .neverPasses where decision.outcome != .unavailable:
-            decision.outcome = .limited
-            decision.retryAfter = -1
-            decision.dueIn = 0
+            decision = decision.showing(.refused(by: CallResult.Limit(shownBy: decision.account)), wait: .forever)
+            (decision.dueIn, decision.isShadowed) = (0, false)
         case .neverPasses: break
         }
     }

@@ -15,11 +15,16 @@ extension Decision {
     /// It is nil if no limit of the key has refused: the request has passed or was not decided, its idempotency key is
     /// taken, or there is no room for a new key.
     public var refusedBy: RefusingLimit? {
-        guard outcome == .limited, !hasNoRoom, !isConflict else { return nil }
-        guard let account else { return .rate }
-        if account.refusingLimit == nil, account.blockedUntil != nil { return .block }
-        guard let place = describedLimit, account.limits[place].kind == .quota else { return .rate }
-        return .quota(account.limits[place])
+        guard !isShadowed, case .refused(let kind) = result else { return nil }
+        switch kind {
+        case .room: return nil
+        case .block: return .block
+        case .rate: return .rate
+        case .quota:
+            // A brief answer lists no limits.
+            guard let account, let place = describedLimit, account.limits[place].kind == .quota else { return .rate }
+            return .quota(account.limits[place])
+        }
     }
 
     /// The place in ``AccountDetails/limits`` of the limit that a refusal describes.
@@ -31,5 +36,14 @@ extension Decision {
             account.limits[$0].limitWithCredits == limit && account.limits[$0].remaining == remaining
         }
         return alike.first { account.limits[$0].resetAfter == resetAfter } ?? alike.first
+    }
+}
+
+extension CallResult.Limit {
+    /// The limit of a refusal that comes only with its details: from an embedded client's node, or from a look.
+    package init(shownBy details: AccountDetails?) {
+        guard let details else { self = .rate; return }
+        guard let place = details.refusingLimit else { self = details.blockedUntil == nil ? .quota : .block; return }
+        self = details.limits[place].kind == .quota ? .quota : .rate
     }
 }

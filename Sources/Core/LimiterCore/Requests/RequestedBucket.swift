@@ -108,10 +108,9 @@ public struct RequestedBucket: Sendable {
     @inline(__always)
     public func decision(allowed: Bool, cost: Int64, tat: AxisTime, at axis: AxisTime) -> Decision {
         let ahead = max(0, tat - axis)
-        var retry: Int64 = -1
-        if !allowed, let time = time(of: cost) { retry = max(0, ahead - (room - time)) }
-        return Decision(
-            outcome: allowed ? .allowed : .limited, limit: burst, remaining: terms.tokens(in: room - ahead),
-            retryAfter: retry, resetAfter: ahead)
+        let remaining: Int64 = terms.tokens(in: room - ahead)
+        if allowed { return .admitted(limit: burst, remaining: remaining, resetAfter: ahead) }
+        let wait: Wait = wait(for: cost, usage: ahead).map { .nanoseconds($0) } ?? .forever
+        return .refused(by: .rate, wait: wait, limit: burst, remaining: remaining, resetAfter: ahead)
     }
 }

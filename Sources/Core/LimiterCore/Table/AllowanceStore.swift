@@ -62,10 +62,7 @@ extension Decision {
             // If it may wait for its turn, only the owner can say when that is.
             if bucket.maximumWait > 0 { return nil }
             var decision = bucket.decision(allowed: false, cost: cost, tat: tat, at: axis)
-            if bucket.isShadow {
-                decision.outcome = .allowed
-                decision.isShadowed = true
-            }
+            decision.isShadowed = bucket.isShadow
             return decision
         case .unknown:
             return nil

@@ -117,7 +117,7 @@ struct BatchRoute: Sendable {
 
     /// Nil if an acquire is decided. The repeat of an earlier call may have a turn.
     private func problem(of decision: Decision) -> Problem? {
-        if decision.outcome == .unavailable { return Acquirer.problem(decision.cause) }
+        if let cause = decision.cause { return Acquirer.problem(cause) }
         return decision.isAllowed && decision.dueIn > 0 ? acquirer.leaveTurn(of: decision) : nil
     }
 }

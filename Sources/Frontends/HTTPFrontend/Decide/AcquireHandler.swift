@@ -340,8 +340,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
         let resolved: ResolvedCall? = permits.take()
         if let request = repeatable.take(), decision.dueIn > 0 {
             passWhole(request, context)
-        } else if decision.outcome == .unavailable {
-            var problem: Problem = answer.problem(decision.cause)
+        } else if let cause = decision.cause {
+            var problem: Problem = answer.problem(cause)
             isClosing = problem.status == .serviceUnavailable && !isReady()
             if isClosing { problem.headers.append(HTTPField(name: .connection, value: "close")) }
             write(problem.text(form: form, date: date.now))

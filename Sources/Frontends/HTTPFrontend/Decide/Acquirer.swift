@@ -44,7 +44,7 @@ struct Acquirer: Sendable {
                 throw Patience.needsWait(request.maximumWait, since: Patience.inBatch)
             }
             let decision = await pending.decide(request, by: handler).decision
-            if decision.outcome == .unavailable { throw answer.problem(decision.cause) }
+            if let cause = decision.cause { throw answer.problem(cause) }
             return answer.response(try await waitForTurn(decision, client: channel), to: head)
         case .permits(let call):
             return try await acquire(call, for: head, client: channel)
@@ -56,7 +56,7 @@ struct Acquirer: Sendable {
         -> Response
     {
         var answer: Call.Answer = await self.answer(to: try begin(resolved, by: head.invocation(isUndoable: true)))
-        if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
+        if let cause = answer.decision.cause { throw Acquirer.problem(cause) }
         // Only the repeat of a call without permits can have a turn.
         answer.decision = try await waitForTurn(answer.decision, client: channel)
         return resolved.response(answer, to: head)
@@ -249,7 +249,7 @@ struct Acquirer: Sendable {
                 "this node cannot reach the owner of the key",
                 remedy:
                     "send the request to another node, or wait for a new owner; GET /v1/cluster shows who is reachable")
-        case .timeout, .none:
+        case .timeout:
             .unavailable(
                 "the owner of the key did not answer in time, and the tokens may have been spent", remedy: "try again")
         case .overloaded:

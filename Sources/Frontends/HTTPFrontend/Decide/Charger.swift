@@ -32,7 +32,7 @@ struct Charger: Sendable {
     }
 
     private func decided(_ answer: Call.Answer) throws(Problem) -> Call.Answer {
-        if answer.decision.outcome == .unavailable { throw Acquirer.problem(answer.decision.cause) }
+        if let cause = answer.decision.cause { throw Acquirer.problem(cause) }
         return answer
     }
 

@@ -49,7 +49,7 @@ struct DecisionAnswer {
     /// Says why, if a request can never pass: its idempotency key is taken, or it costs more than the key ever has.
     func impossibility(_ decision: Decision) -> Problem? {
         if decision.isConflict { return .reusedKey }
-        guard decision.outcome == .limited, decision.retryAfter < 0, visitorRefusal == nil, !decision.isIsolated
+        guard decision.outcome == .limited, decision.wait == .forever, visitorRefusal == nil, !decision.isIsolated
         else { return nil }
         guard let account = decision.account else {
             return .neverPasses(

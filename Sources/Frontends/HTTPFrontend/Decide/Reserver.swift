@@ -23,7 +23,7 @@ struct Reserver: Sendable {
                 "too many reservations are open, or too many requests are waiting at this node",
                 remedy: "commit or cancel some, or try again later")
         }
-        if decision.outcome == .unavailable { throw Acquirer.problem(decision.cause) }
+        if let cause = decision.cause { throw Acquirer.problem(cause) }
         return resolved.response(
             answer, to: head,
             reservation: decision.isAllowed ? String(answer.joint?.reservation ?? id, radix: 16) : nil)

@@ -135,8 +135,8 @@ struct Problem: Error, Equatable {
         "labels need an 'Idempotency-Key'", remedy: "send one, such as a UUID, or omit 'labels'")
 
     /// The problem of a request that the log has not answered, and that is safe to repeat.
-    static func unconfirmed(_ request: String, cause: Decision.Cause) -> Problem {
-        guard [.timeout, .isolated, .none].contains(cause) else { return Acquirer.problem(cause) }
+    static func unconfirmed(_ request: String, cause: Decision.Cause?) -> Problem {
+        if let cause, cause != .timeout, cause != .isolated { return Acquirer.problem(cause) }
         return .unavailable("the cluster has not confirmed \(request)", remedy: "send it again, to any node")
     }
 

@@ -54,7 +54,7 @@ struct Deletion {
         guard index < findings.count - unsent.count, findings[index] == nil else { return false }
         underWay -= 1
         findings[index] = decision.resetAfter > 0
-        if !decision.isAllowed { failure = decision.cause }
+        if !decision.isAllowed { failure = decision.cause ?? .isolated }
         return true
     }
 }

@@ -56,7 +56,7 @@ import Testing
         let places: [UInt32] = conversation.takeRequests().map { conversation.place($0) }
         for _ in 0..<2 { _ = conversation.session.decided(places[1], .unavailable(.timeout, limit: 1)) }
         #expect(conversation.take() == "", "a repeated decision does not stand for the other reset")
-        _ = conversation.session.decided(places[0], Decision(outcome: .allowed, limit: 1, resetAfter: 1))
+        _ = conversation.session.decided(places[0], Decision.admitted(limit: 1, resetAfter: 1))
         #expect(conversation.take().hasPrefix("-CLUSTERDOWN "))
         #expect(conversation.send("PING") == "+PONG")
     }

@@ -98,8 +98,7 @@ import Testing
         node.limiter.isHolding = true
         var conversation = Conversation(node)
         _ = conversation.send(Self.limiter)
-        var decision = Decision(outcome: .limited, limit: 5)
-        decision.hasNoRoom = true
+        var decision = Decision.refused(by: .room, wait: .forever, limit: 5)
         decision.account = AccountDetails(limits: [.init(kind: .quota, limit: 5, used: 0, resetAfter: 0, window: 1)])
         _ = conversation.session.decided(conversation.place(conversation.session.requests[0]), decision)
         #expect(conversation.take() == "*2|:5|:0")

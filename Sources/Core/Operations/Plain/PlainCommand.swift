@@ -53,6 +53,9 @@ package struct PlainCommand: Hashable, Sendable {
     package var group: UInt32
     package var action: Action
 
+    /// The largest limit of stamps. Lua's numbers are exact up to it.
+    package static let maximumStamps: Int64 = 1 << 53
+
     package init(_ action: Action, key: BucketID, group: UInt32 = 0) {
         (self.key, self.group, self.action) = (key, group, action)
     }

@@ -1,4 +1,3 @@
-import MillraceJudge
 package import MillraceBasics
 import MillraceLimiterCore
 
@@ -135,8 +134,8 @@ extension ByteReader {
         case 8:
             return .stamp(
                 try readFinite(), since: try readFinite(), cost: try readVarying(),
-                limit: try readVarying(upTo: StampLog.maximumCount), life: try read())
-        case 9: return .countStamps(since: try readFinite(), limit: try readVarying(upTo: StampLog.maximumCount))
+                limit: try readVarying(upTo: PlainCommand.maximumStamps), life: try read())
+        case 9: return .countStamps(since: try readFinite(), limit: try readVarying(upTo: PlainCommand.maximumStamps))
         case 10:
             return .slide(
                 SlidingCounters(
@@ -181,7 +180,7 @@ extension ByteReader {
         return style
     }
 
-    mutating func readFinite() throws(DecodingFailure) -> Double {
+    package mutating func readFinite() throws(DecodingFailure) -> Double {
         let number = Double(bitPattern: try read())
         guard number.isFinite else { throw DecodingFailure("the number before offset \(consumed) is not finite") }
         return number

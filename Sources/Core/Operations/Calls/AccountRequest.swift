@@ -12,8 +12,6 @@ public struct AccountRequest: Hashable, Sendable {
     package var want: Int64 = 0
     /// The number of requests; 0 if the holder only wants an allowance.
     package var count: UInt32
-    /// See ``AccountOperation/call``.
-    package var call: UInt32 = 0
     package var purpose: Purpose = .take
     /// Whether a refusal counts where the quota says so. That of a reservation, whose cost is a guess, does not.
     package var mayDrain: Bool = true

@@ -1,8 +1,8 @@
-import MillraceBasics
+package import MillraceBasics
 import MillraceLimiterCore
 
 extension ByteWriter {
-    mutating func write(_ reserved: Reserved) {
+    package mutating func write(_ reserved: Reserved) {
         write(reserved.id)
         write(varying: reserved.life)
         write(reserved.caller)
@@ -33,7 +33,7 @@ extension ByteWriter {
     }
 
     /// What only a snapshot has of a reservation.
-    mutating func write(callAndProgressOf reserved: Reserved) {
+    package mutating func write(callAndProgressOf reserved: Reserved) {
         write(reserved.key != nil)
         reserved.key?.encode(into: &self)
         CallNote.write(reserved.note, into: &self)
@@ -44,7 +44,7 @@ extension ByteWriter {
 
 extension ByteReader {
     /// Only a reservation that `isStored` in a snapshot can have erased keys, or earlier overage.
-    mutating func readReserved(isStored: Bool = false) throws(DecodingFailure) -> Reserved {
+    package mutating func readReserved(isStored: Bool = false) throws(DecodingFailure) -> Reserved {
         Reserved(
             id: try read(), life: try readVarying(upTo: JointCall.maximumClientLife), caller: try read(),
             cost: try readVarying(),
@@ -53,7 +53,7 @@ extension ByteReader {
             })
     }
 
-    mutating func readCallAndProgress(of reserved: inout Reserved) throws(DecodingFailure) {
+    package mutating func readCallAndProgress(of reserved: inout Reserved) throws(DecodingFailure) {
         if try readBool() { reserved.key = try IdempotencyKey(from: &self) }
         (reserved.note, reserved.billsProgress) = try (CallNote.read(from: &self), readBool())
         for i in reserved.parts.indices where reserved.billsProgress { reserved.parts[i].progress = try readVarying() }

@@ -13,11 +13,11 @@ public struct Undo: Hashable, Sendable {
     }
 
     /// The id that the call has had as an acquire, and as a reservation. Both name the invocation.
-    var asAcquire: CallID
-    let asReservation: CallID
+    package var asAcquire: CallID
+    package let asReservation: CallID
     /// Each key once.
     package let keys: [Key]
-    var note: CallNote?
+    package var note: CallNote?
 
     /// `request` is that of ``Call/init(undoing:key:attempt:)``, and `keys` has one for each of its permits.
     package init(of request: borrowing PendingRequest, keys: [Key]) {

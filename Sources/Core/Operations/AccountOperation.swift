@@ -1,14 +1,15 @@
+import MillraceBasics
 public import MillraceLimiterCore
 
 /// What the log does to accounts (design, section 10).
 public enum AccountOperation: Hashable, Sendable {
+    /// A call for one permit, or a group of equal ones.
     case request(AccountRequest)
+    indirect case call(LoggedCall)
     case putBack(AccountReturn)
     /// The key was over its limit, and its rule says `blockFor`. The rule is named by its hash.
     case lockOut(BucketID, rule: UInt64, key: [UInt8]? = nil)
     indirect case change(KeyRequest, by: ChangeOrigin)
-    /// Keeps a reservation. It comes last in its call.
-    indirect case reserve(Reserved, call: UInt32)
     case end(reservation: UInt64, actual: ActualCosts, id: CallID? = nil)
     /// Notes what was used of a reservation so far.
     case progress(reservation: UInt64, used: ActualCosts)
@@ -33,42 +34,35 @@ public enum AccountOperation: Hashable, Sendable {
     /// Redis's plain commands, and the scripts of libraries.
     case plain(PlainCommands)
 
-    /// Neighbours in a batch with the same number count together or not at all, unless it is 0.
-    package var call: UInt32 {
-        switch self {
-        case .request(let request): request.call
-        case .reserve(_, let call): call
-        default: 0
-        }
+    /// The number of records that encode it. A call has one for each permit, and one for its reservation. The limits of
+    /// log entries and messages count records, and a client gets an answer to each.
+    package var records: Int {
+        guard case .call(let call) = self else { return 1 }
+        return call.permits.count + (call.reservation == nil ? 0 : 1)
     }
 
-    /// Whether it must count together with the operation before it.
-    package func continuesCall(of previous: AccountOperation) -> Bool { call != 0 && call == previous.call }
-
-    /// Whether it is a request that the log decides whole, with its rate.
-    var isWholeRequest: Bool { if case .request(let request) = self { request.terms != nil } else { false } }
-
     /// Whether it only brings tokens back.
-    var returnsTokens: Bool {
+    package var returnsTokens: Bool {
         switch self {
         case .putBack, .giveUp: true
         default: false
         }
     }
 
-    /// The size of the key that it names.
+    /// The size of the keys that it names.
     package var keyBytes: Int {
         switch self {
         case .request(let request): request.key?.count ?? 0
+        case .call(let call): call.permits.reduce(0) { $0 + ($1.key?.count ?? 0) }
         case .lockOut(_, _, let key): key?.count ?? 0
         default: 0
         }
     }
 
-    /// The maximum number of operations in a log entry or a message.
+    /// The maximum number of ``records`` in a log entry or a message.
     public static let maximumPerBatch: Int = 4_096
 
-    /// The account whose later requests must not overtake it.
+    /// The account whose later requests must not overtake it; nil also for a call, whose permits have one each.
     package var account: BucketID? {
         switch self {
         case .request(let request): request.account
@@ -76,20 +70,20 @@ public enum AccountOperation: Hashable, Sendable {
         case .lockOut(let account, _, _): account
         case .giveUp(let turn): turn.account
         case .undo(let undo): undo.keys[0].account
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+        case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
             .forgetNotices, .progress, .acknowledge, .changeJournal:
             nil
         }
     }
 
-    /// The hash of the rule that a holder's operation is about; nil for a window that a caller has brought.
+    /// The hash of the rule that a holder's operation is about; nil for a call, and for a window that a caller has brought.
     public var rule: UInt64? {
         let limits: AccountLimits
         switch self {
         case .request(let request): limits = request.limits
         case .putBack(let returned): limits = returned.limits
         case .lockOut(_, let rule, _): return rule
-        case .change, .reserve, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
+        case .change, .call, .end, .drains, .setClock, .readClock, .plain, .forgetIDs, .forgetWindows,
             .forgetNotices, .giveUp, .progress, .undo, .acknowledge, .changeJournal:
             return nil
         }
@@ -101,31 +95,23 @@ public enum AccountOperation: Hashable, Sendable {
 
     /// Whether an embedded client may send it. A call with an idempotency key goes to the node whole.
     package var isOfClient: Bool {
-        guard keyBytes <= Rule.maximumKeyBytes else { return false }
-        return switch self {
+        switch self {
         case .giveUp(let turn): turn.isOfClient
+        case .call(let call):
+            call.reservation == nil && call.permits.allSatisfy { AccountOperation.request($0).isOfClient }
         case .request(let request):
-            rule != nil && [.take, .charge].contains(request.purpose) && request.note == nil && request.id == nil
-        default: rule != nil
+            rule != nil && keyBytes <= Rule.maximumKeyBytes && [.take, .charge].contains(request.purpose)
+                && request.note == nil && request.id == nil
+        default: rule != nil && keyBytes <= Rule.maximumKeyBytes
         }
     }
 }
 
-/// What an operation has come to.
-public enum AccountOutcome: Hashable, Sendable {
-    /// To all operations of holders.
-    case answer(AccountAnswer)
-    /// To a change. If it is done, it has no state yet.
-    case changed(KeyAnswer)
-    /// To the end of a reservation or a turn; nil if the turn was not open, or stays so.
-    indirect case ended(EndedReservation?)
-    /// To the end or the progress of a reservation, if that has changed nothing.
-    case notEnded(IneffectiveEnd)
-    case progressed(ProgressOutcome)
-    case undone(UndoOutcome)
-    indirect case journal(JournalAnswer)
-    /// To plain commands that were executed, one for each.
-    case plain([PlainResult])
-    /// To a request of another node. Only that node needs the answer.
-    case unheard
+extension [AccountOperation] {
+    /// The sum of their ``AccountOperation/records``.
+    package var records: Int {
+        var sum: Int = 0
+        span.forEachInPlace { sum += $1.records }
+        return sum
+    }
 }

@@ -24,17 +24,17 @@ package struct Addition: Hashable, Sendable {
         case doublesAboveLimit
     }
 
-    var amount: Int64
-    var expiry: PlainCommand.Expiry
-    var style: Style
-    var limit: Int64
+    package var amount: Int64
+    package var expiry: PlainCommand.Expiry
+    package var style: Style
+    package var limit: Int64
 
     package init(_ amount: Int64, _ expiry: PlainCommand.Expiry = .kept, _ style: Style = .always, limit: Int64 = 0) {
         (self.amount, self.expiry, self.style, self.limit) = (amount, expiry, style, max(0, limit))
     }
 
     /// The counter and its expiry afterwards, and whether it has started anew; nil if nothing is added.
-    func applied(
+    package func applied(
         to old: Int64?, expires: Bool
     ) throws(PlainFailure) -> (total: Int64, expiry: PlainCommand.Expiry, isNew: Bool)? {
         let restarts: Bool =

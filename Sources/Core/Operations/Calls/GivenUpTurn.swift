@@ -7,7 +7,7 @@ public struct GivenUpTurn: Hashable, Sendable {
     package struct Tokens: Hashable, Sendable {
         /// Those of its rate, under the id of its turn.
         package var rate: Reserved
-        var quotas: AccountReturn?
+        package var quotas: AccountReturn?
 
         package init(rate: Reserved, quotas: AccountReturn?) { (self.rate, self.quotas) = (rate, quotas) }
     }
@@ -17,7 +17,7 @@ public struct GivenUpTurn: Hashable, Sendable {
     package let key: IdempotencyKey?
     package let account: BucketID
     /// The call's ``AccountAnswer/firstResult``.
-    let due: UInt64
+    package let due: UInt64
     /// Only the node of the first caller knows them.
     package var tokens: Tokens?
     /// The cluster's time in its node's replica when that stopped; 0 if its caller has disconnected.
@@ -50,7 +50,7 @@ extension ByteWriter {
         write(varying: turn.stoppedAt)
     }
 
-    mutating func write(_ tokens: GivenUpTurn.Tokens?) {
+    package mutating func write(_ tokens: GivenUpTurn.Tokens?) {
         write(tokens != nil)
         guard let tokens else { return }
         write(tokens.rate)
@@ -67,7 +67,7 @@ extension ByteReader {
         return turn
     }
 
-    mutating func readTokensOfTurn() throws(DecodingFailure) -> GivenUpTurn.Tokens? {
+    package mutating func readTokensOfTurn() throws(DecodingFailure) -> GivenUpTurn.Tokens? {
         guard try readBool() else { return nil }
         return GivenUpTurn.Tokens(rate: try readReserved(), quotas: try readBool() ? readReturn(kind: read()) : nil)
     }

@@ -6,13 +6,13 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     package struct Entry: Sendable {
         package var value: Value
         /// The key of each permit.
-        var keys: [BucketID]
+        package var keys: [BucketID]
         fileprivate var caller: Caller
-        var deadline: Int64
+        package var deadline: Int64
         /// From when on its caller counts as dead if places are short.
         fileprivate var staleAt: Int64
         /// Whether it has some of the ``ReservationTable/keptPlaces``.
-        var isKept: Bool = false
+        package var isKept: Bool = false
 
         package init(
             _ value: Value, keys: [BucketID], rule: UInt64, address: UInt64, deadline: Int64, staleAt: Int64 = .max
@@ -58,7 +58,7 @@ package struct ReservationTable<Value: Sendable>: Sendable {
         return (!entry.isKept || hasKeptRoom(for: entry)) && insert(entry, as: id)
     }
 
-    mutating func insert(_ entry: Entry, as id: UInt64) -> Bool {
+    package mutating func insert(_ entry: Entry, as id: UInt64) -> Bool {
         guard open[id] == nil else { return false }
         open[id] = entry
         tally(entry, sign: 1)
@@ -89,7 +89,7 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     }
 
     /// Whether ``takeExpired(at:most:)`` has left some whose deadline has come.
-    func hasOverdue(at time: Int64) -> Bool { deadlines.earliest.map { $0.ns <= time } ?? false }
+    package func hasOverdue(at time: Int64) -> Bool { deadlines.earliest.map { $0.ns <= time } ?? false }
 
     /// Removes up to `most` of those whose deadline has come, and of the stale ones if over a quarter of the places are
     /// still taken.
@@ -110,27 +110,27 @@ package struct ReservationTable<Value: Sendable>: Sendable {
     package func hasAny(of key: BucketID) -> Bool { count > 0 && byKey[key] != nil }
 
     /// The reservations of a key, in no order.
-    func ids(of key: BucketID) -> Set<UInt64> { count > 0 ? byKey[key] ?? [] : [] }
+    package func ids(of key: BucketID) -> Set<UInt64> { count > 0 ? byKey[key] ?? [] : [] }
 
     package subscript(id: UInt64) -> Value? { open[id]?.value }
 
-    func deadline(of id: UInt64) -> Int64 { open[id]!.deadline }
+    package func deadline(of id: UInt64) -> Int64 { open[id]!.deadline }
 
-    mutating func replace(_ id: UInt64, with value: Value) { open[id]!.value = value }
+    package mutating func replace(_ id: UInt64, with value: Value) { open[id]!.value = value }
 
-    mutating func updateAll(_ change: (inout Value) -> Void) {
+    package mutating func updateAll(_ change: (inout Value) -> Void) {
         for place in open.values.indices { change(&open.values[place].value) }
     }
 
     /// Replaces a value whose permits may have other keys. It keeps its places.
-    mutating func replace(_ id: UInt64, with value: Value, keys: [BucketID]) {
+    package mutating func replace(_ id: UInt64, with value: Value, keys: [BucketID]) {
         var entry: Entry = take(id)!
         (entry.value, entry.keys) = (value, keys)
         _ = insert(entry, as: id)
     }
 
     /// In the order of their ids.
-    var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }
+    package var all: [Entry] { open.sorted { $0.key < $1.key }.map(\.value) }
 
     /// A key must leave as many places as it has. An address may be a gateway with many callers, so it need only leave
     /// a seventh as many.

@@ -1,5 +1,3 @@
-import MillraceJudge
-
 /// A request to a token bucket that a library's script keeps. Each library rounds in its own way.
 ///
 /// It computes in floating point, as the scripts do. IEEE 754 fixes the results, so all replicas agree.
@@ -37,7 +35,7 @@ package struct LibraryBucket: Hashable, Sendable {
     }
 
     /// The tokens in a bucket that was stored with `level` at the time `then`.
-    func tokens(level: Double, then: Int64, now: Int64) -> Double {
+    package func tokens(level: Double, then: Int64, now: Int64) -> Double {
         let (passed, seconds) = (Double(max(0, now - then)), Double(max(0, now / 1_000_000 - then / 1_000_000)))
         switch style {
         case .wholeTokens: return min(capacity, level + (seconds * rate).rounded(.down))
@@ -61,7 +59,7 @@ package struct LibraryBucket: Hashable, Sendable {
     }
 
     /// What to store after the request, and for how many milliseconds; nil if the key stays as it is.
-    func stored(from tokens: Double) -> (level: Double, life: Int64)? {
+    package func stored(from tokens: Double) -> (level: Double, life: Int64)? {
         let taken: Double? = taken(from: tokens)
         let rest: Double = tokens - (taken ?? 0)
         let twoFillings = Int64(saturating: (2 * (capacity / rate)).rounded(.down) * 1_000)

@@ -20,7 +20,7 @@ extension ByteWriter {
         write(each: request.items) { $0.write($1, zones: &zones) }
     }
 
-    mutating func write(_ item: KeyRequest.Item) {
+    package mutating func write(_ item: KeyRequest.Item) {
         var zones: [String: Int64] = [:]
         write(item, zones: &zones)
     }
@@ -162,7 +162,7 @@ extension ByteReader {
         return request
     }
 
-    mutating func readKeyItem() throws(DecodingFailure) -> KeyRequest.Item {
+    package mutating func readKeyItem() throws(DecodingFailure) -> KeyRequest.Item {
         var zones: [TimeZoneRules] = []
         return try readKeyItem(zones: &zones)
     }
@@ -261,7 +261,7 @@ extension ByteReader {
         return limit
     }
 
-    mutating func readName() throws(DecodingFailure) -> String? {
+    package mutating func readName() throws(DecodingFailure) -> String? {
         let name: String = try readString(limit: Rule.maximumNameLength)
         return name.isEmpty ? nil : name
     }
