@@ -89,7 +89,7 @@ import Testing
 
     @Test func aSureRefusalWinsOverAnUndecidedPermit() {
         let decisions: [Decision] = [
-            .unavailable(.timeout, limit: 1), .init(outcome: .limited, limit: 1, retryAfter: 5),
+            .unavailable(.timeout, limit: 1), .refused(by: .rate, wait: .nanoseconds(5), limit: 1),
         ]
         #expect(JointAnswer(decisions, refusing: [0, 1]).deciding == 1)
     }

@@ -199,7 +199,7 @@ struct AccountStore: Sendable {
     /// Follows an operator's step of the clock. What has expired goes, or a step back would revive it on the replicas
     /// that have not swept it yet.
     ///
-    /// It changes each table in place. Loading and saving two million keys would take so long that it cost an election.
+    /// Each table follows by itself. Loading and saving two million keys would take so long that it cost an election.
     mutating func move(by step: Int64, from now: Moment) {
         let clock: ClusterClock = now.clock
         for part in Account.Part.allCases {

@@ -1,18 +1,17 @@
 import MillraceBasics
 import MillraceJudge
 import MillraceLimiterCore
-import MillraceTables
 
 /// The ``KeptWindows`` of all keys, by their accounts.
 struct KeptWindowTable: Sendable {
-    private(set) var cells: ShardedTable<KeptWindows> = ShardedTable()
+    private(set) var cells: SteppedTable<KeptWindows> = SteppedTable()
     private var allocatedBytes: Int = 0
 
     /// About the size of its encoding, and rather more.
     var expectedBytes: Int { 72 * cells.count + allocatedBytes }
     /// Its part of the budget: its memory, and its bytes in a snapshot.
     var places: Int {
-        (MemoryLayout<(BucketID, KeptWindows)>.stride * cells.count + allocatedBytes + expectedBytes)
+        (SteppedTable<KeptWindows>.bytesPerEntry * cells.count + allocatedBytes + expectedBytes)
             / AccountBudget.bytesPerPlace
     }
 
@@ -21,16 +20,12 @@ struct KeptWindowTable: Sendable {
     }
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
-        cells.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
+        cells.sweep(steps, at: clock) { allocatedBytes -= $0.allocatedBytes }
     }
 
     /// Follows a step of the clock.
     mutating func move(by step: Int64, from clock: ClusterClock) {
-        cells.replaceAll { _, old in
-            let new: KeptWindows? = clock.isPast(old.keptUntil) ? nil : old.moved(by: step, from: clock)
-            allocatedBytes += (new?.allocatedBytes ?? 0) - old.allocatedBytes
-            return new
-        }
+        cells.move(by: step, from: clock) { allocatedBytes += ($1?.allocatedBytes ?? 0) - $0.allocatedBytes }
     }
 
     // MARK: Snapshots
@@ -43,7 +38,7 @@ struct KeptWindowTable: Sendable {
     }
 
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
-        for _ in 0..<(try reader.readCount(bytesEach: 21, for: &cells)) {
+        for _ in 0..<(try cells.readCount(bytesEach: 21, from: &reader)) {
             try set(reader.readBucketID(), to: KeptWindows(bytes: reader.readKey(), keptUntil: reader.read()))
         }
     }

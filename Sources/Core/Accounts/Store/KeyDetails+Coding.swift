@@ -71,7 +71,7 @@ extension KeyDetails {
             if own.hasHadCredits, !semantics.lacksRows { own.owed = try reader.readVarying(upTo: Quota.maximumTokens) }
             store(own, as: id)
         }
-        for _ in 0..<(try reader.readCount(bytesEach: 75, for: &bills)) {
+        for _ in 0..<(try bills.readCount(bytesEach: 75, from: &reader)) {
             let id: BucketID = try reader.readBucketID()
             var bill = try Bill(
                 current: reader.readBilled(), previous: reader.readBilled(), keptUntil: reader.read(), isFixed: false)

@@ -5,7 +5,7 @@ import MillraceLimiterCore
 struct KeyDetails: Sendable {
     /// Terms are found by the account, and bills and slides by the counter. See also ``Counter/sharedBill``.
     var terms: ShardedTable<StoredTerms> = ShardedTable()
-    var bills: ShardedTable<Bill> = ShardedTable()
+    var bills: SteppedTable<Bill> = SteppedTable()
     var slides: ShardedTable<Slide> = ShardedTable()
     /// The time zones of all terms, each as it was last given.
     var zones: [String: TimeZoneRules] = [:]
@@ -58,7 +58,7 @@ struct KeyDetails: Sendable {
 
     /// Follows a step of the clock.
     mutating func move(by step: Int64, from clock: ClusterClock) {
-        bills.replaceAll { clock.isPast($1.keptUntil) ? nil : $1.moved(by: step, from: clock) }
+        bills.move(by: step, from: clock)
         slides.replaceAll { _, old in
             let new: Slide? = clock.isPast(old.keptUntil) ? nil : old.moved(by: step, from: clock)
             allocatedBytes += (new?.usage.allocatedBytes ?? 0) - old.usage.allocatedBytes
@@ -68,6 +68,6 @@ struct KeyDetails: Sendable {
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
         slides.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.usage.allocatedBytes }
-        bills.sweep(steps, where: { clock.isPast($0.keptUntil) }) { _ in }
+        bills.sweep(steps, at: clock)
     }
 }

@@ -1,11 +1,10 @@
 import MillraceBasics
 import MillraceJudge
 import MillraceLimiterCore
-import MillraceTables
 
 /// The ``SplitWindows`` of all keys, by their accounts.
 struct SplitWindowTable: Sendable {
-    private(set) var cells: ShardedTable<SplitWindows> = ShardedTable()
+    private(set) var cells: SteppedTable<SplitWindows> = SteppedTable()
     private(set) var allocatedBytes: Int = 0
 
     /// Its part of the budget: its memory, and its bytes in a snapshot, which are about half as many.
@@ -16,16 +15,12 @@ struct SplitWindowTable: Sendable {
     }
 
     mutating func sweep(_ steps: Int, at clock: ClusterClock) {
-        cells.sweep(steps, where: { clock.isPast($0.keptUntil) }) { allocatedBytes -= $0.allocatedBytes }
+        cells.sweep(steps, at: clock) { allocatedBytes -= $0.allocatedBytes }
     }
 
     /// Follows a step of the clock.
     mutating func move(by step: Int64, from clock: ClusterClock) {
-        cells.replaceAll { _, old in
-            let new: SplitWindows? = clock.isPast(old.keptUntil) ? nil : old.moved(by: step, from: clock)
-            allocatedBytes += (new?.allocatedBytes ?? 0) - old.allocatedBytes
-            return new
-        }
+        cells.move(by: step, from: clock) { allocatedBytes += ($1?.allocatedBytes ?? 0) - $0.allocatedBytes }
     }
 
     // MARK: Snapshots
@@ -35,7 +30,7 @@ struct SplitWindowTable: Sendable {
     }
 
     mutating func read(from reader: inout ByteReader) throws(DecodingFailure) {
-        for _ in 0..<(try reader.readCount(bytesEach: 20, for: &cells)) {
+        for _ in 0..<(try cells.readCount(bytesEach: 20, from: &reader)) {
             try set(reader.readBucketID(), to: SplitWindows(from: &reader))
         }
     }

@@ -42,7 +42,7 @@ package struct Bill: Equatable, Sendable, BitwiseCopyable {
         (self.current, self.previous, self.keptUntil, self.isFixed) = (current, previous, keptUntil, isFixed)
     }
 
-    package func moved(by step: Int64, from clock: ClusterClock) -> Bill {
+    package func moved(by step: Int64, from clock: ClusterClock) -> Bill? {
         var new: Bill = self
         new.keptUntil = keptUntil.kept(after: step)
         guard !isFixed else { return new }
