@@ -63,6 +63,22 @@ struct ManyKeyTests {
         #expect(!hasWork() && keys.allSatisfy { log.rows(key: $0).map(\.used) == [2] })
     }
 
+    /// The second replica starts from a snapshot at times, and then has no steps left to follow.
+    @Test func rowsFollowMoreStepsOfTheClockThanATableCounts() {
+        log.snapshotInterval = 97
+        log.take(7)
+        log.change(.plan("pro"))
+        log.take(5)
+        for i in 0..<300 {
+            log.leap(by: i % 2 == 0 ? 60 * second : -50 * second)
+            log.apply([])
+            log.apply([.setClock])
+        }
+        log.snapshotInterval = 1
+        log.apply([])
+        #expect(log.rows().map(\.used) == [7, 5])
+    }
+
     @Test func onlyALargeRulesExportMeetsTheKeysOfOthers() {
         var cells = CustomerCells()
         func name(_ numbers: Range<UInt64>, under rule: UInt64, isKept: Bool = true) {
