@@ -47,7 +47,7 @@ struct RefusalTests {
     }
 
     @Test func anAnswerTellsAClientOfReservedTokens() throws {
-        var answer = AccountAnswer()
+        var answer = AccountAnswer(.refused(by: .quota))
         answer.windows.append(.init(limit: 9, used: 9, previousUsed: 0, end: day, length: day, unit: nil))
         answer.held = [.init(tokens: 5, firstEnd: second)]
         let told: ClientMessage = .accountAnswers([NumberedAnswer(number: 1, answer: answer)])

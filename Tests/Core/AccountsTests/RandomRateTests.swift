@@ -136,7 +136,7 @@ struct RandomRateTests {
     @Test func answersKeepTheirRatesOnTheirWayToAClient() throws {
         let (log, operations) = try busyLog()
         var rates: Int = 0
-        for case .answer(let answer) in log.apply(operations) {
+        for answer in log.apply(operations).flatMap(\.answers) {
             var writer = ByteWriter()
             writer.write(answer)
             var reader = ByteReader(writer.bytes)

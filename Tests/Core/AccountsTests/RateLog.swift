@@ -153,7 +153,7 @@ extension AccountOutcome {
         switch self {
         case .answer(let answer): [answer]
         case .call(let outcome): outcome.permits
-        default: preconditionFailure("no answer")
+        default: []
         }
     }
 }

@@ -32,10 +32,8 @@ extension CallResult {
     /// The holder knows how many it has sent.
     fileprivate init?(code: UInt8, in answer: borrowing AccountAnswer) {
         switch code {
-        case 0:
-            self =
-                answer.rate?.isShort == true
-                ? .refused(by: .rate) : answer.admitted > 0 ? .admitted : .refused(by: .quota)
+        case 0 where answer.rate?.isShort == true: self = .refused(by: .rate)
+        case 0: self = answer.admitted == 0 && !answer.windows.isEmpty ? .refused(by: .quota) : .admitted
         case 1: self = .refused(by: .block)
         case 2: self = .refused(by: .room)
         case 3: self = .postponed
