@@ -52,7 +52,11 @@ final class BareLog {
     // MARK: Calls
 
     func answer(to call: Call) -> Call.Answer {
-        holder.submit(call.request, sink: 0, now: clock)
+        if call.request.isDirect {
+            holder.submit(direct: call.request, sink: 0, store: store, now: clock)
+        } else {
+            holder.submit(call.request, sink: 0, now: clock)
+        }
         serveHolder()
         guard let decided = holder.takeDecided().first else {
             // The log has asked to send it again, which only a loan or a move can justify.
@@ -70,13 +74,16 @@ final class BareLog {
 
     private func serveHolder() {
         holder.serveAccounts(store: store, now: clock)
-        guard let (first, operations) = holder.takeAccountOperations() else { return }
-        var number: UInt64 = first
+        guard let outgoing = holder.takeOperations() else { return }
+        var (numbers, operations): ([UInt64], [AccountOperation]) = ([], [])
+        outgoing.forEachNumbered { number, operation in
+            numbers.append(number)
+            operations.append(operation)
+        }
         for (i, var outcome) in apply(batchOf: operations).enumerated() {
             state.accounts.addReservations(to: &outcome, of: operations[i])
             if case .undo(let undo) = operations[i] { holder.expectTokens(of: undo, store: store, now: clock) }
-            holder.receive(outcome, to: number, store: store, now: clock)
-            number += UInt64(operations[i].records)
+            holder.receive(outcome, to: numbers[i], store: store, now: clock)
         }
         serveHolder()
     }

@@ -7,8 +7,8 @@ package import MillraceOperations
 ///
 /// `submit` sends each miss to its rule's home. For a rule at the owners, the request waits in the owner's queue,
 /// leaves with the next report (`reportsDue`), and is decided by a verdict (`receive`). For a rule in the log, it
-/// becomes an operation (`takeAccountOperations`). Either answer may bring an allowance for the table. `takeDecided`
-/// returns the decisions.
+/// becomes an operation (`takeOperations`). Either answer may bring an allowance for the table. `takeDecided`
+/// returns the decisions. A node's calls that no allowance can decide take a lane of their own, ``DirectCalls``.
 ///
 /// The holder only passes each event to the parts that it concerns. A part can touch another only if that one is among
 /// its arguments. It has no clock and does no I/O. `now` is this process's clock, read after the event's bytes arrived.
@@ -22,6 +22,7 @@ public struct Holder: ~Copyable {
             callers.follow(directory)
             turns.follow(directory)
             accounts.follow(directory)
+            direct.follow(directory)
             loans.follow(directory, keys: &keys)
         }
     }
@@ -32,6 +33,7 @@ public struct Holder: ~Copyable {
     private var conversations: OwnerConversations
     private var loans: OwnerLoans
     private var accounts: OpenAccounts
+    private var direct: DirectCalls
     private var reservations = LocalReservations()
     private let inPlace = InPlace()
 
@@ -70,11 +72,12 @@ public struct Holder: ~Copyable {
         conversations = OwnerConversations(role: role, seed: seed, isolationAfter: isolationAfter)
         loans = OwnerLoans(role: role)
         accounts = OpenAccounts(role: role, borrower: seed | 1, isolationAfter: isolationAfter)
+        direct = DirectCalls(borrower: seed | 1, isolationAfter: isolationAfter)
     }
 
     // MARK: Requests
 
-    /// Takes a request that the table could not decide.
+    /// Takes a request that the table could not decide. At a node, it must not be a direct call.
     public mutating func submit(_ request: PendingRequest, sink: Int, now: ClockTime) {
         guard request.asksOnlyItsRate else { return begin(request, sink: sink, now: now) }
         callers.countRequests(1)
@@ -165,28 +168,72 @@ public struct Holder: ~Copyable {
         accounts.rateAlone(for: request, by: replica, now: now)
     }
 
+    // MARK: Direct calls
+
+    /// Takes a node's call that ``PendingRequest/isDirect``. Then ``takeOperations()`` usually has its operation.
+    package mutating func submit(
+        direct request: PendingRequest, sink: Int, store: some AllowanceStore, now: ClockTime,
+        replica: Replica = { _ in nil }
+    ) {
+        // It must not overtake an earlier call for several permits.
+        if callers.hasReadyCalls { advanceReadyCalls(store: store, replica: replica, now: now) }
+        guard let waiting = take(call: request, sink: sink, now: now), !endsHere(waiting, now: now) else { return }
+        if waiting.isUsualCall {
+            if !request.bucket.isInLog, let directory {
+                waiting.request.bucket = directory.inLog(request.bucket, key: request.keyBytes)
+            }
+            guard request.cost <= Quota.maximumTokens else {
+                return callers.decide(waiting, .neverPasses(limit: request.bucket.burst))
+            }
+        }
+        direct.submit(waiting, accounts: &accounts, callers: &callers, keys: &keys, store: store, now: now)
+    }
+
+    /// Counts a call, and returns its record. If too many requests wait, it answers the call and returns nil.
+    @inline(__always)
+    private mutating func take(call request: PendingRequest, sink: Int, now: ClockTime) -> WaitingRequest? {
+        if request.joint?.kind != .undo { callers.countRequests(request.joint?.permits.count ?? 1) }
+        let waiting: WaitingRequest = callers.waiting(request, sink: sink, now: now)
+        guard waitingCount >= Holder.maximumWaiting else { return waiting }
+        callers.turnAway(waiting, .overloaded, now: now)
+        return nil
+    }
+
+    /// Answers a call that ends a reservation which is kept here. A client knows no other reservations.
+    private mutating func endsHere(_ waiting: WaitingRequest, now: ClockTime) -> Bool {
+        guard case .end(let id, let actual)? = waiting.request.joint?.kind else { return false }
+        expireReservations(now: now)
+        let ended: JointAnswer? = reservations.end(id, actual: actual) {
+            $0.settle(used: $1, accounts: &accounts, callers: &callers, now: now)
+        }
+        guard ended != nil || role.isClient else { return false }
+        callers.answer(waiting, .admitted(limit: 0), ended ?? JointAnswer(end: .notOpen))
+        return true
+    }
+
+    private mutating func expireReservations(now: ClockTime) {
+        reservations.expire(now: now) { $0.settle(used: $1, accounts: &accounts, callers: &callers, now: now) }
+    }
+
     // MARK: Calls of several steps
 
-    /// Takes a call that needs more than one request to an owner: an account, several permits or an idempotency key.
-    private mutating func begin(_ asked: PendingRequest, sink: Int, now: ClockTime) {
-        if asked.joint?.kind != .undo { callers.countRequests(asked.joint?.permits.count ?? 1) }
-        var request: PendingRequest = asked
-        // Only a node can move a rule to the log.
-        var mover: RuleDirectory? { role.isClient ? nil : directory }
-        let hasID: Bool = request.idempotencyKey != nil && request.joint?.permits.isEmpty != true
-        if hasID, request.joint == nil, !request.bucket.isForRepeats, let mover {
-            request.bucket = mover.inLog(request.bucket, key: request.keyBytes)
+    /// Takes a call that needs more than one request to an owner: an account, or several permits.
+    private mutating func begin(_ request: PendingRequest, sink: Int, now: ClockTime) {
+        guard let waiting = take(call: request, sink: sink, now: now) else { return }
+        if request.isDirect {
+            // An embedded client has these calls only without a node, or from a node that lacks their rules.
+            precondition(role.isClient, "a node's direct call has taken the wrong lane")
+            guard !endsHere(waiting, now: now) else { return }
+            guard waiting.reserves, request.idempotencyKey == nil else {
+                return callers.turnAway(waiting, .starting, now: now)
+            }
         }
-        let waiting: WaitingRequest = callers.waiting(request, sink: sink, now: now)
-        // An embedded client gets these calls back only from a node that lacks their rules.
-        let obstacle: Decision.Cause? =
-            waitingCount >= Holder.maximumWaiting ? .overloaded : hasID && role.isClient ? .starting : nil
         guard request.joint == nil else {
-            let call = OpenCall(waiting, permits: PermitProgress.all(of: request, movingBy: mover))
-            guard let cause = obstacle ?? (call.isSplitCharge ? .starting : nil) else { return callers.begin(call) }
-            return call.turnAway(cause, callers: &callers, now: now)
+            // Only a node can move a rule to the log.
+            let permits: [PermitProgress] = PermitProgress.all(of: request, movingBy: role.isClient ? nil : directory)
+            let call = OpenCall(waiting, permits: permits)
+            return call.isSplitCharge ? callers.turnAway(waiting, .starting, now: now) : callers.begin(call)
         }
-        if let obstacle { return callers.fail(waiting, obstacle) }
         guard request.cost <= Quota.maximumTokens else {
             return callers.decide(waiting, .neverPasses(limit: request.bucket.burst))
         }
@@ -197,14 +244,14 @@ public struct Holder: ~Copyable {
         callers.begin(OpenCall(waiting, permits: PermitProgress.all(of: request, movingBy: nil)))
     }
 
+    private mutating func advanceReadyCalls(store: some AllowanceStore, replica: Replica, now: ClockTime) {
+        var ready: [OpenCall] = callers.takeReadyCalls()
+        for i in ready.indices { advance(ready[i], store: store, replica: replica, now: now) }
+        callers.reuse(&ready)
+    }
+
     /// Takes a call through its next stages, until it must wait for an answer.
     private mutating func advance(_ call: OpenCall, store: some AllowanceStore, replica: Replica, now: ClockTime) {
-        switch call.waiting.request.joint?.kind {
-        case .end(let id, let actual)?: return end(reservation: id, actual: actual, for: call, now: now)
-        case .progress(let id, let used)?: return correct(by: .progress(reservation: id, used: used), call, now: now)
-        case .undo?: return correct(by: .undo(Undo(of: call.waiting.request, in: directory)), call, now: now)
-        case .acquire?, .charge?, .reserve?, nil: break
-        }
         call.advance(atClient: role.isClient) { stage in
             switch stage {
             case .reads: accounts.read(for: call, replica: replica, callers: &callers, now: now)
@@ -216,7 +263,7 @@ public struct Holder: ~Copyable {
     }
 
     private mutating func askOwners(for call: OpenCall, now: ClockTime) {
-        let isRefused: Bool = !call.refusing.isEmpty
+        let isRefused: Bool = !call.permits.refusing.isEmpty
         for i in call.permits.indices {
             guard let step = call.rateStep(i, isRefused: isRefused, callers: &callers) else { continue }
             if accept(step.request, { _ in step }, now: now) != nil { route(step, now: now) }
@@ -224,16 +271,12 @@ public struct Holder: ~Copyable {
     }
 
     private mutating func finish(_ call: OpenCall, store: some AllowanceStore, now: ClockTime) {
-        guard !call.answerRepeat(callers: &callers, now: now) else { return }
-        let refusing: [Int] = call.refusing
-        var failure: Decision? = call.verdict.flatMap { $0.isAllowed || !refusing.isEmpty ? nil : $0 }
-        if refusing.isEmpty, failure == nil, call.reservation != nil, call.verdict?.isIsolated != false,
-            !reservations.keep(call, now: now)
-        {
-            failure = .unavailable(.overloaded, limit: call.waiting.request.bucket.burst)
+        var ending: CallEnding = call.ending
+        if ending.isAdmitted, call.waiting.reserves, !reservations.keep(call, now: now) {
+            ending.fail(.unavailable(.overloaded, limit: call.waiting.request.bucket.burst))
         }
         // An embedded client that decides a call itself returns what its quotas have counted.
-        let putsBack: Bool = (!refusing.isEmpty || failure != nil) && call.id == nil && role.isClient
+        let putsBack: Bool = !ending.isAdmitted && role.isClient
         for permit in call.permits {
             guard let account = permit.account else { continue }
             accounts.noteTraffic(of: account, permit.request, keys: &keys, now: now)
@@ -243,29 +286,7 @@ public struct Holder: ~Copyable {
             }
             if putsBack, let counted = permit.counted(beyond: 0) { accounts.putBack(counted) }
         }
-        call.answer(refusing: refusing, failure: failure, callers: &callers, turns: &turns, now: now)
-    }
-
-    /// Sends the one operation of a call that corrects an earlier one, or answers the call once the log has.
-    private mutating func correct(by operation: AccountOperation, _ call: OpenCall, now: ClockTime) {
-        if !call.answerCorrection(callers: &callers) {
-            accounts.send(operation, for: call, callers: &callers, now: now)
-        }
-    }
-
-    /// A reservation is in the log, so any node can end it. Only if it is kept here, it ends here.
-    private mutating func end(reservation id: UInt64, actual: ActualCosts, for call: OpenCall, now: ClockTime) {
-        if call.verdict == nil { expireReservations(now: now) }
-        guard !call.answerCorrection(callers: &callers) else { return }
-        let ended: JointAnswer? = reservations.end(id, actual: actual) {
-            $0.settle(used: $1, accounts: &accounts, callers: &callers, now: now)
-        }
-        if let end = ended ?? (role.isClient ? JointAnswer(end: .notOpen) : nil) { call.take(end: end) }
-        correct(by: .end(reservation: id, actual: actual, id: call.id), call, now: now)
-    }
-
-    private mutating func expireReservations(now: ClockTime) {
-        reservations.expire(now: now) { $0.settle(used: $1, accounts: &accounts, callers: &callers, now: now) }
+        call.answer(ending, callers: &callers, turns: &turns, now: now)
     }
 
     // MARK: Decisions
@@ -346,44 +367,49 @@ public struct Holder: ~Copyable {
 
     // MARK: The log
 
-    /// Whether ``serveAccounts(store:now:replica:)`` has something to do.
-    package var hasAccountWork: Bool { accounts.hasWork || callers.hasReadyCalls }
+    /// Whether ``serveAccounts(store:now:replica:)`` or ``takeOperations()`` has something to do.
+    package var hasAccountWork: Bool { accounts.hasWork || callers.hasReadyCalls || direct.hasUnsent }
 
-    /// Does what has become due for calls and accounts. Then ``takeAccountOperations()`` may have new operations.
+    /// Does what has become due for calls and accounts. Then ``takeOperations()`` may have new operations.
     package mutating func serveAccounts(store: some AllowanceStore, now: ClockTime, replica: Replica = { _ in nil }) {
-        while hasAccountWork {
-            var ready: [OpenCall] = callers.takeReadyCalls()
-            for i in ready.indices { advance(ready[i], store: store, replica: replica, now: now) }
-            callers.reuse(&ready)
-            accounts.serve(callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
+        while accounts.hasWork || callers.hasReadyCalls {
+            advanceReadyCalls(store: store, replica: replica, now: now)
+            accounts.serve(direct: &direct, callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
         }
     }
 
-    /// The operations for the log, with the number of the first one. Each must get one answer.
-    package mutating func takeAccountOperations() -> (first: UInt64, operations: [AccountOperation])? {
-        accounts.takeOperations()
+    /// A node's operations for the log. Each must get one outcome.
+    package mutating func takeOperations() -> OutgoingOperations? {
+        let ofAccounts: (first: UInt64, operations: [AccountOperation])? = accounts.takeOperations()
+        guard ofAccounts != nil || direct.hasUnsent else { return nil }
+        return OutgoingOperations(ofAccounts: ofAccounts, direct: direct.takeUnsent())
     }
 
-    /// Reuses the memory of a list that is no longer needed.
-    package mutating func reuse(_ list: inout [AccountOperation]) { accounts.reuse(&list) }
+    /// Reuses the memory of operations that are no longer needed.
+    package mutating func reuse(_ taken: inout OutgoingOperations) {
+        taken.recycle(accounts: &accounts, direct: &direct)
+    }
 
-    /// Takes an operation's outcome. If the operation was given up, that is ignored, which only loses tokens.
+    /// Takes the outcome of one of a node's operations.
     @inline(__always)
     package mutating func receive(
         _ outcome: AccountOutcome, to number: UInt64, store: some AllowanceStore, now: ClockTime
     ) {
+        guard number < DirectCalls.firstNumber else {
+            direct.receive(
+                outcome, to: number, accounts: &accounts, callers: &callers, keys: &keys, store: store, now: now)
+            accounts.noteDirectCalls(unansweredSince: direct.unansweredSince)
+            if case .ended(let ended?) = outcome { settle(ended, store: store, now: now) }
+            return
+        }
         switch outcome {
         case .answer(let answer): receive(answer, to: number, store: store, now: now)
         case .call(let call):
             call.permits.span.forEachInPlace { receive($1, to: number + UInt64($0), store: store, now: now) }
-            guard let result = call.reservation else { return }
-            receive(AccountAnswer(result), to: number + UInt64(call.permits.count), store: store, now: now)
-        case .ended(let ended): receive(ended, to: number, store: store, now: now)
-        case .notEnded(let why): accounts.close(number, callers: &callers, now: now) { $0.take(why) }
-        case .undone(let undo): accounts.close(number, callers: &callers, now: now) { $0.take(end: JointAnswer(undo)) }
-        case .progressed(let progress):
-            accounts.close(number, callers: &callers, now: now) { $0.take(end: JointAnswer(progress)) }
-        case .changed, .journal, .plain, .unheard: preconditionFailure("no operation of a holder comes to \(outcome)")
+        case .ended(let ended):
+            if accounts.closeTurn(number, now: now), let ended { settle(ended, store: store, now: now) }
+        case .notEnded, .undone, .progressed, .changed, .journal, .plain, .unheard:
+            preconditionFailure("no operation of an open account comes to \(outcome)")
         }
     }
 
@@ -394,14 +420,8 @@ public struct Holder: ~Copyable {
         accounts.receive(answer, to: number, callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
     }
 
-    /// Takes the log's answer that a reservation or a turn has ended.
-    private mutating func receive(
-        _ ended: EndedReservation?, to number: UInt64, store: some AllowanceStore, now: ClockTime
-    ) {
-        let isAwaited: Bool = accounts.close(number, callers: &callers, now: now) { call in
-            if let ended { call.take(end: JointAnswer(ended.actual, results: ended.results)) }
-        }
-        guard isAwaited, let ended else { return }
+    /// Tells the watchers and the owner of a reservation or a turn that this node has ended.
+    private mutating func settle(_ ended: EndedReservation, store: some AllowanceStore, now: ClockTime) {
         for (i, part) in ended.reserved.parts.enumerated() {
             callers.noteUse(min(ended.actual[i], part.cost), of: part, now: now)
         }
@@ -581,6 +601,11 @@ public struct Holder: ~Copyable {
         }
     }
 
+    /// A client's operations for its node, with the number of the first one. Each record must get one answer.
+    mutating func takeAccountOperations() -> (first: UInt64, operations: [AccountOperation])? {
+        accounts.takeOperations()
+    }
+
     /// Sends the operations again that a client has sent over an earlier connection.
     package mutating func repeatAccountRequests(store: some AllowanceStore, now: ClockTime) {
         accounts.repeatRequests(callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
@@ -640,8 +665,11 @@ public struct Holder: ~Copyable {
             conversations.expireUnrouted(callers: &callers, now: now)
         }
         conversations.expire(timeout: requestTimeout, callers: &callers, now: now)
+        direct.tick(accounts: &accounts, callers: &callers, keys: &keys, store: store, now: now)
+        accounts.noteDirectCalls(unansweredSince: direct.unansweredSince)
         accounts.review(
-            patience: 2 * requestTimeout, callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
+            patience: 2 * requestTimeout, direct: direct, callers: &callers, turns: &turns, keys: &keys, store: store,
+            now: now)
         callers.resumePostponedCalls()
         expireReservations(now: now)
     }
@@ -699,7 +727,9 @@ public struct Holder: ~Copyable {
     // MARK: Inspection
 
     /// The number of requests that wait for an owner or for their account.
-    public var waitingCount: Int { conversations.waitingCount + accounts.waitingCount + callers.waitingCount }
+    public var waitingCount: Int {
+        conversations.waitingCount + accounts.waitingCount + direct.waitingCount + callers.waitingCount
+    }
 
     public var counters: Counters {
         var counters: Counters = callers.counters
@@ -726,7 +756,9 @@ public struct Holder: ~Copyable {
     public func isIsolated(_ range: RangeID, now: ClockTime) -> Bool { conversations.isIsolated(range, now: now) }
 
     /// False once the log has left a request unanswered for longer than a failover takes.
-    package func reachesLog(now: ClockTime) -> Bool { accounts.operations.reachesLog(now: now) }
+    package func reachesLog(now: ClockTime) -> Bool {
+        accounts.operations.reachesLog(now: now) && direct.reachesLog(now: now)
+    }
 
     /// The bracket of a range's newest known epoch; nil if none is known.
     package func bracket(of range: RangeID) -> Bracket? { loans.bracket(of: range) }
@@ -770,16 +802,5 @@ extension PermitProgress {
     fileprivate func settle(used: Int64, accounts: inout OpenAccounts, callers: inout Callers, now: ClockTime) {
         if let rest = counted(beyond: used) { accounts.putBack(rest) }
         callers.noteUse(used, of: self, now: now)
-    }
-}
-
-extension Undo {
-    fileprivate init(of request: PendingRequest, in directory: RuleDirectory?) {
-        let keys: [Undo.Key] = (request.joint?.permits ?? []).map { permit in
-            Undo.Key(
-                account: directory?.account(of: permit.bucket, key: permit.key).id ?? permit.bucket.id,
-                rule: permit.bucket.ruleHash)
-        }
-        self.init(of: request, keys: keys)
     }
 }

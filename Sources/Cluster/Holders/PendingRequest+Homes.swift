@@ -1,11 +1,28 @@
 import MillraceBasics
 package import MillraceLimiterCore
+import MillraceOperations
 
 // Which of a key's limits a request must ask, and how they are named there.
 
 extension PendingRequest {
     /// Whether one token bucket at an owner decides the request alone.
     var asksOnlyItsRate: Bool { !bucket.asksAccount && !mayBeBlocked && joint == nil && idempotencyKey == nil }
+
+    /// Whether only the log can decide it, and no allowance can help: see ``DirectCalls``.
+    package var isDirect: Bool {
+        guard idempotencyKey == nil else { return true }
+        return switch joint?.kind {
+        case .reserve?, .progress?, .end?, .undo?: true
+        case .acquire?, .charge?, nil: false
+        }
+    }
+
+    /// Whether it may only be replayed: see ``RequestedBucket/isForRepeats``.
+    var onlyRecalls: Bool {
+        guard idempotencyKey != nil else { return false }
+        guard let joint else { return bucket.isForRepeats }
+        return joint.kind != .undo && joint.permits.contains(where: \.bucket.isForRepeats)
+    }
 
     /// Whether it only takes tokens under a rule at the owners, does not wait, and needs no details.
     package var mayNeedOnlyItsRate: Bool {
@@ -39,5 +56,25 @@ extension RuleDirectory {
         var identity: KeyIdentity = identity(of: bucket, key: key)
         if identity.rule != 0 { identity.plan = bucket.plan.number }
         return identity
+    }
+
+    /// What an answer says about an account. `asked` is the bucket of its request.
+    @inline(__always)
+    func view(
+        of account: RequestedBucket, asked: RequestedBucket, key: KeyBytes, _ policy: AccountPolicy?,
+        _ answer: AccountAnswer, spares: inout SpareObjects<AccountView>, now: ClockTime
+    ) -> AccountView {
+        .made(
+            from: &spares, of: account, rate: asked.isInLog ? nil : rate(of: asked, key: key, plan: answer.plan),
+            tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
+            answer: answer, heardAt: now)
+    }
+}
+
+extension CallTerms {
+    /// What the log needs to decide a request whole, if that may `wait` for so many nanoseconds.
+    init(of bucket: RequestedBucket, need: JointCall.Need, wait: Int64) {
+        self.init(range: bucket.range)
+        (priority, self.need, maximumWait) = (bucket.priority, need, min(max(0, wait), Rule.maximumDelay))
     }
 }

@@ -149,7 +149,8 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     public mutating func submit(_ requests: [PendingRequest], sink: Int, now: ClockTime) {
         precondition(sink >= 0, "sinks count from 0: \(Holder.clientSink) is the lender's")
         intake.submit(
-            requests, sink: sink, holder: &holder, owner: &owner, accounts: &accounts, replica: replica, now: now)
+            requests, sink: sink, holder: &holder, owner: &owner, accounts: &accounts, replica: replica, store: store,
+            now: now)
     }
 
     /// Gives up the turns of callers that have disconnected.
@@ -224,6 +225,10 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
     }
 
     private mutating func submit(clientCall request: PendingRequest, now: ClockTime) {
+        guard !request.isDirect else {
+            return accounts.submit(
+                direct: request, sink: Holder.callSink, to: &holder, from: replica, store: store, now: now)
+        }
         CallIntake.submit(
             request, key: nil, sink: Holder.callSink, holder: &holder, owner: &owner, state: replica.state, now: now)
     }
@@ -714,13 +719,9 @@ public struct NodeRuntime<Store: AllowanceStore>: ~Copyable {
 
     /// Passes the holder's operations to the proposer. Returns whether there were any.
     private mutating func submitOwnOperations(now: ClockTime) -> Bool {
-        guard var own = holder.takeAccountOperations() else { return false }
-        var number: UInt64 = own.first
-        own.operations.span.forEachInPlace { _, operation in
-            submit(operation, for: .holder(number), now: now)
-            number += UInt64(operation.records)
-        }
-        holder.reuse(&own.operations)
+        guard var own = holder.takeOperations() else { return false }
+        own.forEachNumbered { number, operation in submit(operation, for: .holder(number), now: now) }
+        holder.reuse(&own)
         return true
     }
 

@@ -27,11 +27,13 @@ struct LogOperations: ~Copyable {
     /// The operations that have not left yet, and the number of the first one.
     private var unsent: [AccountOperation] = []
     private var firstUnsent: UInt64 = 1
-    private var nextNumber: UInt64 = 1
+    private(set) var nextNumber: UInt64 = 1
     /// No operation with a lower number waits for its answer.
     private var oldestNumber: UInt64 = 1
     /// When an answer last came.
     private(set) var heardAt = ClockTime(ns: .min)
+    /// Since when one of the ``DirectCalls`` has had no outcome. They share their way to the log with these operations.
+    private var directSince: ClockTime?
     /// A holder whose operation has had no answer for this long is cut off from the log.
     private let isolationAfter: Int64
     private let inPlace = InPlace()
@@ -44,7 +46,9 @@ struct LogOperations: ~Copyable {
     var unansweredSince: ClockTime? { asked.isEmpty ? nil : asked[known: oldestNumber].since }
 
     /// False once the log has left a request unanswered for longer than a failover takes.
-    func reachesLog(now: ClockTime) -> Bool { now - (unansweredSince ?? now) <= isolationAfter }
+    func reachesLog(now: ClockTime) -> Bool { now - min(unansweredSince ?? now, directSince ?? now) <= isolationAfter }
+
+    mutating func noteDirectCalls(unansweredSince: ClockTime?) { directSince = unansweredSince }
 
     /// Whether an operation returns tokens, or may bring some.
     var concernLoans: Bool { !asked.keys(where: \.concernsLoan).isEmpty }
@@ -64,7 +68,7 @@ struct LogOperations: ~Copyable {
         nextNumber += 1
     }
 
-    /// `waiting` has one for each permit, and then one for the reservation.
+    /// `waiting` has one for each permit.
     mutating func send(_ call: consuming LoggedCall, _ waiting: [Asked]) {
         unsent.append(.call(call))
         for one in waiting {

@@ -63,9 +63,10 @@ struct OpenAccount {
 
     mutating func repeatLater(_ requests: some Sequence<WaitingRequest>) { repeated += requests }
 
-    /// Lets the repeated requests ask again, and takes out all whose deadline has come.
-    mutating func review(now: ClockTime) -> [WaitingRequest] {
-        if !isInRound { queue = ShortList(repeated.takeAll()) + queue }
+    /// Lets the repeated requests ask again, and takes out all whose deadline has come. They must wait for
+    /// the answers to their round, also to a direct call that `isAhead`.
+    mutating func review(isAhead: Bool, now: ClockTime) -> [WaitingRequest] {
+        if !isInRound, !isAhead { queue = ShortList(repeated.takeAll()) + queue }
         let late: [WaitingRequest] = (repeated + queue).filter { $0.deadline <= now }
         repeated.removeAll { $0.deadline <= now }
         if !late.isEmpty { queue = ShortList(queue.filter { $0.deadline > now }) }

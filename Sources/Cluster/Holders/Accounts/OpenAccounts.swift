@@ -58,11 +58,8 @@ struct OpenAccounts: ~Copyable {
         if let id = directory?.account(of: waiting.request.bucket, key: waiting.request.key).id,
             operations.reachesLog(now: now)
         {
-            let at: Int =
-                open.place(of: id)
-                ?? open.insert(
-                    OpenAccount(key: waiting.request.keyBytes, demand: recent.demand(of: id, now: now)), as: id)
-            if waiting.step?.kind ?? .read == .read || waiting.request.bucket.isInLog, !waiting.hasID {
+            let at: Int = place(of: id, key: waiting.request.keyBytes, now: now)
+            if waiting.step?.kind ?? .read == .read || waiting.request.bucket.isInLog {
                 open[at: at].noteDemand(requests: 1, tokens: 0, now: now)
             }
             waitingCount += 1
@@ -72,6 +69,12 @@ struct OpenAccounts: ~Copyable {
         return nil
     }
 
+    /// Opens an account, unless it is open.
+    @inline(__always)
+    private mutating func place(of id: BucketID, key: @autoclosure () -> KeyBytes, now: ClockTime) -> Int {
+        open.place(of: id) ?? open.insert(OpenAccount(key: key(), demand: recent.demand(of: id, now: now)), as: id)
+    }
+
     /// Closes an account that has nothing left to do.
     private mutating func closeIfIdle(_ id: BucketID) {
         guard let at = open.place(of: id), open[at: at].isIdle else { return }
@@ -79,28 +82,30 @@ struct OpenAccounts: ~Copyable {
         open.removeValue(forKey: id)
     }
 
-    /// Whether ``serve(callers:turns:keys:store:now:)`` has something to do.
+    /// Whether ``serve(direct:callers:turns:keys:store:now:)`` has something to do.
     var hasWork: Bool { !due.isEmpty || !unused.isEmpty }
 
     /// Returns unused tokens, and decides the queued requests from allowances or sends them to the log.
     mutating func serve(
-        callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys, store: some AllowanceStore,
+        direct: inout DirectCalls, callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys,
+        store: some AllowanceStore,
         now: ClockTime
     ) {
         sendUnused(store: store, now: now)
         var ids: [BucketID] = due.takeAll()
         for i in ids.indices {
-            serve(ids[i], callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
+            serve(ids[i], direct: &direct, callers: &callers, turns: &turns, keys: &keys, store: store, now: now)
             closeIfIdle(ids[i])
         }
         due.reuse(&ids)
     }
 
     private mutating func serve(
-        _ id: BucketID, callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys,
+        _ id: BucketID, direct: inout DirectCalls, callers: inout Callers, turns: inout CallerTurns,
+        keys: inout HotKeys,
         store: some AllowanceStore, now: ClockTime
     ) {
-        guard let at = open.place(of: id), open[at: at].hasRequestsToServe else { return }
+        guard let at = open.place(of: id), open[at: at].hasRequestsToServe, !direct.isAhead(of: id) else { return }
         let queue: ShortList<WaitingRequest> = open[at: at].takeQueue()
         var next: Int = 0
         while hasLoan(of: id), next < queue.count, let result = spend(for: queue[next], from: store, now: now) {
@@ -114,6 +119,13 @@ struct OpenAccounts: ~Copyable {
         }
         returnAll(of: id, keys: &keys, store: store, now: now)
         while next < queue.count {
+            guard !queue[next].isDirect else {
+                let isBusy: Bool = open[at: at].demand.isBusy
+                direct.release(queue[next], to: id, isBusy: isBusy, before: operations.nextNumber, now: now)
+                waitingCount -= 1
+                next += 1
+                continue
+            }
             var end: Int = next + 1
             while end < queue.count, queue[next].isLike(queue[end]) { end += 1 }
             let group: ShortList<WaitingRequest> = end - next == queue.count ? queue : ShortList(queue[next..<end])
@@ -127,7 +139,9 @@ struct OpenAccounts: ~Copyable {
         -> AccountResult?
     {
         let request: PendingRequest = waiting.request
-        guard request.purpose == .take, request.cost > 0, request.bucket.mayBeLent, !waiting.hasID else { return nil }
+        guard request.purpose == .take, request.cost > 0, request.bucket.mayBeLent, !waiting.isDirect else {
+            return nil
+        }
         var bucket: RequestedBucket = request.bucket
         bucket.maximumWait = request.maximumWait
         let finding: AccountAllowances.Finding = store.withTable(for: request.bucket.id) {
@@ -170,28 +184,22 @@ struct OpenAccounts: ~Copyable {
         if !requests.isEmpty {
             let first: WaitingRequest = requests[0]
             if !first.isRead { (request.purpose, request.cost) = (first.request.purpose, first.request.cost) }
-            (request.mayDrain, request.id, request.wait) = (first.request.isDemand, first.id, first.ownersWait)
-            request.needsLog = isOfCall || first.hasID
-            if request.id != nil { request.note = (first.step?.call?.waiting ?? first).request.note }
+            (request.mayDrain, request.needsLog) = (first.request.isDemand, isOfCall)
             // A look has numbers of its own, and a reset must leave the key unused.
-            mayBorrow =
-                mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack && request.id == nil
+            mayBorrow = mayBorrow && first.request.cost > 0 && first.request.purpose != .giveBack
         }
         if mayBorrow { request.want = open[at: at].demand.want }
         open[at: at].noteAsked(requests: requests.count, isOfCall: isOfCall, borrows: request.want > 0)
         let asked = Asked(
-            account: bucket, requests: requests, concernsLoan: request.want > 0, since: now, mayLend: request.id == nil,
+            account: bucket, requests: requests, concernsLoan: request.want > 0, since: now,
             isOfCall: isOfCall)
         return (request, asked)
     }
 
     /// What the log needs to decide a request whole.
     private func terms(of waiting: WaitingRequest?, to bucket: RequestedBucket, isBusy: Bool) -> CallTerms {
-        var terms = CallTerms(range: bucket.range)
-        (terms.priority, terms.need) = (bucket.priority, waiting?.need ?? .required)
-        if let waiting, waiting.request.purpose == .take {
-            terms.maximumWait = min(max(0, waiting.request.maximumWait), Rule.maximumDelay)
-        }
+        let wait: Int64? = waiting?.request.purpose == .take ? waiting?.request.maximumWait : nil
+        var terms = CallTerms(of: bucket, need: waiting?.need ?? .required, wait: wait ?? 0)
         if isBusy { terms.borrower = borrower }
         if isBusy, case .client(let weight) = role { terms.weight = UInt8(clamping: weight) }
         return terms
@@ -211,7 +219,7 @@ struct OpenAccounts: ~Copyable {
     /// Finds the plans and blocks of a call's permits at the owners.
     mutating func read(for call: OpenCall, replica: Holder.Replica, callers: inout Callers, now: ClockTime) {
         for i in call.permits.indices where call.permits[i].needsRead {
-            if call.id == nil, let view = read(call.permits[i].request, from: replica, now: now) {
+            if let view = read(call.permits[i].request, from: replica, now: now) {
                 call.take(read: AccountResult(view: view, spent: 0), for: i)
             } else {
                 submit(call.step(.read, i, callers: &callers), callers: &callers, now: now)
@@ -219,28 +227,20 @@ struct OpenAccounts: ~Copyable {
         }
     }
 
-    /// Has the log count a call's permits, and keep its reservation.
+    /// Has the log count a call's permits.
     mutating func count(
         _ call: OpenCall, callers: inout Callers, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
     ) {
-        let uncounted: [Int] = call.uncounted
-        let steps: [WaitingRequest] = uncounted.map {
-            call.step(call.permits[$0].needsCount ? .count : .remember, $0, callers: &callers)
-        }
-        let reserves: Bool = call.reservation != nil && !role.isClient && !call.onlyRecalls
+        let steps: [WaitingRequest] = call.countSteps(callers: &callers)
         guard now < call.waiting.deadline || steps.isEmpty else {
             for late in steps { callers.decideAlone(late, cause: .timeout) }
             return
         }
-        guard steps.count > 1 || reserves else {
+        guard steps.count > 1 else {
             for only in steps { submit(only, callers: &callers, now: now) }
             return
         }
-        var (logged, asked) = question(together: steps, callers: &callers, keys: &keys, store: store, now: now)
-        if reserves, let keeping = operationStep(of: call, callers: &callers, now: now) {
-            logged.reservation = call.reserved(first: uncounted, in: directory)
-            asked.append(keeping)
-        }
+        let (logged, asked) = question(together: steps, callers: &callers, keys: &keys, store: store, now: now)
         if !asked.isEmpty { operations.send(logged, asked) }
     }
 
@@ -259,7 +259,7 @@ struct OpenAccounts: ~Copyable {
         }
         var (call, all): (LoggedCall, [Asked]) = (LoggedCall([]), [])
         call.permits.reserveCapacity(steps.count)
-        all.reserveCapacity(steps.count + 1)
+        all.reserveCapacity(steps.count)
         for case (let id?, let step) in zip(ids, steps) {
             let lacksLoan: Bool = !hasLoan(of: id) && !open[known: id].isBorrowing
             let (permit, asked) = question(
@@ -271,37 +271,62 @@ struct OpenAccounts: ~Copyable {
         return (call, all)
     }
 
-    /// Sends an operation that is in no account's queue.
-    mutating func send(_ operation: AccountOperation, for call: OpenCall, callers: inout Callers, now: ClockTime) {
-        if let asked = operationStep(of: call, callers: &callers, now: now) { operations.send(operation, asked) }
+    // MARK: Direct calls
+
+    func isOpen(_ id: BucketID) -> Bool { !open.isEmpty && open.place(of: id) != nil }
+
+    /// Returns all that this holder has of an account before a direct call leaves, and says whether the key is busy
+    /// here. A call that `isRequest` adds to that.
+    mutating func clearWay(
+        to id: BucketID, isRequest: Bool, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
+    ) -> Bool {
+        if !unused.isEmpty { sendUnused(store: store, now: now) }
+        returnAll(of: id, keys: &keys, store: store, now: now)
+        if let at = open.place(of: id) {
+            if isRequest { open[at: at].noteDemand(requests: 1, tokens: 0, now: now) }
+            due.append(id)
+            return open[at: at].demand.isBusy
+        }
+        var demand: AccountDemand = recent.demand(of: id, now: now)
+        if isRequest {
+            demand.add(requests: 1, tokens: 0, now: now)
+            recent.keep(demand, of: id)
+        }
+        return demand.isBusy
     }
 
-    /// Lets a call wait for an answer that is about no account. If the log cannot be asked, it tells the call so.
-    private mutating func operationStep(of call: OpenCall, callers: inout Callers, now: ClockTime) -> Asked? {
-        let step: WaitingRequest = call.operationStep(callers: &callers)
-        guard operations.reachesLog(now: now) else {
-            callers.decideAlone(step)
-            return nil
-        }
+    /// Lets a direct call wait behind the earlier requests for its key.
+    mutating func enqueue(direct call: WaitingRequest, at id: BucketID, key: KeyBytes, now: ClockTime) {
+        open[at: place(of: id, key: key, now: now)].enqueue(call)
         waitingCount += 1
-        return Asked(requests: [step], since: now)
+        if due.last != id { due.append(id) }
     }
+
+    /// Lets a direct call that the log has postponed wait ahead of the later requests for its key.
+    mutating func repeatLater(direct call: WaitingRequest, at id: BucketID, key: KeyBytes, now: ClockTime) {
+        open[at: place(of: id, key: key, now: now)].repeatLater(CollectionOfOne(call))
+        waitingCount += 1
+    }
+
+    /// Goes on with an account after a direct call's answer, which has outdated its allowance.
+    mutating func resume(_ id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
+        guard isOpen(id) else { return }
+        endLoan(of: id, keys: &keys, store: store, now: now)
+        due.append(id)
+    }
+
+    mutating func noteDirectCalls(unansweredSince: ClockTime?) {
+        operations.noteDirectCalls(unansweredSince: unansweredSince)
+    }
+
+    // MARK: Turns
 
     mutating func giveUp(_ turn: GivenUpTurn, now: ClockTime) {
         operations.send(.giveUp(turn), Asked(concernsLoan: true, since: now))
     }
 
-    /// Closes an operation that is in no account's queue. `body` gets the call that waits for it, if one still does.
-    /// Returns false if the operation was given up.
-    @discardableResult
-    mutating func close(_ number: UInt64, callers: inout Callers, now: ClockTime, _ body: (OpenCall) -> Void) -> Bool {
-        guard let asked = operations.answered(number, now: now) else { return false }
-        guard let step = asked.requests.dropFirst(asked.timedOut).first?.step else { return true }
-        if let call = step.call { body(call) }
-        waitingCount -= 1
-        callers.answered(step)
-        return true
-    }
+    /// Takes the log's answer about a turn that was given up. Returns false if nobody has waited for it.
+    mutating func closeTurn(_ number: UInt64, now: ClockTime) -> Bool { operations.answered(number, now: now) != nil }
 
     // MARK: The replica
 
@@ -316,7 +341,8 @@ struct OpenAccounts: ~Copyable {
             let (answer, demand) = look(at: request, in: replica, now: now)
         else { return nil }
         recent.keep(demand, of: bucket.id)
-        return view(of: bucket, asked: bucket, key: request.keyBytes, policy, answer, now: now)
+        return directory?.view(
+            of: bucket, asked: bucket, key: request.keyBytes, policy, answer, spares: &spareViews, now: now)
     }
 
     /// The token bucket of a request's plan, if that bucket's decision is all that the caller needs.
@@ -357,34 +383,29 @@ struct OpenAccounts: ~Copyable {
         _ answer: AccountAnswer, to number: UInt64, callers: inout Callers, turns: inout CallerTurns,
         keys: inout HotKeys, store: some AllowanceStore, now: ClockTime
     ) {
-        guard let asked = operations.answered(number, now: now) else { return }
-        var waiting: Slice<ShortList<WaitingRequest>> { asked.requests.dropFirst(asked.timedOut) }
-        guard let bucket = asked.account, let directory else {
-            if answer.result == .admitted, asked.timedOut > 0 { cancelReservation(of: asked.requests[0], now: now) }
-            for request in waiting { takeWord(answer, for: request, callers: &callers, now: now) }
+        guard let asked = operations.answered(number, now: now), let bucket = asked.account, let directory else {
             return
         }
+        var waiting: Slice<ShortList<WaitingRequest>> { asked.requests.dropFirst(asked.timedOut) }
         let account: RequestedBucket = directory.account(of: bucket, key: asked.requests[0].request.key)
         let at: Int = open.place(of: account.id)!
         open[at: at].noteAnswered(requests: asked.requests.count, isOfCall: asked.isOfCall, borrows: asked.concernsLoan)
         due.append(account.id)
         guard answer.result != .postponed || asked.isOfCall else { return open[at: at].repeatLater(waiting) }
+        waitingCount -= asked.requests.count - asked.timedOut
         guard answer.result != .withheld, answer.result != .postponed else {
-            for request in waiting { takeWord(answer, for: request, callers: &callers, now: now) }
+            // The answers to its other permits say whether a call has failed.
+            for request in waiting { callers.postpone(request) }
             return
         }
-        waitingCount -= asked.requests.count - asked.timedOut
         let policy: AccountPolicy? = directory.policy(of: account)
         if let cause = answer.result.failure ?? (policy == nil && !account.isOfCaller ? .starting : nil) {
             for request in waiting { callers.fail(request, cause) }
             return
         }
-        let view: AccountView = view(of: account, asked: bucket, key: open[at: at].key, policy, answer, now: now)
-        // The answer counts this holder's own loan as borrowed, but the holder knows what has become of it.
-        if hasLoan(of: account.id), let own = open[at: at].loan, own.isInWindows(of: answer) {
-            view.discount(borrowed: own.view.answer.lent)
-        }
-        let hasTokens: Bool = asked.isOfCall && open[at: at].loan?.view.answer.lent ?? 0 > 0
+        let view: AccountView = directory.view(
+            of: account, asked: bucket, key: open[at: at].key, policy, answer, spares: &spareViews, now: now)
+        let hasTokens: Bool = hasLoans && discountOwnLoan(in: view) && asked.isOfCall
         decide(asked, by: view, besideLoan: hasTokens, callers: &callers, turns: &turns, keys: &keys, now: now)
         // If the allowance had enough tokens for this permit of a call, it was not returned, and stays.
         let keepsLoan: Bool = asked.isOfCall && answer.lent == 0 && answer.admitted > 0 && hasLoan(of: account.id)
@@ -393,42 +414,12 @@ struct OpenAccounts: ~Copyable {
         for request in asked.requests { callers.retire(request) }
     }
 
-    @inline(__always)
-    private mutating func view(
-        of account: RequestedBucket, asked: RequestedBucket, key: KeyBytes, _ policy: AccountPolicy?,
-        _ answer: AccountAnswer, now: ClockTime
-    ) -> AccountView {
-        .made(
-            from: &spareViews, of: account,
-            rate: asked.isInLog ? nil : directory?.rate(of: asked, key: key, plan: answer.plan),
-            tier: policy.flatMap { policy in policy.index(of: answer.plan).map { policy.tiers[$0] } },
-            answer: answer, heardAt: now)
-    }
-
-    /// Takes an answer without an account's state: one about a reservation, or one that asks to send a call again.
-    private mutating func takeWord(
-        _ answer: AccountAnswer, for waiting: WaitingRequest, callers: inout Callers, now: ClockTime
-    ) {
-        waitingCount -= 1
-        if answer.result.isRepeat, let call = waiting.step?.call {
-            return call.replay(answer, callers: &callers, now: now)
-        }
-        if answer.result == .admitted { return callers.decide(waiting, .admitted(limit: 0)) }
-        guard let step = waiting.step, answer.result == .withheld || answer.result == .postponed else {
-            return callers.fail(waiting, answer.result.failure ?? .timeout)
-        }
-        // The answers to its permits say whether a call has failed.
-        if step.kind != .reservation { step.call?.postpone() }
-        callers.answered(step)
-    }
-
-    /// Ends a reservation that the log has kept after its caller was told that nobody could decide. With an
-    /// idempotency key, it stays for the repeat.
-    private mutating func cancelReservation(of late: WaitingRequest, now: ClockTime) {
-        guard late.request.bucket.onIsolation == .deny, !late.hasID, let id = late.step?.call?.reservation?.id else {
-            return
-        }
-        operations.send(.end(reservation: id, actual: .all(0)), Asked(since: now))
+    /// An answer counts this holder's own loan as borrowed, but the holder knows what has become of it. Returns whether
+    /// it has a loan with tokens.
+    func discountOwnLoan(in view: AccountView) -> Bool {
+        guard let at = open.place(of: view.account.id), let own = open[at: at].loan else { return false }
+        if own.isInWindows(of: view.answer) { view.discount(borrowed: own.view.answer.lent) }
+        return own.view.answer.lent > 0
     }
 
     private mutating func decide(
@@ -448,12 +439,9 @@ struct OpenAccounts: ~Copyable {
                 var result = AccountResult(view: view, spent: before, tokens: tokens, isRefused: !isAdmitted)
                 (result.isOverRate, result.metOwnLoan) = (view.answer.rate?.isShort == true, besideLoan)
                 take(result, for: waiting, callers: &callers, turns: &turns, keys: &keys, now: now)
-            } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, waiting.id == nil, !waiting.passesAlone
-            {
-                // The caller has timed out, so the tokens go back. A reservation in the log ends as a whole.
-                if waiting.step?.call?.reservation == nil || role.isClient {
-                    unused.append(AccountResult(view: view, spent: before, tokens: tokens))
-                }
+            } else if isAdmitted, tokens > 0, waiting.request.purpose == .take, !waiting.passesAlone {
+                // The caller has timed out, so the tokens go back.
+                unused.append(AccountResult(view: view, spent: before, tokens: tokens))
             }
         }
     }
@@ -467,14 +455,8 @@ struct OpenAccounts: ~Copyable {
             step.call?.take(result, for: step, request: waiting.request, now: now)
             return callers.answered(step)
         }
-        guard !result.view.answer.result.isRepeat else {
-            let call = OpenCall(waiting, permits: PermitProgress.all(of: waiting.request, movingBy: nil))
-            call.take(repeat: result.view, for: 0)
-            return call.replay(result.view.answer, callers: &callers, now: now)
-        }
         noteTraffic(of: result, waiting.request, keys: &keys, now: now)
         callers.decide(waiting, result.decision(about: waiting.request, now: now))
-        guard !waiting.hasID else { return }
         callers.amendLastDecision { turns.note(result, of: waiting.request, to: &$0, now: now) }
     }
 
@@ -578,7 +560,7 @@ struct OpenAccounts: ~Copyable {
         sendReturned(store.withTable(for: id) { $0.accounts.returned.takeAll() }, now: now)
     }
 
-    /// The same before a call that takes another way to the log.
+    /// The same before a call that a client passes to its node.
     mutating func makeWay(to id: BucketID, keys: inout HotKeys, store: some AllowanceStore, now: ClockTime) {
         guard open.place(of: id) != nil else { return }
         returnAll(of: id, keys: &keys, store: store, now: now)
@@ -639,7 +621,8 @@ struct OpenAccounts: ~Copyable {
     /// Renews and returns allowances, repeats requests, and times them out. A client also gives up the operations that
     /// its node has left unanswered for longer than `patience`.
     mutating func review(
-        patience: Int64, callers: inout Callers, turns: inout CallerTurns, keys: inout HotKeys,
+        patience: Int64, direct: borrowing DirectCalls, callers: inout Callers, turns: inout CallerTurns,
+        keys: inout HotKeys,
         store: some AllowanceStore, now: ClockTime
     ) {
         guard !open.isEmpty || !operations.isEmpty, now >= nextReview else { return }
@@ -655,7 +638,7 @@ struct OpenAccounts: ~Copyable {
                 now: now)
         }
         for id in open.keys(where: { $0.needsReview(now: now) }).sorted() {
-            for late in open[known: id].review(now: now) {
+            for late in open[known: id].review(isAhead: direct.isAhead(of: id), now: now) {
                 waitingCount -= 1
                 callers.decideAlone(late, cause: .timeout)
             }

@@ -51,10 +51,6 @@ struct CallerTurns: ~Copyable {
         to decided: inout Holder.Decided, now: ClockTime
     ) {
         decided.admission = admission
-        guard call?.id == nil else {
-            if role.isClient { _ = take(named: admission.value) }
-            return
-        }
         guard decided.decision.dueIn > 0 else { return }
         let request: PendingRequest = call?.permits[0].request ?? waiting.request
         guard decided.decision.hasTurn(for: request, now: now) else { return }

@@ -73,6 +73,13 @@ struct Callers: ~Copyable {
         if call.mustAskAgain { postponed.append(call) } else { ready.append(call) }
     }
 
+    /// Takes the log's answer that a step's call must be sent again, unless another step refuses it.
+    mutating func postpone(_ waiting: WaitingRequest) {
+        guard let step = waiting.step else { return decideAlone(waiting, cause: .timeout) }
+        step.call?.postpone()
+        answered(step)
+    }
+
     mutating func resumePostponedCalls() { ready += postponed.takeAll() }
 
     mutating func takeReadyCalls() -> [OpenCall] { ready.takeAll() }
@@ -107,6 +114,33 @@ struct Callers: ~Copyable {
             Holder.Decided(
                 sink: waiting.sink, number: waiting.request.number, decision: decision, joint: joint,
                 arrived: waiting.arrived))
+    }
+
+    /// Answers a call whose idempotency key the log knew. That is no decision for the metrics, trials or recordings.
+    mutating func replay(
+        _ earlier: AccountAnswer, to waiting: WaitingRequest, permits: [PermitProgress], now: ClockTime
+    ) {
+        let isConflict: Bool = earlier.result == .conflict
+        let decisions: [Decision] = permits.map { permit in
+            let burst: Int64 = permit.request.bucket.burst
+            guard !isConflict else { return .conflict(limit: burst) }
+            return permit.account?.replay(of: permit.request, now: now) ?? .admitted(limit: burst)
+        }
+        var joint = JointAnswer(decisions, refusing: [])
+        var decision: Decision =
+            !decisions.isEmpty ? decisions[joint.deciding] : isConflict ? .conflict(limit: 0) : .admitted(limit: 0)
+        if !isConflict { decision = decision.showing(.replayed) }
+        switch isConflict ? nil : waiting.request.joint?.kind {
+        case .reserve?: (joint.reservation, joint.fate) = (earlier.firstResult, earlier.fate)
+        case .charge?, .end?, .progress?, .undo?: break
+        case .acquire?, nil:
+            guard !isConflict, waiting.request.purpose != .charge, let view = permits.first?.account?.view else {
+                break
+            }
+            decision.dueIn = min(view.time(until: Int64(clamping: earlier.firstResult), now: now), Rule.maximumDelay)
+            decision.noteTurn(now: now)
+        }
+        answer(waiting, decision, waiting.request.joint == nil ? nil : joint)
     }
 
     /// Lets `body` add to the decision that was just made.
@@ -151,6 +185,18 @@ struct Callers: ~Copyable {
 
     // MARK: Without the cluster
 
+    /// Answers a call that cannot be taken.
+    mutating func turnAway(_ waiting: WaitingRequest, _ cause: Decision.Cause, now: ClockTime) {
+        let failure: Decision = .unavailable(cause, limit: waiting.request.bucket.burst)
+        guard waiting.request.joint != nil else { return decide(waiting, failure) }
+        let decisions: [Decision] = PermitProgress.all(of: waiting.request, movingBy: nil).map { permit in
+            var decision: Decision = failure
+            note(&decision, about: permit.request, tells: false, arrived: now)
+            return decision
+        }
+        answer(waiting, failure, JointAnswer(decisions: decisions))
+    }
+
     /// Ends a request that nobody could decide.
     mutating func fail(_ waiting: WaitingRequest, _ cause: Decision.Cause) {
         if cause == .timeout { return decideAlone(waiting, cause: .timeout) }
@@ -159,6 +205,7 @@ struct Callers: ~Copyable {
 
     /// Decides a request by its rule's `onIsolation`.
     mutating func decideAlone(_ waiting: WaitingRequest, cause: Decision.Cause = .isolated) {
+        guard waiting.step != nil || waiting.isUsualCall else { return decideAlone(call: waiting, cause: cause) }
         let bucket = waiting.request.bucket
         counters.isolated += 1
         // Only the owner can charge a bucket or take tokens back.
@@ -180,6 +227,23 @@ struct Callers: ~Copyable {
             var decision = Decision.admitted(limit: bucket.burst)
             decision.isIsolated = true
             decide(waiting, decision)
+        }
+    }
+
+    /// The same for a direct call that has a list of permits, or may only be replayed.
+    private mutating func decideAlone(call waiting: WaitingRequest, cause: Decision.Cause) {
+        let permits: [PermitProgress] = PermitProgress.all(of: waiting.request, movingBy: directory)
+        if waiting.onlyRecalls {
+            counters.isolated += UInt64(permits.count)
+            return answer(waiting, .unavailable(.timeout, limit: 0), nil)
+        }
+        // A reservation counts beside its permits, and a correction has none.
+        if permits.isEmpty || waiting.reserves { counters.isolated += 1 }
+        guard !permits.isEmpty else {
+            return answer(waiting, .unavailable(cause, limit: waiting.request.bucket.burst), JointAnswer())
+        }
+        for step in OpenCall(waiting, permits: permits).stepsWithoutLog(cause, callers: &self) {
+            decideAlone(step, cause: cause)
         }
     }
 

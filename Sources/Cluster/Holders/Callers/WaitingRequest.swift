@@ -61,21 +61,23 @@ final class WaitingRequest {
     // MARK: In the log
 
     /// Whether it counts nothing in its account.
-    var isRead: Bool {
-        guard let step else { return false }
-        return step.kind == .read || step.kind == .remember || step.call?.onlyRecalls == true
-    }
+    var isRead: Bool { step?.kind == .read }
 
-    /// Whether it takes an idempotency key to its account.
-    var hasID: Bool {
-        step.map { $0.call?.id != nil && $0.kind != .take && $0.kind != .look } ?? (request.idempotencyKey != nil)
-    }
+    /// Whether it is one of the ``DirectCalls``, if it is in an account's queue.
+    var isDirect: Bool { request.idempotencyKey != nil }
 
-    /// The id that it takes to its account.
-    var id: CallID? {
-        guard hasID else { return nil }
-        guard let step, let call = step.call, var id = call.id else { return CallID(of: request) }
-        if step.kind == .read || call.onlyRecalls { id.use = .check }
+    /// Whether it is a call for one permit that may count. Its answer is then a single decision.
+    var isUsualCall: Bool { request.joint == nil && !onlyRecalls }
+
+    var reserves: Bool { if case .reserve? = request.joint?.kind { true } else { false } }
+
+    /// See ``PendingRequest/onlyRecalls``.
+    var onlyRecalls: Bool { (request.joint != nil || request.bucket.isForRepeats) && request.onlyRecalls }
+
+    /// The id that it takes to its accounts.
+    var callID: CallID? {
+        var id: CallID? = CallID(of: request)
+        if onlyRecalls { id?.use = .check }
         return id
     }
 
@@ -87,23 +89,15 @@ final class WaitingRequest {
         return call.permits[step.permit].need
     }
 
-    /// See ``AccountRequest/wait``.
-    var ownersWait: Int64 {
-        guard let step, step.kind == .count || step.kind == .remember, let call = step.call, call.id != nil,
-            request.purpose == .take, !request.bucket.isShadow
-        else { return 0 }
-        return min(call.permits[step.permit].rate?.dueIn ?? 0, Rule.maximumDelay)
-    }
-
     /// Whether the request's call passes by `onIsolation`, although the log has not answered in time.
-    var passesAlone: Bool { step?.call?.refusing.isEmpty ?? (request.bucket.onIsolation == .allow) }
+    var passesAlone: Bool { step?.call?.permits.refusing.isEmpty ?? (request.bucket.onIsolation == .allow) }
 
     /// Whether the log can decide both as one group.
     func isLike(_ other: WaitingRequest) -> Bool {
         let (a, b) = (request, other.request)
         return a.purpose == .take && b.purpose == .take && a.cost > 0 && a.cost == b.cost && a.isDemand == b.isDemand
             && a.bucket.id == b.bucket.id && a.bucket.hasSameAccountLimits(as: b.bucket) && !a.bucket.saturates
-            && isRead == other.isRead && !hasID && !other.hasID && need == other.need
+            && isRead == other.isRead && !other.isDirect && need == other.need
             // Each turn is an operation of its own.
             && (!a.bucket.isInLog || a.maximumWait == 0 && b.maximumWait == 0 && a.bucket.priority == b.bucket.priority)
     }

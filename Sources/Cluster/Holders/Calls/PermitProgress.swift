@@ -24,19 +24,14 @@ struct PermitProgress {
 
     /// The permits of a call. If it needs the log, their rules move there by `directory`, which is nil at a client.
     static func all(of request: PendingRequest, movingBy directory: RuleDirectory?) -> [PermitProgress] {
-        // An account has the idempotency keys, under any rule.
         let hasID: Bool = request.idempotencyKey != nil
         guard request.joint?.kind != .undo else { return [] }
-        guard let joint = request.joint else {
-            var own: PendingRequest = request
-            own.mayBeBlocked = own.mayBeBlocked || hasID
-            return [PermitProgress(own, need: .required)]
-        }
+        guard let joint = request.joint else { return [PermitProgress(request, need: .required)] }
         // A shadow rule refuses nobody, so it moves no other rule.
         let reserves: Bool = if case .reserve = joint.kind { true } else { false }
         let needsLog: Bool = hasID || reserves || joint.permits.count { !$0.bucket.isShadow } > 1
         // A call that can only be replayed counts nothing, so its rules stay where they are.
-        let mayCount: Bool = !joint.permits.contains(where: \.bucket.isForRepeats)
+        let mayCount: Bool = !request.onlyRecalls
         return joint.permits.map { permit in
             let moves: Bool = mayCount && (needsLog || permit.bucket.isShadow && joint.permits.count > 1)
             let moved: RequestedBucket? = moves ? directory?.inLog(permit.bucket, key: KeyBytes(permit.key)) : nil
@@ -45,7 +40,7 @@ struct PermitProgress {
                 purpose: joint.kind == .charge && permit.cost > 0 ? .charge : .take, number: 0)
             // Most of a reservation usually comes back, so it earns its holder no allowance.
             own.isDemand = joint.kind == .acquire
-            own.mayBeBlocked = hasID || request.mayBeBlocked && permit.bucket.ruleHash != 0
+            own.mayBeBlocked = request.mayBeBlocked && permit.bucket.ruleHash != 0
             return PermitProgress(own, need: permit.need)
         }
     }
@@ -98,15 +93,25 @@ struct PermitProgress {
         }
         return AccountResult(view: account.view, spent: account.spent + used, tokens: account.tokens - used)
     }
+}
 
-    /// Its part of its call's reservation.
-    func reservedPart(in directory: RuleDirectory?) -> Reserved.Part {
-        let (bucket, key) = (request.bucket, request.key)
-        let account: BucketID = directory?.account(of: bucket, key: key).id ?? bucket.id
-        // A permit that a shadow rule has refused holds nothing.
-        var part = Reserved.Part(account: account, rule: bucket.ruleHash, cost: outcome == .allowed ? request.cost : 0)
-        if needsCount { part.limits = bucket.limits(key: KeyBytes(key), in: directory) }
-        if bucket.isWatched, key.count <= Reserved.Part.maximumKeyBytes { part.watchedKey = key }
-        return part
+extension [PermitProgress] {
+    /// The permits that keep their call from passing.
+    var refusing: [Int] {
+        guard contains(where: { $0.outcome != .allowed }) else { return [] }
+        let over: [Int] = JointCall.refusing(map { ($0.need, $0.outcome != .limited) })
+        return indices.filter { self[$0].outcome == .unavailable || over.contains($0) }
     }
+
+    /// Whether the log has refused them while this holder's own loans had their tokens. That can happen because a call
+    /// for several permits does not wait for a renewal that is in flight.
+    var areRefusedOnlyByOwnLoans: Bool {
+        let over: [Int] = refusing
+        return !over.isEmpty && allSatisfy { $0.alone == nil }
+            && over.allSatisfy { self[$0].account?.metOwnLoan == true }
+    }
+
+    /// Whether their reservation must not pass without the log. Only its node could end it then, which is acceptable if
+    /// no rule says `deny`.
+    var needTheLog: Bool { contains { $0.request.bucket.onIsolation == .deny } }
 }

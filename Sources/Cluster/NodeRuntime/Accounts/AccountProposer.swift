@@ -60,6 +60,16 @@ struct AccountProposer: ~Copyable {
         )
     }
 
+    /// See ``Holder/submit(direct:sink:store:now:replica:)``.
+    mutating func submit(
+        direct request: PendingRequest, sink: Int, to holder: inout Holder, from replica: borrowing Replica,
+        store: some AllowanceStore, now: ClockTime
+    ) {
+        holder.submit(direct: request, sink: sink, store: store, now: now) {
+            batcher.answer(&$0, from: replica.state.accounts, context: context(of: replica), now: now)
+        }
+    }
+
     /// Lets the holder work on its accounts, with the answers that the replica can give.
     mutating func serve(
         _ holder: inout Holder, from replica: borrowing Replica, store: some AllowanceStore, now: ClockTime

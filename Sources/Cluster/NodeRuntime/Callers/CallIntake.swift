@@ -5,7 +5,7 @@ import MillraceLimiterCore
 import MillraceOwners
 
 /// Gives the holder the requests that the table could not decide. Those for a quiet key of this node go straight on to
-/// the owner.
+/// the owner, and those that no allowance can decide take the direct lane to the log.
 struct CallIntake: ~Copyable {
     /// The keys of the last requests that this node owns. It is a property only to reuse its memory.
     private var ownKeys: [KeyIdentity?] = []
@@ -13,7 +13,7 @@ struct CallIntake: ~Copyable {
     /// Takes a list of requests. It goes through them twice, so that their memory is on its way when it is needed.
     mutating func submit(
         _ requests: [PendingRequest], sink: Int, holder: inout Holder, owner: inout Owner,
-        accounts: inout AccountProposer, replica: borrowing Replica, now: ClockTime
+        accounts: inout AccountProposer, replica: borrowing Replica, store: some AllowanceStore, now: ClockTime
     ) {
         var requests: [PendingRequest] = requests
         ownKeys.removeAll(keepingCapacity: true)
@@ -33,6 +33,10 @@ struct CallIntake: ~Copyable {
         }
         for i in requests.indices {
             replica.state.accounts.prefetch(requests[i].bucket, .page)
+            if requests[i].isDirect {
+                accounts.submit(direct: requests[i], sink: sink, to: &holder, from: replica, store: store, now: now)
+                continue
+            }
             CallIntake.submit(
                 requests[i], key: ownKeys[i], sink: sink, holder: &holder, owner: &owner, state: replica.state, now: now
             )
