@@ -64,8 +64,9 @@ extension ReplicatedState {
         followRules()
         if format >= .slots { slots = try reader.readSlotTable() }
         if format >= .ledger { try restores.read(from: &reader) }
-        if reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
-        if reader.remaining > 0, format >= .rows { try watches.read(from: &reader) }
+        // Earlier formats end here if there have never been domains.
+        if format >= .rows || reader.remaining > 0 { domainHistory = try Domains(from: &reader, format: format) }
+        if format >= .rows { try watches.read(from: &reader) }
         try reader.finish()
     }
 }

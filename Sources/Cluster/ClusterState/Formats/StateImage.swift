@@ -75,8 +75,8 @@ public struct StateImage: Sendable {
         accounts.encode(into: &writer)
         writer.write(slots)
         restores.encode(into: &writer)
-        if domains != Domains() || !watches.isEmpty { writer.write(domains) }
-        if !watches.isEmpty { watches.encode(into: &writer) }
+        writer.write(domains)
+        if format >= .rows { watches.encode(into: &writer) }
         return writer.bytes
     }
 
