@@ -117,7 +117,7 @@ extension Mutant {
         Mutant(
             "quotas.unheard-allowance-kept",
             "A node keeps the allowance of a client that has disconnected.",
-            .remove("submit(.putBack(returned), for: caller, now: now)", in: runtime),
+            .expression("clients.hasLeft(ClientID(id))", becomes: "id == 0 && id != 0", in: runtime),
             regression: "allowance-for-a-client-that-has-gone.json"),
         Mutant(
             "quotas.lends-by-limit",

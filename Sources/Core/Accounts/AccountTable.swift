@@ -97,7 +97,7 @@ package struct AccountTable: ~Copyable {
     package mutating func apply(_ batch: AccountBatch, at index: LogIndex, drift: DriftBound, isAnswered: Bool = true)
         -> [AccountOutcome]?
     {
-        advance(by: batch.clock, operations: batch.operations.records)
+        advance(by: batch.clock, operations: batch.operations.count)
         // A snapshot without calls would lack what a batch with a deadline does.
         guard batch.deadline.map({ !semantics.lacksCalls && clock.steady <= $0 }) ?? true,
             proposers.accept(batch, at: index)

@@ -36,10 +36,7 @@ public enum AccountOperation: Hashable, Sendable {
 
     /// The number of records that encode it. A call has one for each permit, and one for its reservation. The limits of
     /// log entries and messages count records, and a client gets an answer to each.
-    package var records: Int {
-        guard case .call(let call) = self else { return 1 }
-        return call.permits.count + (call.reservation == nil ? 0 : 1)
-    }
+    package var records: Int { if case .call(let call) = self { call.records } else { 1 } }
 
     /// Whether it only brings tokens back.
     package var returnsTokens: Bool {
@@ -76,7 +73,8 @@ public enum AccountOperation: Hashable, Sendable {
         }
     }
 
-    /// The hash of the rule that a holder's operation is about; nil for a call, and for a window that a caller has brought.
+    /// The hash of the rule that a holder's operation is about. It is nil for a call, and for a window that a caller
+    /// has brought.
     public var rule: UInt64? {
         let limits: AccountLimits
         switch self {

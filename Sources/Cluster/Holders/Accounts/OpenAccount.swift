@@ -39,10 +39,10 @@ struct OpenAccount {
 
     var isInRound: Bool { operations > 0 }
     var awaitsAnswers: Bool { operations + callOperations > 0 }
-    var isIdle: Bool { !awaitsAnswers && queue.isEmpty && repeated.isEmpty && loan == nil }
+    @inline(__always) var isIdle: Bool { !awaitsAnswers && queue.isEmpty && repeated.isEmpty && loan == nil }
 
     /// Whether requests wait in the queue, and none is ahead of them.
-    var hasRequestsToServe: Bool { !queue.isEmpty && operationsWithRequests == 0 && repeated.isEmpty }
+    @inline(__always) var hasRequestsToServe: Bool { !queue.isEmpty && operationsWithRequests == 0 && repeated.isEmpty }
 
     func needsReview(now: ClockTime) -> Bool {
         loan != nil || !repeated.isEmpty || queue.first?.deadline ?? now + 1 <= now

@@ -74,7 +74,7 @@ struct EmbeddedClients: ~Copyable {
 
     // MARK: Operations on accounts
 
-    /// Notes that a client has sent so many records of operations, numbered from `first`. Returns false if they are copies.
+    /// Notes that a client has sent so many records, numbered from `first`. Returns false if they are copies.
     mutating func received(records count: Int, first: UInt64, from client: ClientID) -> Bool {
         guard first >= operations[client, default: Operations()].nextNumber else { return false }
         operations[client, default: Operations()].nextNumber = first + UInt64(count)

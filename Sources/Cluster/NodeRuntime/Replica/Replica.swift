@@ -406,7 +406,7 @@ extension Command {
         case .covers(let covers, _): covers.reduce(0) { $0 + $1.bounds.count } < GroupCommit.largeBatch
         // A lone caller may look at the key through another node next.
         case .accounts(let batch):
-            (2..<GroupCommit.largeBatch).contains(batch.operations.records)
+            (2..<GroupCommit.largeBatch).contains(batch.operations.count)
                 && !batch.operations.contains { if case .change = $0 { true } else { false } }
         default: false
         }

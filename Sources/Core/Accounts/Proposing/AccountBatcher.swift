@@ -38,8 +38,9 @@ package struct AccountBatcher: Sendable {
         var since: ClockTime
         /// What it may take of the budget.
         var takes: AccountBudget.Amounts
-        /// That of its operation, which is costly to read.
+        /// Those of its operation, which is costly to read.
         var account: BucketID?
+        var records: Int = 1
         let inPlace = InPlace()
 
         /// Adds 1 or -1 to the count of each account that it concerns.
@@ -194,7 +195,10 @@ package struct AccountBatcher: Sendable {
             takes.places = 1
         default: break
         }
-        return add(Pending(operation: operation, caller: caller, since: now, takes: takes, account: operation.account))
+        return add(
+            Pending(
+                operation: operation, caller: caller, since: now, takes: takes, account: operation.account,
+                records: operation.records))
     }
 
     /// The same for a request, which is too large to be copied at each step.
@@ -318,7 +322,7 @@ package struct AccountBatcher: Sendable {
             guard inFlight.isEmpty || isTick || queue.count >= GroupCommit.largeBatch else { break }
             var (count, records, bytes): (Int, Int, Int) = (0, 0, 0)
             queue.span.extracting(first: AccountOperation.maximumPerBatch).forEachInPlace { i, pending in
-                records += pending.operation.records
+                records += pending.records
                 bytes += pending.operation.maximumBytes
                 if i == 0 || bytes <= Self.maximumBytes && records <= AccountOperation.maximumPerBatch { count += 1 }
             }

@@ -60,7 +60,7 @@ package struct Ruling: Sendable {
     /// Ends it without a decision.
     mutating func stop(_ result: CallResult) { (answer, rate) = (AccountAnswer(result), nil) }
 
-    /// What it means for the permit's call. The full outbox of a shadow rule must not keep the other permits from passing.
+    /// What it means for the permit's call. A shadow rule's full outbox must not stop the other permits.
     func result(for permit: Permit) -> CallResult {
         answer.result == .undecided(.journalFull) && permit.request.terms?.need == .optional
             ? .refused(by: .room) : answer.result

@@ -114,8 +114,8 @@ package final class AccountView: @unchecked Sendable {
             .max { answer.windows[$0].length < answer.windows[$1].length } == window
     }
 
-    /// How long a request waits until a quota has the `missing` tokens. Those that were taken since the answer come back
-    /// last.
+    /// How long a request waits until a quota has the `missing` tokens. Those that were taken since the answer come
+    /// back last.
     private func wait(for cost: Int64, missing: Int64, in window: Int, _ standing: LimitStanding, now: ClockTime)
         -> Wait
     {

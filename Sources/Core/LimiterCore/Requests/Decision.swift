@@ -116,14 +116,14 @@ public struct Decision: Equatable, Sendable {
     /// Whether the key has a quota of 0 and too few credits. Waiting does not help it.
     public var needsCredits: Bool { !isShadowed && wait == .untilCredits }
 
-    /// The ``wait`` as one number of nanoseconds, as embedded clients are sent it. It is -1 if there is no wait or no end
-    /// to it.
+    /// The ``wait`` as one number of nanoseconds, as embedded clients are sent it. It is -1 if there is no wait, or
+    /// no end to it.
     package var retryAfter: Int64 { wait == .untilCredits ? Decision.untilCredits : wait?.time ?? -1 }
     /// The ``retryAfter`` of ``Wait/untilCredits``.
     package static let untilCredits: Int64 = 1 << 62
 
-    /// The ``wait`` for a protocol that must name a time, in nanoseconds. A key that needs credits waits for its window's
-    /// end.
+    /// The ``wait`` for a protocol that must name a time, in nanoseconds. A key that needs credits waits for its
+    /// window's end.
     package var finiteWait: Int64 { wait == .untilCredits ? max(resetAfter, 1_000_000_000) : wait?.time ?? 0 }
 
     /// The virtual time of the tokens that a rate's bucket lacks.

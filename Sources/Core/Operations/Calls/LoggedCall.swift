@@ -25,6 +25,9 @@ public struct LoggedCall: Hashable, Sendable {
         }
     }
 
+    /// See ``AccountOperation/records``.
+    package var records: Int { permits.count + (reservation.map { _ in 1 } ?? 0) }
+
     package init(_ permits: [AccountRequest], reserving reservation: Reserved? = nil) {
         (self.permits, self.reservation) = (permits, reservation)
     }

@@ -40,6 +40,8 @@ private struct OperationList {
     mutating func add(_ permit: consuming AccountRequest, toCall number: UInt32) {
         if number != self.number { endCall() }
         self.number = number
+        // Most calls have two permits.
+        if permits.isEmpty { permits.reserveCapacity(2) }
         permits.append(permit)
     }
 
@@ -65,8 +67,11 @@ extension AccountReturn {
 
 extension ByteWriter {
     package mutating func write(_ operations: [AccountOperation]) {
-        write(UInt32(operations.records))
-        operations.span.forEachInPlace { write($1, as: UInt32($0 + 1)) }
+        let start: Int = count
+        var records: UInt32 = 0
+        write(records)
+        operations.span.forEachInPlace { write($1, counting: &records) }
+        patch(records, at: start)
     }
 
     @inline(__always)
@@ -99,10 +104,13 @@ extension ByteWriter {
         if request.wait > 0 { write(varying: request.wait - 1) }
     }
 
-    private mutating func write(_ operation: AccountOperation, as number: UInt32) {
+    private mutating func write(_ operation: AccountOperation, counting records: inout UInt32) {
+        records += 1
         switch operation {
         case .request(let request): write(request, inCall: nil)
         case .call(let call):
+            let number: UInt32 = records
+            records = records + UInt32(call.records) - 1
             call.permits.span.forEachInPlace { write($1, inCall: number) }
             guard let reserved = call.reservation else { return }
             write(UInt8(reserved.billsProgress ? 19 : 5))
@@ -249,7 +257,7 @@ extension ByteReader {
         if parts.contains(.key) { request.key = try readKey() }
         if parts.contains(.id) { request.id = try CallID(from: &self) }
         if parts.contains(.wait) { request.wait = try readVarying(upTo: Rule.maximumDelay - 1) + 1 }
-        if let number { list.add(request, toCall: number) } else { list.add(.request(request)) }
+        if let number { list.add(consume request, toCall: number) } else { list.add(.request(consume request)) }
     }
 
     package mutating func readReturn(kind: UInt8) throws(DecodingFailure) -> AccountReturn {
