@@ -257,7 +257,7 @@ extension ByteReader {
         if parts.contains(.key) { request.key = try readKey() }
         if parts.contains(.id) { request.id = try CallID(from: &self) }
         if parts.contains(.wait) { request.wait = try readVarying(upTo: Rule.maximumDelay - 1) + 1 }
-        if let number { list.add(consume request, toCall: number) } else { list.add(.request(consume request)) }
+        if let number { list.add(request, toCall: number) } else { list.add(.request(request)) }
     }
 
     package mutating func readReturn(kind: UInt8) throws(DecodingFailure) -> AccountReturn {
