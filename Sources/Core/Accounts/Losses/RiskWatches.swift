@@ -116,6 +116,5 @@ package struct RiskWatches: Sendable {
             }
             watches[rule] = Watch(risk: risk, since: since, until: until)
         }
-        guard !isEmpty else { throw DecodingFailure("an empty list of watched changes") }
     }
 }
