@@ -1,7 +1,7 @@
 /** @import { CallOptions, ClientOptions, Permit } from "millrace-client" */
 /** @import { Node } from "./nodes.js" */
 /** @import { Receipt } from "./receipt.js" */
-/** @import { Attempt, Invocation } from "./requests.js" */
+/** @import { Attempt, Invocation, Reply } from "./requests.js" */
 import { Backlog } from "./backlog.js";
 import { entryOf } from "./batch.js";
 import { checkCount, checkNoOthers, checkTimeout } from "./encoding.js";
@@ -65,6 +65,8 @@ export class Cluster {
   #joiner;
   #places;
   #joinedPlaces;
+  /** The places that one node may hold. Otherwise a leader that has just stalled would get them all. */
+  #share;
   /**
    * The rules that may let a call wait, each with the time at which that is forgotten.
    * @type {Map<string, number>}
@@ -90,6 +92,7 @@ export class Cluster {
     this.#attemptTimeoutMs = Math.min(checkTimeout("attemptTimeoutMs", attemptTimeoutMs), HOUR_MS);
     this.#transport = new Transport(token, ca);
     this.#nodes = new Nodes(addresses, ca !== undefined, (url) => this.#health(url));
+    this.#share = Math.ceil(places / this.#nodes.count);
     this.#joiner = new Joiner(this.#transport, this.#nodes, maxInFlight ?? JOINED_PLACES);
   }
 
@@ -230,9 +233,7 @@ export class Cluster {
     const { signal, receipt = { unanswered: 0 } } = call;
     receipt.unanswered++;
     try {
-      const reply = await (entry === undefined
-        ? sendAlone(this.#transport, this.#nodes.chooseFor(attempt, []), attempt)
-        : this.#joiner.join(attempt, entry));
+      const reply = await (entry === undefined ? this.#sendAlone(attempt) : this.#joiner.join(attempt, entry));
       const { node, sentAt } = attempt;
       if (!reply || !node || !sentAt) {
         receipt.unanswered--;
@@ -248,6 +249,7 @@ export class Cluster {
       // Even a node that is cut off can tell that a call is wrong.
       if (problem === undefined || isFull(problem)) this.#outage.noteVerdict();
       this.#nodes.note(node, Health.ready);
+      if (reply.isFromLeader !== undefined) this.#nodes.noteLeader(node, reply.isFromLeader);
       return { status, headers, body, problem, node, sentAt };
     } catch (error) {
       const { node } = attempt;
@@ -256,10 +258,23 @@ export class Cluster {
       if (signal?.aborted) {
         // Callers that always give up before the attempt does would never find a silent node.
         this.#nodes.check(node);
+        this.#nodes.noteLeader(node, false);
         throw signal.reason;
       }
       this.#nodes.note(node, Health.silent);
       return reasonOf(error, node.url);
+    }
+  }
+
+  /** @type {(attempt: Attempt) => Promise<Reply>} */
+  async #sendAlone(attempt) {
+    const full = this.#nodes.withUnjoined(this.#share);
+    const node = this.#nodes.chooseFor(attempt, full, (leader) => !full.includes(leader));
+    node.unjoined++;
+    try {
+      return await sendAlone(this.#transport, node, attempt);
+    } finally {
+      node.unjoined--;
     }
   }
 

@@ -31,7 +31,7 @@ const soon = nodeModule("timers")?.setImmediate ?? ((action) => Promise.resolve(
  * @property {() => void} [forget] Stops listening to the call's signal.
  * @property {() => void} [leave] Tells its request that it waits no more.
  *
- * @typedef {{ node: Node, sentAt: number }} Flight
+ * @typedef {{ node: Node, sentAt: number, calls: number }} Flight
  */
 
 /**
@@ -109,9 +109,20 @@ export class Joiner {
       }
       const { attempt } = /** @type {Waiter} */ (this.#waiting.values().next().value);
       const busy = this.#flights.map((flight) => flight.node);
-      const node = this.#nodes.chooseFor(attempt, busy);
+      const node = this.#nodes.chooseFor(attempt, busy, (leader) => this.#takesLoneCall(leader));
       this.#carry(node, this.#take(node));
     }
+  }
+
+  /**
+   * Batches stay spread. A leader that has its share of the places, or an overdue request, may have stalled.
+   * @type {(leader: Node) => boolean}
+   */
+  #takesLoneCall(leader) {
+    if (Math.min(this.#waiting.size, this.#largest) > 1) return false;
+    const held = this.#flights.filter((flight) => flight.node === leader);
+    const isOverdue = held.some((flight) => performance.now() - flight.sentAt >= OVERDUE_MS);
+    return !isOverdue && held.reduce((sum, flight) => sum + flight.calls, 0) < this.#largest;
   }
 
   /** @type {(node: Node) => Waiter[]} */
@@ -138,7 +149,7 @@ export class Joiner {
 
   /** @type {(node: Node, waiters: Waiter[]) => Promise<void>} */
   async #carry(node, waiters) {
-    const flight = { node, sentAt: performance.now() };
+    const flight = { node, sentAt: performance.now(), calls: waiters.length };
     const [first] = /** @type {[Waiter]} */ (waiters);
     this.#flights.push(flight);
     try {

@@ -7,7 +7,13 @@ export const Health = { ready: 0, notReady: 1, silent: 2 };
 /** The time between the last news of a node and the next check of its health. */
 const CHECK_AFTER_MS = 1_000;
 
-/** @typedef {{ url: URL, health: number, checkAt: number }} Node */
+/**
+ * @typedef {object} Node
+ * @property {URL} url
+ * @property {number} health
+ * @property {number} checkAt
+ * @property {number} unjoined The number of its calls in flight that cannot be joined.
+ */
 
 /** @type {(address: string, needsTLS: boolean) => URL} */
 function parseAddress(address, needsTLS) {
@@ -39,6 +45,11 @@ export class Nodes {
   /** @type {Node[]} */
   #all;
   #findHealth;
+  /**
+   * Its last answer to a lone call with an idempotency key came from the leader, and it has not failed since.
+   * @type {Node | undefined}
+   */
+  #leader;
 
   /**
    * @param {string | readonly string[]} addresses
@@ -50,7 +61,8 @@ export class Nodes {
     if (!Array.isArray(list) || list.length === 0) {
       throw new InvalidCall('give the addresses of the nodes, such as ["10.0.0.1:8080", "10.0.0.2:8080"]');
     }
-    this.#all = list.map((address) => ({ url: parseAddress(address, needsTLS), health: Health.ready, checkAt: 0 }));
+    const urls = list.map((address) => parseAddress(address, needsTLS));
+    this.#all = urls.map((url) => ({ url, health: Health.ready, checkAt: 0, unjoined: 0 }));
     this.#findHealth = findHealth;
   }
 
@@ -62,6 +74,14 @@ export class Nodes {
     return this.#all.some((node) => node.health === Health.ready);
   }
 
+  /**
+   * The nodes that have at least so many calls in flight that cannot be joined.
+   * @type {(count: number) => Node[]}
+   */
+  withUnjoined(count) {
+    return this.#all.filter((node) => node.unjoined >= count);
+  }
+
   /** @type {(node: Node) => boolean} */
   isHealthiest({ health }) {
     return this.#all.every((node) => health <= node.health);
@@ -69,10 +89,15 @@ export class Nodes {
 
   /**
    * `busy` has the node of each request in flight. Those come later, since they may have stalled.
-   * @type {(attempt: Attempt, busy: Node[]) => Node}
+   *
+   * A call with an idempotency key goes to the leader if `takesLoneCall` agrees. Any other node would pass it on.
+   * @type {(attempt: Attempt, busy: Node[], takesLoneCall: (leader: Node) => boolean) => Node}
    */
-  chooseFor({ call, turn }, busy) {
-    return call.node ?? (call.once ? this.#chooseWithoutChecks(turn, busy) : this.#choose(turn, busy));
+  chooseFor({ call, turn }, busy, takesLoneCall) {
+    if (call.node) return call.node;
+    // This also starts the checks of failed nodes, which must go on while the leader gets all calls.
+    const next = call.once ? this.#chooseWithoutChecks(turn, busy) : this.#choose(turn, busy);
+    return this.#leader && call.idempotencyKey !== undefined && takesLoneCall(this.#leader) ? this.#leader : next;
   }
 
   /**
@@ -111,5 +136,12 @@ export class Nodes {
   note(node, health) {
     node.health = health;
     node.checkAt = performance.now() + CHECK_AFTER_MS;
+    if (health !== Health.ready) this.noteLeader(node, false);
+  }
+
+  /** @type {(node: Node, leads: boolean) => void} */
+  noteLeader(node, leads) {
+    if (leads) this.#leader = node;
+    else if (node === this.#leader) this.#leader = undefined;
   }
 }

@@ -9,7 +9,8 @@ import { bodyIn } from "./verdicts.js";
 
 /**
  * @typedef {Call & CallOptions & { text?: string }} Invocation
- * @typedef {Pick<Answer, "status" | "headers" | "body">} Reply
+ * @typedef {Pick<Answer, "status" | "headers" | "body"> & { isFromLeader?: boolean }} Reply A node names the leader
+ *   only if the request has an idempotency key. Other replies lack `isFromLeader`.
  *
  * @typedef {object} Attempt
  * @property {Invocation} call
@@ -58,8 +59,13 @@ export async function sendAlone(transport, node, attempt) {
   attempt.node = node;
   attempt.sentAt = instant();
   const response = await transport.send(node.url, request, timeoutMs, call.signal);
-  return { status: response.status, headers: response.headers, body: bodyIn(response, node) };
+  const isFromLeader =
+    call.idempotencyKey === undefined ? undefined : saysHere(response.headers.get("Millrace-Leader"));
+  return { status: response.status, headers: response.headers, body: bodyIn(response, node), isFromLeader };
 }
+
+/** @type {(field: string | null) => boolean} */
+const saysHere = (field) => (field ?? "").split(";").includes("here");
 
 /** @type {(node: Node, method: string, path: string, text?: string) => Request & { headers: Record<string, string> }} */
 export function requestTo(node, method, path, text) {

@@ -209,9 +209,12 @@ class Cluster:
         return Attempt(call, nodes, self._fields, wait, timeout, slices, entry)
 
     def _send_alone(self, attempt: Attempt) -> Steps[Outcome]:
-        """It takes one of the healthiest nodes at random. One that has its share of the calls comes later."""
-        share = self._bound.share(joins=False)
-        node = min(attempt.nodes, key=lambda node: (node.health, len(node.attempts) >= share, chance.random()))
+        """Of the healthiest nodes, it takes the leader or a random one. One that has its share of calls comes later."""
+        share, prefers = self._bound.share(joins=False), attempt.call.prefers
+        node = min(
+            attempt.nodes,
+            key=lambda node: (node.health, len(node.attempts) >= share, not prefers(node), chance.random()),
+        )
         batch = Batch(node, [attempt])
         node.attempts.add(attempt)
         try:
@@ -225,21 +228,31 @@ class Cluster:
         try:
             answer: Outcome = (yield attempt) if attempt.entry else (yield from self._send_alone(attempt))
         except BaseException:
-            call.is_in_doubt |= attempt.node is not None
+            if attempt.node is not None:
+                # Otherwise callers that always give up before the attempt does would never leave a silent leader.
+                call.is_in_doubt, attempt.node.leads = True, False
             raise
         if answer is None or (node := attempt.node) is None:
             return None
         node.probe_at = now() + PROBE_INTERVAL
         if isinstance(answer, OSError):
-            node.health = Health.SILENT
+            node.health, node.leads = Health.SILENT, False
             call.is_in_doubt |= not isinstance(answer, ConnectionRefusedError)
             return reason_of(answer)
         if answer.is_verdict_on(call):
             # A node that finds fault with a call has not shown that it can decide.
             node.health = Health.GOOD if answer.problem in (None, *FULL) else min(node.health, Health.UNDECIDED)
+            if answer.is_from_leader is not None:
+                self._note_leader(node, answer.is_from_leader)
             return answer
-        node.health, call.is_in_doubt = Health.UNDECIDED, True
+        node.health, node.leads, call.is_in_doubt = Health.UNDECIDED, False, True
         return f"status {answer.status}, {answer.body.get('detail', 'not an answer of Millrace')}"
+
+    def _note_leader(self, node: Node, leads: bool) -> None:
+        if leads and not node.leads:
+            for other in self._nodes:
+                other.leads = False
+        node.leads = leads
 
 
 def _rule_of(call: Call) -> str:

@@ -39,6 +39,8 @@ class Node:
     def __init__(self, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
         self.health = Health.GOOD
+        self.leads = False
+        """Its last answer to a lone call with an idempotency key came from the leader, and it has not failed since."""
         self.probe_at = 0.0
         self.attempts: set[object] = set()
         """Those under way. Unlike a number, a set needs no lock."""
@@ -112,6 +114,10 @@ class Call:
             members += f',"{name}":{_quoted(value) if kind is str else value if kind is int else _to_json(value)}'
         return f"{{{members}}}"
 
+    def prefers(self, node: Node) -> bool:
+        """Whether a request of its own should go there. Any other node would pass the call on to the leader."""
+        return node.leads and self.idempotency_key is not None
+
     def look(self) -> "Call":
         """A call that counts nothing, for the first permit of this call."""
         body = self.body or {}
@@ -130,6 +136,8 @@ class Answer:
     body: dict[str, Any]
     node: Node
     sent_at: float
+    is_from_leader: bool | None = None
+    """None unless the request had an idempotency key. Only then does a node name the leader."""
     problem: str | None = field(init=False, default=None)
 
     def __post_init__(self) -> None:

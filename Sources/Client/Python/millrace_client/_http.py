@@ -61,6 +61,9 @@ class Response:
         """The fields that the client reads, spelt as in the answers of a batch."""
         return {_USUAL_NAMES[name]: value for name, value in self.headers.items() if name in _USUAL_NAMES}
 
+    def is_from_leader(self) -> bool:
+        return "here" in self.headers.get("millrace-leader", "").split(";")
+
 
 class ResponseReader:
     """Collects the responses on one connection. Its methods raise `OSError` if there will be no response."""

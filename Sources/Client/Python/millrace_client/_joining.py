@@ -55,7 +55,8 @@ class Batch:
     def _read(self, response: Response) -> bool:
         node, count, status, body = self.node, len(self.attempts), response.status, json_object(response.content)
         if count == 1:
-            self._outcomes = [Answer(status, response.usual_headers(), body, node, self.sent_at)]
+            leads = None if self.attempts[0].call.idempotency_key is None else response.is_from_leader()
+            self._outcomes = [Answer(status, response.usual_headers(), body, node, self.sent_at, leads)]
         elif status == 200 and _are_answers(each := body.get("answers", []), count):
             self._outcomes = [Answer(one["status"], one.get("headers", {}), one, node, self.sent_at) for one in each]
             return not any(one["status"] >= 500 and one.get("type") not in _FULL_TYPES for one in each)
@@ -114,7 +115,7 @@ class Joiner:
             if waiter.done():
                 self.waiting.pop(attempt, None)
                 continue
-            node = node or self._best_of(attempt.nodes)
+            node = node or (room == 1 and self._leader_for(attempt)) or self._best_of(attempt.nodes)
             if _is_among_the_best(node, attempt.nodes):
                 if attempts and (len(attempts) == room or size + len(attempt.entry) > MAXIMUM_BYTES):
                     break
@@ -130,6 +131,15 @@ class Joiner:
 
     def end(self, batch: Batch) -> None:
         self._batches.remove(batch)
+
+    def _leader_for(self, lone: Attempt) -> Node | None:
+        """A leader that has its share of the places, or an overdue request, is not preferred. It may have stalled."""
+        for node in lone.nodes:
+            if lone.call.prefers(node) and node.health is Health.GOOD:
+                held = [batch for batch in self._batches if batch.node is node]
+                is_overdue = held and now() - held[0].sent_at >= OVERDUE_SECONDS
+                return None if is_overdue or sum(len(batch.attempts) for batch in held) >= self._largest else node
+        return None
 
     def _best_of(self, nodes: Sequence[Node]) -> Node:
         """A node that has a request already comes later. It may have stalled."""

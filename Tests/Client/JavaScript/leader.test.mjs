@@ -1,0 +1,108 @@
+// A call that has an idempotency key and a request of its own goes to the leader.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "./support/helpers.mjs";
+import { allowed, busy, hangUp, mockNode, patient, silence } from "./support/mock.mjs";
+import { Client } from "./support/package.mjs";
+
+/** The nodes name this leader as real nodes do. */
+function elect(nodes, leader) {
+  for (const [i, node] of nodes.entries()) {
+    const headers = { "Millrace-Leader": `${leader + 1}${i === leader ? ";here" : ""}` };
+    node.answer = ({ id, isJoined }) => (id && !isJoined ? { ...allowed(), headers } : allowed());
+  }
+}
+
+async function nodesAsked(nodes, client, count, options) {
+  for (const node of nodes) node.calls.length = 0;
+  for (let i = 0; i < count; i++) assert.deepEqual((await client.acquire("api", "ann", options)).headers, {});
+  return [0, 1, 2].filter((i) => nodes[i].calls.length > 0);
+}
+
+/** Three nodes, and a client that has found the second one to lead. */
+async function ledCluster(t, settings) {
+  const nodes = [await mockNode(t), await mockNode(t), await mockNode(t)];
+  const addresses = nodes.map((node) => node.address);
+  const client = new Client(addresses, { ...patient, exactlyOnce: true, ...settings });
+  elect(nodes, 1);
+  await nodesAsked(nodes, client, 3);
+  return { nodes, client };
+}
+
+test("lone calls follow the leader", async (t) => {
+  for (const options of [{}, { waitMs: 10 }]) {
+    const { nodes, client } = await ledCluster(t);
+    for (const leader of [1, 2, 0]) {
+      elect(nodes, leader);
+      await nodesAsked(nodes, client, 4, options);
+      assert.deepEqual(await nodesAsked(nodes, client, 6, options), [leader]);
+    }
+  }
+});
+
+test("batches and calls without an idempotency key stay spread, and do not forget the leader", async (t) => {
+  const { nodes, client } = await ledCluster(t);
+  assert.deepEqual(await nodesAsked(nodes, client, 3, { exactlyOnce: false }), [0, 1, 2]);
+  for (let i = 0; i < 3; i++) await Promise.all([client.acquire("api", "ann"), client.acquire("api", "bob")]);
+  for (const node of nodes) assert.equal(node.batches.length, 1);
+  assert.deepEqual(await nodesAsked(nodes, client, 3), [1]);
+});
+
+test("an answer that names no leader spreads the calls again", async (t) => {
+  const { nodes, client } = await ledCluster(t);
+  nodes[1].answer = () => allowed();
+  assert.deepEqual(await nodesAsked(nodes, client, 1), [1]);
+  assert.deepEqual(await nodesAsked(nodes, client, 3), [0, 1, 2]);
+});
+
+test("a leader that fails is left for the next one", async (t) => {
+  for (const failure of [silence, hangUp, { ...busy, headers: { "Millrace-Leader": "2;here" } }]) {
+    const { nodes, client } = await ledCluster(t, failure === silence ? { attemptTimeoutMs: 1_000 } : {});
+    elect(nodes, 2);
+    nodes[1].answer = () => failure;
+    assert.ok((await nodesAsked(nodes, client, 1)).includes(1));
+    await nodesAsked(nodes, client, 2);
+    assert.deepEqual(await nodesAsked(nodes, client, 6), [2]);
+  }
+});
+
+test("a caller that gives up before its attempt does leaves a silent leader", async (t) => {
+  const { nodes, client } = await ledCluster(t);
+  // In three rounds, each node has its turn once. Each round takes four turns.
+  const next = [];
+  for (let round = 0; round < 3; round++) {
+    const caller = new AbortController();
+    nodes[1].answer = () => {
+      caller.abort();
+      return silence;
+    };
+    await assert.rejects(client.charge("api", "ann", 1, { signal: caller.signal }));
+    elect(nodes, 1);
+    next.push(...(await nodesAsked(nodes, client, 1)));
+    await nodesAsked(nodes, client, 2);
+  }
+  assert.deepEqual(next.sort(), [0, 1, 2]);
+});
+
+for (const [name, settings, options, laterMs] of [
+  ["has its share of the places", { maxInFlight: 3 }, {}, 0],
+  ["has its share of the calls that wait", { maxInFlight: 3 }, { waitMs: 10 }, 0],
+  ["has an overdue request", {}, {}, 101],
+]) {
+  test(`a leader that ${name} gets no further call`, async (t) => {
+    const { nodes, client } = await ledCluster(t, settings);
+    let now = performance.now();
+    t.mock.method(performance, "now", () => now);
+    let goOn;
+    const held = new Promise((resolve) => (goOn = resolve));
+    nodes[1].answer = ({ body }) => (body.key === "stalled" ? held : allowed());
+    nodes[1].calls.length = 0;
+    const stalled = client.acquire("api", "stalled", options);
+    await eventually(() => nodes.some(({ calls }) => calls.at(-1)?.body.key === "stalled"));
+    const atLeader = nodes[1].calls.length;
+    now += laterMs;
+    const later = await nodesAsked(nodes, client, 6, options);
+    goOn(allowed());
+    assert.deepEqual([atLeader, later, (await stalled).allowed], [1, [0, 2], true]);
+  });
+}
