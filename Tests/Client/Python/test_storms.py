@@ -220,15 +220,15 @@ def test_an_outage_is_forgotten_once_no_call_asks_about_it(connect, mock, monkey
 
 @pytest.mark.system
 def test_an_outage_lasts_while_a_majority_is_dead(make_client, tmp_path, monkeypatch):
-    looks, attempt = [], _cluster.Cluster._attempt
+    looks, probe = [], _cluster.Cluster._probe
 
-    def noted(self, step):
-        outcome = yield from attempt(self, step)
-        if (step.call.body or {}).get("cost") == 0 and step.node.endpoint.name == nodes.addresses[0]:
+    def noted(self, node, call):
+        outcome = yield from probe(self, node, call)
+        if (call.body or {}).get("cost") == 0 and node.endpoint.name == nodes.addresses[0]:
             looks.append(outcome)
         return outcome
 
-    monkeypatch.setattr(_cluster.Cluster, "_attempt", noted)
+    monkeypatch.setattr(_cluster.Cluster, "_probe", noted)
     with RealNodes(tmp_path, 3) as nodes:
         nodes.wait_until_ready()
         limiter = make_client("blocking", nodes.addresses, exactly_once=True, attempt_timeout=2)

@@ -219,7 +219,9 @@ def decision_of(answer: Answer, invocation: Invocation | None = None) -> Decisio
     if answer.problem in _REFUSALS_WITHOUT_A_TIME:
         detail, rule, permit = (answer.body.get(name) for name in ("detail", "rule", "permit"))
         return Decision(allowed=False, retry_after=None, detail=detail, rule=rule, permit=permit)
-    headers = {name: value for name, value in answer.headers.items() if name in LIMIT_FIELDS}
+    headers = answer.headers
+    if not LIMIT_FIELDS.issuperset(headers):
+        headers = {name: value for name, value in headers.items() if name in LIMIT_FIELDS}
     return _decision_in(answer.checked(), _is_replayed(answer), headers, invocation)
 
 

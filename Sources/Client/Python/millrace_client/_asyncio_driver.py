@@ -12,7 +12,7 @@ from ._asyncio_pool import Pool
 from ._http import MAXIMUM_IDLE_SECONDS
 from ._places import Bound, Places, Room
 from ._reservation import Hold
-from ._steps import Attempt, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+from ._steps import Attempt, AwaitPlace, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
 
 
 class LoopState:
@@ -57,8 +57,9 @@ class Driver:
                     case Attempt():
                         result = await state.joiner.join(step)
                     case TakePlace():
-                        places = state.room.joined if step.joins else state.room.alone
-                        result = places.give_back if places.take() else await _await_place(places, state.loop, step)
+                        result = state.room.take(step.joins)
+                    case AwaitPlace():
+                        result = await _await_place(state.room.places(step.joins), state.loop, step)
                     case Send():
                         result = await state.pool.send(step)
                     case Sleep(seconds):
@@ -130,7 +131,7 @@ def _abandon(states: weakref.WeakValueDictionary[int, LoopState]) -> None:
             state.loop.call_soon_threadsafe(state.close)
 
 
-async def _await_place(places: Places, loop: asyncio.AbstractEventLoop, step: TakePlace) -> GiveBack | None:
+async def _await_place(places: Places, loop: asyncio.AbstractEventLoop, step: AwaitPlace) -> GiveBack | None:
     turn: asyncio.Future[None] = loop.create_future()
 
     def wake() -> None:

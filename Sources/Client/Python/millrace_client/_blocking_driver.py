@@ -11,8 +11,8 @@ from typing import cast
 
 from ._blocking_joiner import ThreadJoiner
 from ._blocking_pool import Pool
-from ._places import Bound, Room
-from ._steps import Attempt, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
+from ._places import Bound, Places, Room
+from ._steps import Attempt, AwaitPlace, GiveBack, Send, Sleep, Spawn, Steps, T, TakePlace
 
 
 class ProcessState:
@@ -39,10 +39,12 @@ class Driver:
                 match step := steps.send(result):
                     case Attempt():
                         result = self._state().joiner.join(step)
+                    case TakePlace():
+                        result = self._state().room.take(step.joins)
+                    case AwaitPlace():
+                        result = _await_place(self._state().room.places(step.joins), step)
                     case Send():
                         result = self._state().pool.send(step)
-                    case TakePlace():
-                        result = _take_place(self._state().room, step)
                     case Sleep(seconds) if stop is not None:
                         if stop.wait(seconds):
                             raise CancelledError
@@ -55,7 +57,7 @@ class Driver:
         finally:
             steps.close()
 
-    def spawn(self, steps: Steps[None], shared_stop: threading.Event | None = None) -> Callable[[], None]:
+    def spawn(self, steps: Steps[object], shared_stop: threading.Event | None = None) -> Callable[[], None]:
         """Performs the steps in a thread. The result stops them."""
         stop = shared_stop or threading.Event()
 
@@ -79,10 +81,7 @@ class Driver:
         return state
 
 
-def _take_place(room: Room, step: TakePlace) -> GiveBack | None:
-    places = room.joined if step.joins else room.alone
-    if places.take():
-        return places.give_back
+def _await_place(places: Places, step: AwaitPlace) -> GiveBack | None:
     turn = threading.Event()
     places.join(turn.set, step.goes_first)
     try:

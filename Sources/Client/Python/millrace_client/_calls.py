@@ -86,7 +86,7 @@ class Calls:
         body = _permit(rule, key, cost, plan) | _options(priority, details, labels)
         own_id = self._id(exactly_once, idempotency_key, body)
         call = Call("POST", ACQUIRE, ("allowed",), body, own_id, wait, may_be_delayed=True, fails_fast=fail_fast)
-        return self._acquire(call, timeout)
+        return self._acquire(call, idempotency_key, timeout)
 
     def acquire_all(
         self,
@@ -105,7 +105,7 @@ class Calls:
         call = Call(
             "POST", ACQUIRE, ("allowed",), body, self._id(exactly_once, idempotency_key, body), fails_fast=fail_fast
         )
-        return self._acquire(call, timeout)
+        return self._acquire(call, idempotency_key, timeout)
 
     def reserve(
         self,
@@ -407,11 +407,11 @@ class Calls:
         state = (yield from self._cluster.ask(call, timeout)).checked()
         return key_state_of(state, key) if "limits" in state else None
 
-    def _acquire(self, call: Call, timeout: float | None) -> Steps[Decision]:
+    def _acquire(self, call: Call, given_id: str | None, timeout: float | None) -> Steps[Decision]:
         checked_flag("fail_fast", call.fails_fast)
         if call.idempotency_key is None:
             return decision_of((yield from self._cluster.ask(call, timeout)))
-        invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
+        invocation = Invocation(self._cluster, self._backlog, call, self._blocks, given_id is None)
         return decision_of((yield from invocation.ask(timeout)), invocation)
 
     def _reserve(
@@ -428,7 +428,7 @@ class Calls:
             raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
         body |= {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry or "progress"}
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
-        invocation = Invocation(self._cluster, self._backlog, call, self._blocks)
+        invocation = Invocation(self._cluster, self._backlog, call, self._blocks, given_id is None)
         answer = yield from invocation.ask(timeout)
         booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
         return Hold(booking, self._backlog, self._cluster.timeout, is_stream=on_expiry == "progress")

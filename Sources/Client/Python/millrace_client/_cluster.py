@@ -12,7 +12,7 @@ from ._exchange import FULL, Answer, Call, Health, Lane, Node, patience_ms
 from ._http import reason_of
 from ._joining import Batch
 from ._places import Bound
-from ._steps import TIMEOUT_SLICES, Attempt, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
+from ._steps import TIMEOUT_SLICES, Attempt, AwaitPlace, GiveBack, Outcome, Sleep, Spawn, Steps, TakePlace, chance, now
 
 VERSION = "0.6.0"
 FIRST_PAUSE = 0.05
@@ -31,6 +31,9 @@ class DefaultTimeout(int):
 
 
 DEFAULT_TIMEOUT = DefaultTimeout(10)
+_JOINED_PLACE, _OWN_PLACE = TakePlace(joins=True), TakePlace(joins=False)
+_DECIDED = (None, *FULL)
+"""Only an answer with one of these problems shows that a node decides. One that is cut off can still find faults."""
 
 
 @dataclass(slots=True)
@@ -67,11 +70,12 @@ class Cluster:
         """Waits for a place, and keeps it through all attempts, so that repeats add no load."""
         timeout = self.timeout if timeout is None else checked_seconds("timeout", timeout)
         wait = 0 if call.wait is None else checked_seconds("wait", call.wait, may_be_zero=True)
-        if wait > 0 or call.lane is Lane.RENEWAL:
+        if wait > 0 or call.lane == Lane.RENEWAL:
             return (yield from self._repeat_alone(call, wait, timeout, only))
         answer = None
         if not (self._delaying and self._is_delayed(call)) and (entry := call.entry()):
-            give_back = yield from self._take_place(call, timeout, joins=True)
+            self._fail_in_outage(call)
+            give_back = (yield _JOINED_PLACE) or (yield from self._await_place(call, timeout, joins=True))
             try:
                 answer = yield from self._repeat(call, 0, timeout, only, entry)
             finally:
@@ -79,7 +83,8 @@ class Cluster:
             if answer is not None and answer.problem == "needs-wait":
                 answer = self._note_delay(call, answer, timeout)
         if answer is None:
-            give_back = yield from self._take_place(call, timeout, joins=False)
+            self._fail_in_outage(call)
+            give_back = (yield _OWN_PLACE) or (yield from self._await_place(call, timeout, joins=False))
             try:
                 answer = yield from self._repeat_alone(call, 0, timeout, only)
             finally:
@@ -99,15 +104,14 @@ class Cluster:
     def _is_delayed(self, call: Call) -> bool:
         return call.may_be_delayed and call.wait is None and now() < self._delaying.get(_rule_of(call), -math.inf)
 
-    def _take_place(self, call: Call, timeout: float, *, joins: bool) -> Steps[GiveBack]:
-        self._fail_in_outage(call)
+    def _await_place(self, call: Call, timeout: float, *, joins: bool) -> Steps[GiveBack]:
         began = now()
 
         def waits_on() -> bool:
             is_patient = isinstance(timeout, DefaultTimeout) and not call.fails_fast
             return is_patient and now() - self._decided_at < timeout and now() - began < LONGEST_QUEUE_SECONDS
 
-        give_back: GiveBack | None = yield TakePlace(timeout, call.lane is Lane.FIRST, joins, waits_on)
+        give_back: GiveBack | None = yield AwaitPlace(timeout, call.lane == Lane.FIRST, joins, waits_on)
         if give_back is not None:
             return give_back
         message = f"the call was not sent: for {now() - began:.1f} s, {self._bound.places(joins)} others were in flight"
@@ -132,7 +136,7 @@ class Cluster:
         pause = FIRST_PAUSE
         failures: dict[str, str] = {}
         while True:
-            untried = [node for node in self._nodes if node.health is Health.GOOD]
+            untried = [node for node in self._nodes if node.health == Health.GOOD]
             if only or len(untried) < len(self._nodes):
                 yield from self._start_probes()
                 untried = [only] if only else self._round()
@@ -143,28 +147,32 @@ class Cluster:
                     reasons = "; ".join(f"{name}: {reason}" for name, reason in failures.items())
                     yield from self._note_outage(call, began, reasons)
                     raise Unavailable(f"no verdict within {wait + timeout:g} s ({reasons})", call.idempotency_key)
-                wait_left = max(0, wait_ends - started)
+                wait_left = wait_ends - started if wait_ends > started else 0
                 attempt = self._prepare(call, untried, wait_left, min(wait_left + patience, deadline - started), entry)
-                outcome = yield from self._attempt(attempt)
+                try:
+                    outcome: Outcome = (yield attempt) if entry else (yield from self._send_alone(attempt))
+                except BaseException:
+                    _abandon(attempt)
+                    raise
                 if outcome is None or attempt.node is None:
                     return None
-                if isinstance(outcome, Answer):
-                    if outcome.problem in (None, *FULL):  # Even a node that is cut off can tell that a call is wrong.
+                if isinstance(verdict := self._judge(call, attempt.node, outcome), Answer):
+                    if verdict.problem in _DECIDED:
                         self._decided_at, self._outage = now(), None
-                    if outcome.problem in FULL:
-                        raise ClusterFull(outcome.complaint, outcome.problem, call.idempotency_key)
-                    return outcome
-                failures[attempt.node.endpoint.name] = outcome
+                    if verdict.problem in FULL:
+                        raise ClusterFull(verdict.complaint, verdict.problem, call.idempotency_key)
+                    return verdict
+                failures[attempt.node.endpoint.name] = verdict
                 untried.remove(attempt.node)
             yield Sleep(max(0, min(chance.uniform(pause / 2, pause), deadline - now())))
             pause = min(2 * pause, LONGEST_PAUSE)
 
     def _round(self) -> list[Node]:
         """Silent nodes get calls only if all nodes are silent."""
-        return [node for node in self._nodes if node.health is not Health.SILENT] or [*self._nodes]
+        return [node for node in self._nodes if node.health != Health.SILENT] or [*self._nodes]
 
     def _has_only_failed_nodes(self) -> bool:
-        return all(node.health is not Health.GOOD for node in self._nodes)
+        return all(node.health != Health.GOOD for node in self._nodes)
 
     def _known_outage(self) -> Outage | None:
         outage = self._outage
@@ -187,8 +195,7 @@ class Cluster:
                 if self._outage is not outage or now() > outage.asked_at + OUTAGE_WATCH_SECONDS:
                     break
                 outage.known_until = now() + self._attempt_timeout + 2 * PROBE_INTERVAL
-                look = self._prepare(outage.call.look(), [node], 0, self._attempt_timeout)
-                if isinstance((yield from self._attempt(look)), Answer):
+                if (yield from self._probe(node, outage.call.look())):
                     break
                 yield Sleep(PROBE_INTERVAL / len(self._nodes))
         finally:
@@ -197,15 +204,17 @@ class Cluster:
     def _start_probes(self) -> Steps[None]:
         """Asks in the background whether failed nodes are back, so that no call has to wait to find that out."""
         for node in self._nodes:
-            if node.health is not Health.GOOD and now() >= node.probe_at and len(self._nodes) > 1:
+            if node.health != Health.GOOD and now() >= node.probe_at and len(self._nodes) > 1:
                 node.probe_at = now() + self._attempt_timeout + PROBE_INTERVAL
-                yield Spawn(self._probe(node))
+                yield Spawn(self._probe(node, Call("GET", "/readyz", ("ready",))))
 
-    def _probe(self, node: Node) -> Steps[None]:
-        yield from self._attempt(self._prepare(Call("GET", "/readyz", ("ready",)), [node], 0, self._attempt_timeout))
+    def _probe(self, node: Node, call: Call) -> Steps[bool]:
+        """Asks once, and returns whether the node has given a verdict."""
+        outcome = yield from self._send_alone(self._prepare(call, [node], 0, self._attempt_timeout))
+        return outcome is not None and isinstance(self._judge(call, node, outcome), Answer)
 
     def _prepare(self, call: Call, nodes: list[Node], wait: float, timeout: float, entry: str = "") -> Attempt:
-        slices = 1 if call.lane is Lane.RENEWAL else TIMEOUT_SLICES
+        slices = 1 if call.lane == Lane.RENEWAL else TIMEOUT_SLICES
         return Attempt(call, nodes, self._fields, wait, timeout, slices, entry)
 
     def _send_alone(self, attempt: Attempt) -> Steps[Outcome]:
@@ -222,26 +231,15 @@ class Cluster:
         finally:
             node.attempts.discard(attempt)
 
-    def _attempt(self, attempt: Attempt) -> Steps[Answer | str | None]:
-        """Returns the node's verdict, the reason why it gave none, or None if the call must go alone."""
-        call = attempt.call
-        try:
-            answer: Outcome = (yield attempt) if attempt.entry else (yield from self._send_alone(attempt))
-        except BaseException:
-            if attempt.node is not None:
-                # Otherwise callers that always give up before the attempt does would never leave a silent leader.
-                call.is_in_doubt, attempt.node.leads = True, False
-            raise
-        if answer is None or (node := attempt.node) is None:
-            return None
+    def _judge(self, call: Call, node: Node, answer: Answer | OSError) -> Answer | str:
+        """Notes what an attempt has shown of its node. Returns the node's verdict, or the reason why it gave none."""
         node.probe_at = now() + PROBE_INTERVAL
         if isinstance(answer, OSError):
             node.health, node.leads = Health.SILENT, False
             call.is_in_doubt |= not isinstance(answer, ConnectionRefusedError)
             return reason_of(answer)
         if answer.is_verdict_on(call):
-            # A node that finds fault with a call has not shown that it can decide.
-            node.health = Health.GOOD if answer.problem in (None, *FULL) else min(node.health, Health.UNDECIDED)
+            node.health = Health.GOOD if answer.problem in _DECIDED else min(node.health, Health.UNDECIDED)
             if answer.is_from_leader is not None:
                 self._note_leader(node, answer.is_from_leader)
             return answer
@@ -253,6 +251,14 @@ class Cluster:
             for other in self._nodes:
                 other.leads = False
         node.leads = leads
+
+
+def _abandon(attempt: Attempt) -> None:
+    """Notes that the caller has stopped waiting for an attempt."""
+    if attempt.node is not None:
+        attempt.call.is_in_doubt = True
+        # Otherwise callers that always give up before the attempt does would never leave a silent leader.
+        attempt.node.leads = False
 
 
 def _rule_of(call: Call) -> str:

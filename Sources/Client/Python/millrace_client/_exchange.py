@@ -3,9 +3,8 @@
 import json
 import re
 from dataclasses import dataclass, field
-from enum import Enum, IntEnum
 from json.encoder import encode_basestring_ascii as _quoted
-from typing import Any
+from typing import Any, Final, Literal
 from urllib.parse import unquote
 
 from ._encoding import idempotency_field, milliseconds, present, target
@@ -23,11 +22,13 @@ _VERBS = {target(verb): f'"do":"{verb}"' for verb in ("acquire", "reserve", "cha
 _OF_A_RESERVATION = re.compile("/v1/reserve/([^/]+)/(commit|cancel|progress)")
 
 
-class Health(IntEnum):
-    GOOD = 0
-    UNDECIDED = 1
+class Health:
+    """Best first. This and `Lane` are no enums, whose members Python 3.11 finds slowly."""
+
+    GOOD: Final = 0
+    UNDECIDED: Final = 1
     """The node answers, but gave no verdict."""
-    SILENT = 2
+    SILENT: Final = 2
 
 
 class Node:
@@ -38,7 +39,7 @@ class Node:
 
     def __init__(self, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
-        self.health = Health.GOOD
+        self.health: int = Health.GOOD
         self.leads = False
         """Its last answer to a lone call with an idempotency key came from the leader, and it has not failed since."""
         self.probe_at = 0.0
@@ -46,13 +47,13 @@ class Node:
         """Those under way. Unlike a number, a set needs no lock."""
 
 
-class Lane(Enum):
+class Lane:
     """How a call gets its place among the calls in flight. A call that may wait for its turn needs none."""
 
-    ORDINARY = 0
-    FIRST = 1
+    ORDINARY: Final = "ordinary"
+    FIRST: Final = "first"
     """It ends a reservation or a slot. Behind a flood of new calls, that would expire."""
-    RENEWAL = 2
+    RENEWAL: Final = "renewal"
     """It needs no place. Its timeout is the end of a lease, which does not wait for a busy caller."""
 
 
@@ -70,7 +71,7 @@ class Call:
     """Without a `wait`, the rule's `onLimit` may still let it wait for its turn."""
     is_large: bool = False
     """A healthy node may need longer for it than `attempt_timeout`."""
-    lane: Lane = Lane.ORDINARY
+    lane: Literal["ordinary", "first", "renewal"] = Lane.ORDINARY
     fails_fast: bool = False
     """It is not sent while the cluster is known to be unavailable. Its body has one permit, or a list of them."""
     attempt: str | None = None

@@ -135,7 +135,7 @@ class Joiner:
     def _leader_for(self, lone: Attempt) -> Node | None:
         """A leader that has its share of the places, or an overdue request, is not preferred. It may have stalled."""
         for node in lone.nodes:
-            if lone.call.prefers(node) and node.health is Health.GOOD:
+            if lone.call.prefers(node) and node.health == Health.GOOD:
                 held = [batch for batch in self._batches if batch.node is node]
                 is_overdue = held and now() - held[0].sent_at >= OVERDUE_SECONDS
                 return None if is_overdue or sum(len(batch.attempts) for batch in held) >= self._largest else node
@@ -149,7 +149,7 @@ class Joiner:
 
 def _is_among_the_best(node: Node, nodes: Sequence[Node]) -> bool:
     """A repeat may have only failed nodes left, and must take no other call there."""
-    return node in nodes and (node.health is Health.GOOD or all(node.health <= other.health for other in nodes))
+    return node in nodes and (node.health == Health.GOOD or all(node.health <= other.health for other in nodes))
 
 
 def longest_wait(timeout: float) -> float:

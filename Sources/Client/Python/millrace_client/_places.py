@@ -87,3 +87,11 @@ class Room:
     def __init__(self, bound: Bound) -> None:
         self.alone = Places(bound.count)
         self.joined = Places(JOINED_PLACES) if isinstance(bound.count, DefaultBound) else self.alone
+
+    def places(self, joins: bool) -> Places:
+        return self.joined if joins else self.alone
+
+    def take(self, joins: bool) -> Callable[[], None] | None:
+        """Takes a place if one is free. The result gives it back."""
+        places = self.joined if joins else self.alone
+        return places.give_back if places.take() else None

@@ -57,8 +57,15 @@ Outcome: TypeAlias = Answer | OSError | None
 """None means that nothing has counted, and that the call needs a request of its own."""
 
 
-@dataclass(slots=True)
+@dataclass(frozen=True, slots=True)
 class TakePlace:
+    """Takes a place among the calls in flight. The driver answers with a `GiveBack`, or with None if none is free."""
+
+    joins: bool
+
+
+@dataclass(slots=True)
+class AwaitPlace:
     """Waits for a place among the calls in flight. The driver answers with a `GiveBack`, or with None if none came."""
 
     timeout: float
@@ -80,10 +87,10 @@ class Sleep:
 class Spawn:
     """Performs other steps in the background, until they end or the client is closed."""
 
-    steps: "Steps[None]"
+    steps: "Steps[object]"
 
 
-Steps: TypeAlias = Generator[Attempt | Send | TakePlace | Sleep | Spawn, Any, T]
+Steps: TypeAlias = Generator[Attempt | Send | TakePlace | AwaitPlace | Sleep | Spawn, Any, T]
 
 chance = random.Random()
 """The application may seed the shared generator."""

@@ -57,14 +57,15 @@ class Invocation:
 
     __slots__ = ("_backlog", "_blocks", "_call", "_cluster", "is_withdrawn")
 
-    def __init__(self, cluster: Cluster, backlog: Backlog, call: Call, blocks: bool) -> None:
+    def __init__(self, cluster: Cluster, backlog: Backlog, call: Call, blocks: bool, has_new_id: bool = False) -> None:
         self.is_withdrawn = False
         """The application has asked for an undo."""
         self._cluster = cluster
         self._backlog = backlog
         self._call = call
         self._blocks = blocks
-        call.attempt = os.urandom(8).hex()
+        # An id that was just drawn is random already, and a second draw is a system call.
+        call.attempt = call.idempotency_key[-12:] if has_new_id and call.idempotency_key else os.urandom(8).hex()
 
     def ask(self, timeout: float | None) -> Steps[Answer]:
         """Unless the caller is told "allowed", this undoes what an unanswered attempt may have counted."""
