@@ -95,7 +95,7 @@ class Call:
         if body is None:
             return node.endpoint.request(self.method, target, fields, b"")
         fields += "Content-Type: application/json\r\n"
-        return node.endpoint.request(self.method, target, fields, _to_json(body).encode())
+        return node.endpoint.request(self.method, target, fields, f"{{{_members_of(body)[1:]}}}".encode())
 
     def entry(self) -> str | None:
         """The call as an item of a batch, in ASCII. None if a batch takes no such call."""
@@ -110,10 +110,7 @@ class Call:
             members += f',"attempt":"{self.attempt}"'
         if self.wait is not None:
             members += ',"waitMs":0'
-        for name, value in (self.body or {}).items():  # Starting the encoder would take longer than all of this.
-            kind = type(value)
-            members += f',"{name}":{_quoted(value) if kind is str else value if kind is int else _to_json(value)}'
-        return f"{{{members}}}"
+        return f"{{{members}{_members_of(self.body or {})}}}"
 
     def prefers(self, node: Node) -> bool:
         """Whether a request of its own should go there. Any other node would pass the call on to the leader."""
@@ -166,6 +163,15 @@ class Answer:
         if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):
             return True
         return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
+
+
+def _members_of(body: dict[str, Any]) -> str:
+    """Each member in JSON, after a comma. Starting the encoder would take longer than all of this."""
+    members = ""
+    for name, value in body.items():
+        kind = type(value)
+        members += f",{_quoted(name)}:{_quoted(value) if kind is str else value if kind is int else _to_json(value)}"
+    return members
 
 
 def patience_ms(timeout: float) -> int:
