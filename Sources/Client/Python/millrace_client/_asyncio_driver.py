@@ -53,19 +53,19 @@ class Driver:
         state = self._state()
         try:
             while True:
-                match step := steps.send(result):
-                    case Attempt():
-                        result = await state.joiner.join(step)
-                    case TakePlace():
-                        result = state.room.take(step.joins)
-                    case AwaitPlace():
-                        result = await _await_place(state.room.places(step.joins), state.loop, step)
-                    case Send():
-                        result = await state.pool.send(step)
-                    case Sleep(seconds):
-                        await asyncio.sleep(seconds)
-                    case Spawn(background):
-                        _start(self.run(background), self._state().probes)
+                step = steps.send(result)
+                if type(step) is Attempt:  # `match` takes several times as long.
+                    result = await state.joiner.join(step)
+                elif type(step) is TakePlace:
+                    result = state.room.take(step.joins)
+                elif type(step) is AwaitPlace:
+                    result = await _await_place(state.room.places(step.joins), state.loop, step)
+                elif type(step) is Send:
+                    result = await state.pool.send(step)
+                elif type(step) is Sleep:
+                    await asyncio.sleep(step.seconds)
+                elif type(step) is Spawn:
+                    _start(self.run(step.steps), self._state().probes)
         except StopIteration as end:
             return cast(T, end.value)
         finally:

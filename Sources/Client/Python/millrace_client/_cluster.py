@@ -129,7 +129,7 @@ class Cluster:
         With an `entry`, the attempts are joined with others, and the result is None if the call must go alone.
         """
         # A silent node must leave time for the others.
-        patience = timeout / 3 if call.is_large else min(self._attempt_timeout, timeout / 3)
+        patience = timeout / 3 if call.is_large or timeout / 3 < self._attempt_timeout else self._attempt_timeout
         began = now()
         wait_ends = began + wait
         deadline = wait_ends + timeout

@@ -111,7 +111,7 @@ class Joiner:
         room = min(self._largest, count if self._batches or count < SHARED_FROM else math.ceil(count / 2))
         attempts: list[Attempt] = []
         node, waiters, size = None, [], 0
-        for attempt, waiter in list(self.waiting.items()):
+        for attempt, waiter in self.waiting.copy().items():
             if waiter.done():
                 self.waiting.pop(attempt, None)
                 continue
