@@ -104,7 +104,8 @@ test("a reader gets each notice once while nodes are killed and paused", async (
 for (const [name, signal] of Object.entries({ "falls silent": "SIGSTOP", dies: "SIGKILL" })) {
   test(`after a node ${name}, only the calls in flight have an attempt there`, async (t) => {
     await cluster.ready();
-    const client = new Client(cluster.addresses, { exactlyOnce: true, timeoutMs: 120_000 });
+    // Lone calls with an idempotency key go to the leader, and might never meet this node.
+    const client = new Client(cluster.addresses, { timeoutMs: 120_000 });
     const { send } = Connections.prototype;
     let failures = 0;
     t.mock.method(Connections.prototype, "send", function (url, request, signal) {
