@@ -3,9 +3,8 @@
 import json
 import re
 from dataclasses import dataclass, field
-from enum import Enum, IntEnum
 from json.encoder import encode_basestring_ascii as _quoted
-from typing import Any
+from typing import Any, Final, Literal
 from urllib.parse import unquote
 
 from ._encoding import idempotency_field, milliseconds, present, target
@@ -23,11 +22,13 @@ _VERBS = {target(verb): f'"do":"{verb}"' for verb in ("acquire", "reserve", "cha
 _OF_A_RESERVATION = re.compile("/v1/reserve/([^/]+)/(commit|cancel|progress)")
 
 
-class Health(IntEnum):
-    GOOD = 0
-    UNDECIDED = 1
+class Health:
+    """Best first. This and `Lane` are no enums, whose members Python 3.11 finds slowly."""
+
+    GOOD: Final = 0
+    UNDECIDED: Final = 1
     """The node answers, but gave no verdict."""
-    SILENT = 2
+    SILENT: Final = 2
 
 
 class Node:
@@ -38,19 +39,21 @@ class Node:
 
     def __init__(self, endpoint: Endpoint) -> None:
         self.endpoint = endpoint
-        self.health = Health.GOOD
+        self.health: int = Health.GOOD
+        self.leads = False
+        """Its last answer to a lone call with an idempotency key came from the leader, and it has not failed since."""
         self.probe_at = 0.0
         self.attempts: set[object] = set()
         """Those under way. Unlike a number, a set needs no lock."""
 
 
-class Lane(Enum):
+class Lane:
     """How a call gets its place among the calls in flight. A call that may wait for its turn needs none."""
 
-    ORDINARY = 0
-    FIRST = 1
+    ORDINARY: Final = "ordinary"
+    FIRST: Final = "first"
     """It ends a reservation or a slot. Behind a flood of new calls, that would expire."""
-    RENEWAL = 2
+    RENEWAL: Final = "renewal"
     """It needs no place. Its timeout is the end of a lease, which does not wait for a busy caller."""
 
 
@@ -68,7 +71,7 @@ class Call:
     """Without a `wait`, the rule's `onLimit` may still let it wait for its turn."""
     is_large: bool = False
     """A healthy node may need longer for it than `attempt_timeout`."""
-    lane: Lane = Lane.ORDINARY
+    lane: Literal["ordinary", "first", "renewal"] = Lane.ORDINARY
     fails_fast: bool = False
     """It is not sent while the cluster is known to be unavailable. Its body has one permit, or a list of them."""
     attempt: str | None = None
@@ -92,7 +95,7 @@ class Call:
         if body is None:
             return node.endpoint.request(self.method, target, fields, b"")
         fields += "Content-Type: application/json\r\n"
-        return node.endpoint.request(self.method, target, fields, _to_json(body).encode())
+        return node.endpoint.request(self.method, target, fields, f"{{{_members_of(body)[1:]}}}".encode())
 
     def entry(self) -> str | None:
         """The call as an item of a batch, in ASCII. None if a batch takes no such call."""
@@ -107,10 +110,11 @@ class Call:
             members += f',"attempt":"{self.attempt}"'
         if self.wait is not None:
             members += ',"waitMs":0'
-        for name, value in (self.body or {}).items():  # Starting the encoder would take longer than all of this.
-            kind = type(value)
-            members += f',"{name}":{_quoted(value) if kind is str else value if kind is int else _to_json(value)}'
-        return f"{{{members}}}"
+        return f"{{{members}{_members_of(self.body or {})}}}"
+
+    def prefers(self, node: Node) -> bool:
+        """Whether a request of its own should go there. Any other node would pass the call on to the leader."""
+        return node.leads and self.idempotency_key is not None
 
     def look(self) -> "Call":
         """A call that counts nothing, for the first permit of this call."""
@@ -130,6 +134,8 @@ class Answer:
     body: dict[str, Any]
     node: Node
     sent_at: float
+    is_from_leader: bool | None = None
+    """None unless the request had an idempotency key. Only then does a node name the leader."""
     problem: str | None = field(init=False, default=None)
 
     def __post_init__(self) -> None:
@@ -157,6 +163,15 @@ class Answer:
         if self.problem in FULL or (self.status in (200, 429) and not self.body.keys().isdisjoint(call.expects)):
             return True
         return 400 <= self.status < 500 and self.status != 408 and self.problem is not None
+
+
+def _members_of(body: dict[str, Any]) -> str:
+    """Each member in JSON, after a comma. Starting the encoder would take longer than all of this."""
+    members = ""
+    for name, value in body.items():
+        kind = type(value)
+        members += f",{_quoted(name)}:{_quoted(value) if kind is str else value if kind is int else _to_json(value)}"
+    return members
 
 
 def patience_ms(timeout: float) -> int:
