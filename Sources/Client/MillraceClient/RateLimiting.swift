@@ -128,6 +128,9 @@ extension MillraceClient.Decision {
     ) -> MillraceClient.Decision {
         var decision: MillraceLimiterCore.Decision = core
         decision.account = AccountDetails(plan: plan, limits: limits.map(\.core), blockedUntil: isBlocked ? .max : nil)
+        if core.refusedBy != nil {
+            decision = decision.showing(.refused(by: CallResult.Limit(shownBy: decision.account)), wait: core.wait)
+        }
         return MillraceClient.Decision(rule: rule, core: decision, undo: undoing)
     }
 
