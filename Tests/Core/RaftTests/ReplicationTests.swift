@@ -14,6 +14,18 @@ struct ReplicationTests {
         range.map { Entry(index: $0, term: term, payload: []) }
     }
 
+    @Test("A follower does not answer the mere news of a commit, but answers when it is asked again")
+    func newsOfCommit() throws {
+        var node = Cluster(size: 3)[1]
+        try node.hear(2, 1, .append(previousIndex: 0, previousTerm: 0, commit: 0, entries: entries(1...2, 1)))
+        #expect(node.drain().map(\.body) == [.appendResponse(match: 2)])
+        let news: Message.Body = .append(previousIndex: 2, previousTerm: 1, commit: 2, entries: [])
+        try node.hear(2, 1, news)
+        #expect(node.drain().isEmpty && node.commitIndex == 2)
+        try node.hear(2, 1, news)
+        #expect(node.drain().map(\.body) == [.appendResponse(match: 2)])
+    }
+
     @Test("Proposals of one batch travel in one append; later ones do not wait for its answer")
     func pipeline() throws {
         var node = try leader()

@@ -240,8 +240,12 @@ extension RaftNode {
             }
             log.append(entries[new...])
         }
+        // It only brings the news of a commit, so the leader waits for no answer. If an earlier acknowledgement was
+        // lost, the leader asks again after a heartbeat, and that append brings no news.
+        let isNews: Bool = entries.isEmpty && lastNew <= matchedIndex && commitIndex < lastNew && lastNew <= commit
         matchedIndex = max(matchedIndex, lastNew)
         commitIndex = max(commitIndex, min(commit, lastNew))
+        if isNews { return }
         // Everything that is committed here is in the leader's log as well, so it can be acknowledged too.
         pendingAcknowledgement = max(pendingAcknowledgement ?? 0, lastNew, commitIndex)
     }
