@@ -115,6 +115,7 @@ extension RuleFile {
 
     /// The text in double quotes, escaped so that both JSON and YAML can read it.
     package static func quoted(_ text: String) -> String {
+        if text.utf8.allSatisfy({ (0x20..<0x7F).contains($0) && $0 != 0x22 && $0 != 0x5C }) { return "\"\(text)\"" }
         var result = "\""
         for scalar in text.unicodeScalars {
             switch scalar.value {

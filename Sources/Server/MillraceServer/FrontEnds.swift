@@ -35,6 +35,9 @@ final class FrontEnds: Service {
                 shutdownSeconds: FrontEnds.closingSeconds)
             configuration.prepareConnection = node.files.tls?.prepare
             configuration.isReady = { node.notReadyReason == nil }
+            configuration.leader = { [own = Int(node.options.node)] in
+                handler.leader.map { KnownLeader(id: Int($0.rawValue), isThisNode: Int($0.rawValue) == own) }
+            }
             configuration.trustedProxies = node.options.trustedProxies
             configuration.names = node.options.httpNames + [node.options.http?.host].compactMap { $0 }
             return HTTPServer(

@@ -1,4 +1,5 @@
 import Foundation
+import FrontendTestSupport
 import TestSupport
 import Testing
 
@@ -91,7 +92,9 @@ import Testing
                 #"{"do":"progress","id":"\#(ids[2])","used":3}"#, Till.call(7, undoable + #","do":"undo""#),
                 #"{"do":"cancel","id":"abc"}"#,
             ]
+            let lists: Int = till.bench.handler.sinks.count
             #expect(try await statuses(second, till) == [200, 200, 200, 200, 200, 404])
+            #expect(till.bench.handler.sinks.count == lists + 1, "all go to the runtime as one list")
             #expect(try await till.used() == 25)
         }
     }

@@ -108,7 +108,7 @@ import Testing
         let name: [UInt8] = Array("sold".utf8)
         let bucket: RequestedBucket? = directory.bucket(rule: name.span.bytes, key: name.span.bytes)
         let answer = DecisionAnswer(rule: "sold", bucket: try #require(bucket), hasLegacyHeaders: true)
-        let text: ByteBuffer = answer.text(decision, form: .init(acceptsProblem: true, hasBody: true), date: "")
+        let text: ByteBuffer = answer.text(decision, form: .init(accept: Problem.contentType, hasBody: true), date: "")
         let lines: [String] = String(buffer: text).split(separator: "\r\n").map(String.init)
         let head = HTTPRequest(
             method: .post, scheme: nil, authority: nil, path: "/", headerFields: [.accept: Problem.contentType])

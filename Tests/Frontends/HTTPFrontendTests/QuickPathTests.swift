@@ -132,6 +132,18 @@ import Testing
         }
     }
 
+    /// One kind is answered on the connection's event loop, and the other on another thread.
+    @Test func answersToCallsAndToOtherRequestsKeepTheirOrder() async throws {
+        let pair: [UInt8] =
+            Client.Session.request("GET", "/healthz", []) + Client.Session.request("POST", "/v1/undo", [])
+        try await Bench.run { (bench) async throws in
+            let text: String = try await Client.exchange(
+                [Array(repeatElement(pair, count: 100).joined())], port: bench.port)
+            let statuses: [Substring] = text.matches(of: #/HTTP/1.1 (\d+)/#).map(\.1)
+            #expect(statuses == Array(repeatElement(["200", "400"], count: 100).joined()))
+        }
+    }
+
     @Test func tokensAreCheckedInBothWays() async throws {
         var configuration = HTTPServer.Configuration(port: 0)
         configuration.access = PortAccess(password: "secret", setting: "--token")

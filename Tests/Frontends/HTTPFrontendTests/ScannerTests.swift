@@ -17,6 +17,16 @@ import Testing
         }
     }
 
+    @Test("Each byte of a string is looked at, wherever it stands", arguments: 0..<17)
+    func everyPlace(offset: Int) {
+        let start = Array(#"{"rule":"r","key":""#.utf8) + Array(repeating: 0x21, count: offset)
+        for byte in UInt8.min ... .max {
+            let error: Int? = refusal(start + [byte] + Array(#"zzzzzzzzzzzzzzzz"}"#.utf8))
+            let isPlain: Bool = (0x20...0x7F).contains(byte) && byte != 0x22 && byte != 0x5C
+            #expect(isPlain ? error == nil : [start.count, start.count + 1].contains(error), "\(byte)")
+        }
+    }
+
     /// The fields of a body, or the position and the text of the error.
     func scan(_ text: String) -> String { scan(Array(text.utf8)) }
 

@@ -8,9 +8,16 @@ public struct Attempt: Hashable, Sendable, BitwiseCopyable {
     public static let maximumBytes: Int = 64
 
     /// Nil unless the text has 1 to ``maximumBytes`` bytes.
-    public init?(_ text: String) {
-        guard text.utf8.count <= Attempt.maximumBytes, let hash = IdempotencyKey(text) else { return nil }
+    public init?(_ text: RawSpan) {
+        guard text.byteCount <= Attempt.maximumBytes, let hash = IdempotencyKey(text) else { return nil }
         self.init(random: hash.high)
+    }
+
+    /// The same for a string.
+    public init?(_ text: String) {
+        var text: String = text
+        guard let attempt = text.withUTF8({ Attempt(UnsafeRawBufferPointer($0).bytes) }) else { return nil }
+        self = attempt
     }
 
     /// The value of an invocation that has drawn this random number.

@@ -38,11 +38,8 @@ struct BatchAnswers: ~Copyable, FieldWriter {
     }
 
     mutating func add(_ response: CollectedResponse) {
-        var body = TextBytes(capacity: response.body.readableBytes)
-        body += String(buffer: response.body)
-        begin(
-            response.head.status, body: body, isProblem: response.head.headerFields[.contentType] == Problem.contentType
-        )
+        let isProblem: Bool = response.head.headerFields[.contentType] == Problem.contentType
+        begin(response.head.status, body: TextBytes(response.body), isProblem: isProblem)
         for field in response.head.headerFields { add(field.name) { $0 += field.value } }
     }
 

@@ -5,35 +5,38 @@ import NIOCore
 
 /// Answers `POST /v1/batch`: many independent calls in one request.
 ///
-/// The acquires go to the runtime together, so that they share a commit. Any other call runs beside them in the code
-/// that answers its own request.
+/// Its calls go to the runtime together, so that they share a commit. One that seems wrong may still repeat an earlier
+/// call, so it runs beside them in the code that answers its own request.
 struct BatchRoute: Sendable {
-    /// What is known of a call before anything is awaited.
+    /// What is known of a call before anything is awaited. An answer is nil if the runtime gives it.
     private enum Begun {
         case wrong(Problem)
-        /// An acquire. Its answer is nil if the runtime decides it.
+        /// An acquire for one key.
         case one(DecisionAnswer, Decision?)
-        case permits(ResolvedCall, Call.Answer?)
+        case other(CheckedCall.Wording, Call.Answer?)
         case apart
     }
 
-    private let acquirer: Acquirer
-    private let channel: any Channel
+    private let route: CallRoute
+
+    private var acquirer: Acquirer { route.acquirer }
 
     init(acquirer: Acquirer, client channel: any Channel) {
         var hasty: Acquirer = acquirer
         hasty.turn = nil
-        (self.acquirer, self.channel) = (hasty, channel)
+        route = CallRoute(acquirer: hasty, client: channel)
     }
 
     func respond(to head: HTTPRequest, _ body: ByteBuffer) async throws -> Response {
         let acceptsProblem: Bool = head.acceptsProblem
         var (asked, apart): ([PendingRequest], [JoinedCall]) = ([], [])
-        let calls: [Begun] = try BatchScanner.scan(body, acceptsProblem: acceptsProblem).map { call in
+        let scanned: [Result<JoinedCall, Problem>] = try BatchScanner.scan(body, acceptsProblem: acceptsProblem)
+        asked.reserveCapacity(scanned.count)
+        let calls: [Begun] = scanned.map { call in
             switch call {
             case .failure(let problem): return .wrong(problem)
             case .success(let call):
-                if let begun = begin(call, asking: &asked) { return begun }
+                if let begun = try? begin(call, asking: &asked) { return begun }
                 apart.append(call)
                 return .apart
             }
@@ -43,24 +46,33 @@ struct BatchRoute: Sendable {
         return AdminRoutes.ok(text, type: "application/json")
     }
 
-    /// Nil unless it is a valid acquire that cannot wait. Nothing has been spent then.
-    private func begin(_ call: JoinedCall, asking asked: inout [PendingRequest]) -> Begun? {
-        guard call.kind == .acquire else { return nil }
+    /// Nil if the call is a charge that is too large, or may wait. Nothing has been spent then, or if it throws.
+    private func begin(_ call: JoinedCall, asking asked: inout [PendingRequest]) throws(Problem) -> Begun? {
+        guard call.kind == .acquire else {
+            guard let checked = try route.check(call.kind, of: call.reservation, call, call.body) else { return nil }
+            return .other(checked.wording, answer(to: try acquirer.begin(checked.call), asking: &asked))
+        }
         let invocation: Invocation? = call.invocation(isUndoable: true)
-        switch try? acquirer.step(call.body, by: invocation) {
+        switch try acquirer.step(call.body, by: invocation) {
         case .decided(let decision, let answer): return .one(answer, decision)
-        case .undecided(let request, let answer) where request.maximumWait == 0:
+        case .undecided(let request, let answer):
+            guard request.maximumWait == 0 else { return nil }
             asked.append(request)
             return .one(answer, nil)
         case .permits(let resolved):
-            switch try? acquirer.begin(resolved, by: invocation) {
-            case .answered(let answer): return .permits(resolved, answer)
-            case .pending(let request):
-                asked.append(request)
-                return .permits(resolved, nil)
-            case nil: return nil
+            let wording: CheckedCall.Wording = { answer in
+                problem(of: answer.decision).map(Reply.problem) ?? resolved.reply(to: answer)
             }
-        case .undecided, nil: return nil
+            return .other(wording, answer(to: try acquirer.begin(resolved, by: invocation), asking: &asked))
+        }
+    }
+
+    private func answer(to submission: Submission, asking asked: inout [PendingRequest]) -> Call.Answer? {
+        switch submission {
+        case .answered(let answer): return answer
+        case .pending(let request):
+            asked.append(request)
+            return nil
         }
     }
 
@@ -79,7 +91,6 @@ struct BatchRoute: Sendable {
 
     private func response(to call: JoinedCall) async throws -> CollectedResponse {
         do {
-            let route = CallRoute(acquirer: acquirer, client: channel)
             return try await CollectedResponse(route.respond(call.kind, of: call.reservation, call, call.body))
         } catch let problem as Problem {
             return CollectedResponse(problem)
@@ -103,13 +114,10 @@ struct BatchRoute: Sendable {
                 } else {
                     answer.add(decision, acceptsProblem: acceptsProblem, to: &answers)
                 }
-            case .permits(let resolved, let known):
-                let answer: Call.Answer = known ?? decided.removeFirst()
-                if let problem = problem(of: answer.decision) {
-                    answers.add(CollectedResponse(problem))
-                } else {
-                    resolved.add(answer, acceptsProblem: acceptsProblem, to: &answers)
-                }
+            case .other(let wording, let known):
+                let reply: Reply
+                do { reply = try wording(known ?? decided.removeFirst()) } catch { reply = .problem(error) }
+                reply.add(acceptsProblem: acceptsProblem, to: &answers)
             }
         }
         return answers.end()

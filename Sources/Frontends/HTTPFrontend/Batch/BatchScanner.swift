@@ -12,6 +12,18 @@ struct BatchScanner {
         var problem: Problem?
     }
 
+    /// What can be wrong with a member that is valid JSON.
+    private enum Fault {
+        case noString, givenTwice
+
+        func problem(ofField name: String) -> Problem {
+            switch self {
+            case .noString: .malformed("the field '\(name)' is not a string", remedy: "put it in quotes")
+            case .givenTwice: .malformed("the field '\(name)' is given twice", remedy: "give it once")
+            }
+        }
+    }
+
     private var blanked: ByteBuffer
     private var entries: [Entry] = []
 
@@ -36,7 +48,8 @@ struct BatchScanner {
             Result { () throws(Problem) in
                 if let problem = entry.problem { throw problem }
                 let own: ByteBuffer? = scanner.blanked.getSlice(at: entry.range.lowerBound, length: entry.range.count)
-                return try JoinedCall(entry.members, body: own!, acceptsProblem: acceptsProblem)
+                return try JoinedCall(
+                    entry.members, in: body.readableBytesUInt8Span, body: own!, acceptsProblem: acceptsProblem)
             }
         }
     }
@@ -84,33 +97,34 @@ struct BatchScanner {
         throws(ScanError) -> Bool
     {
         let name: JSONScanner.Text = try json.exactName(body)
-        var value: JSONScanner = json
-        try json.skipValue(body)
-        func read(into member: inout String?) -> Problem? {
-            do {
-                guard let text = try value.stringOrNull(body, field: "") else { return nil }
-                guard member == nil else {
-                    return .malformed("the field '\(name.string(in: body))' is given twice", remedy: "give it once")
-                }
-                member = String(decoding: text.bytes(in: body), as: UTF8.self)
-                return nil
-            } catch {
-                return .malformed("the field '\(name.string(in: body))' is not a string", remedy: "put it in quotes")
-            }
-        }
-        let problem: Problem?
+        let fault: Fault?
         if name.is("idempotencyKey", in: body) {
-            problem = read(into: &entry.members.idempotencyKey)
+            fault = try read(&json, body, into: &entry.members.idempotencyKey)
         } else if name.is("attempt", in: body) {
-            problem = read(into: &entry.members.attempt)
+            fault = try read(&json, body, into: &entry.members.attempt)
         } else if name.is("do", in: body) {
-            problem = read(into: &entry.members.kind)
+            fault = try read(&json, body, into: &entry.members.kind)
         } else if name.is("id", in: body) {
-            problem = read(into: &entry.members.reservation)
+            fault = try read(&json, body, into: &entry.members.reservation)
         } else {
+            try json.skipValue(body)
             return true
         }
-        entry.problem = entry.problem ?? problem
+        if let fault, entry.problem == nil { entry.problem = fault.problem(ofField: name.string(in: body)) }
         return false
+    }
+
+    /// Reads a string, or `null`.
+    private static func read(_ json: inout JSONScanner, _ body: Span<UInt8>, into member: inout JSONScanner.Text?)
+        throws(ScanError) -> Fault?
+    {
+        if json.take(word: "null", body) { return nil }
+        guard json.offset < body.count, body[json.offset] == UInt8(ascii: "\"") else {
+            try json.skipValue(body)
+            return .noString
+        }
+        let isRepeated: Bool = member != nil
+        member = try json.string(body, field: "value")
+        return isRepeated ? .givenTwice : nil
     }
 }

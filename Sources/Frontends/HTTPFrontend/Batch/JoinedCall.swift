@@ -1,4 +1,5 @@
 import MillraceLimiterCore
+import MillraceRuleFiles
 import NIOCore
 
 /// One call of `POST /v1/batch`.
@@ -8,14 +9,15 @@ struct JoinedCall: CallHead {
         case acquire, reserve, charge, commit, cancel, progress, undo
 
         var namesReservation: Bool { self == .commit || self == .cancel || self == .progress }
+        var takesTokens: Bool { self == .acquire || self == .reserve || self == .charge }
     }
 
     /// The members that its own request has in its path and its header.
     struct Members {
-        var kind: String?
-        var reservation: String?
-        var idempotencyKey: String?
-        var attempt: String?
+        var kind: JSONScanner.Text?
+        var reservation: JSONScanner.Text?
+        var idempotencyKey: JSONScanner.Text?
+        var attempt: JSONScanner.Text?
     }
 
     let kind: Kind
@@ -26,13 +28,15 @@ struct JoinedCall: CallHead {
     let acceptsProblem: Bool
     private let invocation: Invocation?
 
-    init(_ members: Members, body: ByteBuffer, acceptsProblem: Bool) throws(Problem) {
+    /// `members` are parts of `batch`.
+    init(_ members: Members, in batch: Span<UInt8>, body: ByteBuffer, acceptsProblem: Bool) throws(Problem) {
         guard body.readableBytes <= AcquireBody.maximumBytes else {
             throw .tooLarge("a call", maximum: AcquireBody.maximumBytes)
         }
-        guard let kind = members.kind.map(Kind.init) ?? .acquire else {
+        let verb: String? = members.kind?.string(in: batch)
+        guard let kind = verb.map(Kind.init) ?? .acquire else {
             throw .malformed(
-                "'do' is '\(members.kind?.prefix(40) ?? "")'",
+                "'do' is '\(verb?.prefix(40) ?? "")'",
                 remedy: "use one of: \(Kind.allCases.map(\.rawValue).joined(separator: ", "))")
         }
         guard kind.namesReservation == (members.reservation != nil) else {
@@ -41,20 +45,19 @@ struct JoinedCall: CallHead {
                 remedy: "name the reservation of a commit, a cancel or progress as 'id', and a call as 'idempotencyKey'"
             )
         }
-        (self.kind, reservation, self.body, self.acceptsProblem) = (
-            kind, members.reservation ?? "", body, acceptsProblem
-        )
-        invocation = try JoinedCall.invocation(in: members)
+        (self.kind, self.body, self.acceptsProblem) = (kind, body, acceptsProblem)
+        reservation = members.reservation?.string(in: batch) ?? ""
+        invocation = try JoinedCall.invocation(of: members, in: batch)
     }
 
-    private static func invocation(in members: Members) throws(Problem) -> Invocation? {
+    private static func invocation(of members: Members, in batch: Span<UInt8>) throws(Problem) -> Invocation? {
         guard let text = members.idempotencyKey else { return nil }
-        guard var invocation = Invocation(text: text) else {
+        guard var invocation = Invocation(text: text.bytes(in: batch)) else {
             throw .malformed(
                 "'idempotencyKey' is empty or too long",
                 remedy: "send an id of 1 to \(IdempotencyKey.maximumBytes) bytes, such as a UUID")
         }
-        invocation.attempt = members.attempt.flatMap { Attempt($0) }
+        invocation.attempt = members.attempt?.withBytes(in: batch) { Attempt($0.bytes) }
         guard (invocation.attempt == nil) == (members.attempt == nil) else {
             throw .malformed(
                 "'attempt' is empty or too long", remedy: "send a random text of 1 to \(Attempt.maximumBytes) bytes")

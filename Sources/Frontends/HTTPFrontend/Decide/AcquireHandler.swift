@@ -29,6 +29,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private let date: HTTPDate
     private let idleTime: TimeAmount
     private let isReady: @Sendable () -> Bool
+    private let leader: @Sendable () -> KnownLeader?
 
     /// Nil after the connection has been closed.
     private var context: ChannelHandlerContext?
@@ -82,10 +83,11 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     init(
         router: Router, mailbox: AcquireMailbox, date: HTTPDate, idleTime: TimeAmount, place: BufferBudget.Place,
-        isReady: @escaping @Sendable () -> Bool
+        isReady: @escaping @Sendable () -> Bool, leader: @escaping @Sendable () -> KnownLeader?
     ) {
         strangerPlace = place
         self.isReady = isReady
+        self.leader = leader
         self.router = router
         self.mailbox = mailbox
         self.date = date
@@ -302,9 +304,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             }
         switch step {
         case .decided(let decision, let answer):
-            write(answer.text(decision, form: request.form, date: date.now))
+            write(answer.text(decision, form: form(of: request), date: date.now))
         case .undecided(let pending, let answer) where pending.maximumWait == 0:
-            asked = (answer, request.form)
+            asked = (answer, form(of: request))
             repeatable = request.invocation == nil ? nil : request
             mailbox.submit(pending, for: self)
         case .permits(let resolved): decide(resolved, of: request, context)
@@ -317,13 +319,19 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     private func decide(_ resolved: ResolvedCall, of request: PlainRequest, _ context: ChannelHandlerContext) {
         switch try? router.acquirer.begin(resolved, by: request.invocation) {
         case .answered(let answer) where answer.decision.outcome != .unavailable:
-            write(resolved.text(answer, form: request.form, date: date.now))
+            write(resolved.reply(to: answer).text(form: form(of: request), date: date.now))
         case .pending(let pending):
-            (asked, permits) = ((resolved.parts[0].answer, request.form), resolved)
+            (asked, permits) = ((resolved.parts[0].answer, form(of: request)), resolved)
             repeatable = request.invocation == nil ? nil : request
             mailbox.submit(pending, for: self)
         case .answered, nil: passWhole(request, context)
         }
+    }
+
+    private func form(of request: PlainRequest) -> ResponseText.Form {
+        ResponseText.Form(
+            accept: request.accept, hasBody: request.head.method != .HEAD,
+            leader: request.invocation == nil ? nil : leader())
     }
 
     private func passWhole(_ request: PlainRequest, _ context: ChannelHandlerContext) {
@@ -347,7 +355,7 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             write(problem.text(form: form, date: date.now))
             if isClosing { close(context: context, mode: .output, promise: nil) }
         } else if let resolved {
-            write(resolved.text(Call.Answer(decision, joint: joint), form: form, date: date.now))
+            write(resolved.reply(to: Call.Answer(decision, joint: joint)).text(form: form, date: date.now))
         } else {
             write(answer.text(decision, form: form, date: date.now))
         }

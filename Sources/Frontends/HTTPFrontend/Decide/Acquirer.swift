@@ -59,7 +59,7 @@ struct Acquirer: Sendable {
         if let cause = answer.decision.cause { throw Acquirer.problem(cause) }
         // Only the repeat of a call without permits can have a turn.
         answer.decision = try await waitForTurn(answer.decision, client: channel)
-        return resolved.response(answer, to: head)
+        return resolved.reply(to: answer).response(to: head)
     }
 
     /// Decides a call for several permits from the table if possible, without suspension.
@@ -68,12 +68,10 @@ struct Acquirer: Sendable {
         return try begin(call.made(by: invocation, note: note(for: resolved, by: invocation)))
     }
 
-    /// Submits a call with its caller's idempotency key and labels, and waits for its answer.
-    func submit(_ call: Call, of resolved: ResolvedCall, by invocation: Invocation?) async throws(Problem)
-        -> Call.Answer
-    {
+    /// The same call with its caller's idempotency key and labels.
+    func name(_ call: Call, of resolved: ResolvedCall, by invocation: Invocation?) throws(Problem) -> Call {
         if invocation == nil, resolved.labels != nil { throw .labelsWithoutKey }
-        return try await submit(call.made(by: invocation, note: note(for: resolved, by: invocation)))
+        return call.made(by: invocation, note: note(for: resolved, by: invocation))
     }
 
     /// What a call's lines in the journal say; nil if none of its rules has a journal.
@@ -87,7 +85,8 @@ struct Acquirer: Sendable {
     /// Submits a call, and waits for its answer.
     func submit(_ call: Call) async throws(Problem) -> Call.Answer { await answer(to: try begin(call)) }
 
-    private func begin(_ call: Call) throws(Problem) -> Submission {
+    /// Decides a call from the table if possible, without suspension.
+    func begin(_ call: Call) throws(Problem) -> Submission {
         guard let directory = path.directory else { return .answered(Call.Answer(.unavailable(.starting, limit: 0))) }
         do { try directory.checkMoves(by: call.request) } catch { throw .forbidden(error) }
         return path.submit(call, drift: directory.drift, now: path.clock())

@@ -13,6 +13,14 @@ protocol CallHead: Sendable {
 }
 
 extension HTTPRequest: CallHead {
+    private static let pathsOfCalls: [String] = [Route.batch, .acquire, .reserve, .charge, .undo].map(\.rawValue)
+
+    /// Whether it asks for tokens or gives them back, alone or in a batch. Proxies' checks do not count.
+    var isCall: Bool {
+        guard method == .post, let path else { return false }
+        return HTTPRequest.pathsOfCalls.contains { path.utf8.starts(with: $0.utf8) }
+    }
+
     var acceptsProblem: Bool { Problem.isAccepted(by: self) }
 
     func invocation(isUndoable: Bool) throws(Problem) -> Invocation? {

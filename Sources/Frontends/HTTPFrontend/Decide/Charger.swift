@@ -1,5 +1,4 @@
 import HTTPTypes
-import HummingbirdCore
 import MillraceLimiterCore
 import NIOCore
 
@@ -7,22 +6,29 @@ import NIOCore
 struct Charger: Sendable {
     let acquirer: Acquirer
 
-    func charge(_ body: ByteBuffer, for head: some CallHead) async throws -> Response {
+    /// Nil if no plan can owe so much. See ``excess(in:)``.
+    func charge(_ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall? {
         let resolved: ResolvedCall = try resolve(body)
-        let permits: [JointCall.Permit] = resolved.permits
         let invocation: Invocation? = try head.invocation(isUndoable: false)
-        if let place = acquirer.path.directory?.rejectedCharge(among: permits) {
-            let permit: JointCall.Permit = permits[place]
-            let largest: Int64 = try await largestCharge(of: permit)
-            // `Acquirer.answer` asks whether a call that throws is a repeat. The log says so for any other.
-            throw resolved.problem(Charger.problem(permit.cost, above: largest), ofPermit: place)
+        guard acquirer.path.directory?.rejectedCharge(among: resolved.permits) == nil else { return nil }
+        return CheckedCall(try acquirer.name(Charger.call(for: resolved), of: resolved, by: invocation)) {
+            answer throws(Problem) in
+            try decided(answer).decision.isAllowed ? receipt(of: resolved, answer) : refusal(of: resolved, answer)
         }
-        let answer: Call.Answer = try await decided(
-            acquirer.submit(Charger.call(for: resolved), of: resolved, by: invocation))
-        return answer.decision.isAllowed ? receipt(of: resolved, answer) : refusal(of: resolved, answer, to: head)
     }
 
-    /// For a charge that no plan can owe. A look finds the bound of the key's own plan.
+    /// The problem of a charge that no plan can owe.
+    func excess(in body: ByteBuffer) async throws(Problem) -> Problem {
+        let resolved: ResolvedCall = try resolve(body)
+        guard let place = acquirer.path.directory?.rejectedCharge(among: resolved.permits) else {
+            return .unavailable("the rule has just changed, and nothing has counted", remedy: "try again")
+        }
+        let permit: JointCall.Permit = resolved.parts[place].permit
+        let largest: Int64 = try await largestCharge(of: permit)
+        return resolved.problem(Charger.problem(permit.cost, above: largest), ofPermit: place)
+    }
+
+    /// A look finds the bound of the key's own plan.
     private func largestCharge(of permit: JointCall.Permit) async throws(Problem) -> Int64 {
         guard permit.bucket.isAccount else { return permit.bucket.terms.largestCharge }
         // A quota bills all that it can count.
@@ -68,7 +74,7 @@ struct Charger: Sendable {
     // MARK: Answers
 
     /// The answer to a charge that has counted. Of several permits, it describes the one with the longest debt.
-    private func receipt(of resolved: ResolvedCall, _ answer: Call.Answer) -> Response {
+    private func receipt(of resolved: ResolvedCall, _ answer: Call.Answer) -> Reply {
         let decisions: [Decision] = answer.joint?.decisions ?? [answer.decision]
         let debts: [Int64] = zip(resolved.permits, decisions).map { Charger.debt(after: $0, by: $1) }
         let place: Int = debts.firstIndex { $0 > 0 && $0 == debts.max() } ?? answer.deciding
@@ -82,18 +88,18 @@ struct Charger: Sendable {
             if resolved.isList { json.field("rule", resolved.parts[place].answer.rule) }
             if let details = resolved.details(of: answer) { json.field(details.name, raw: details.json) }
         }
-        return AdminRoutes.ok(json).marked(replayed: answer.decision.isReplayed)
+        return .json(json.buffer, isReplayed: answer.decision.isReplayed)
     }
 
     /// The answer if a debt would be too large, now or at any time, or if the idempotency key is taken.
-    private func refusal(of resolved: ResolvedCall, _ answer: Call.Answer, to head: some CallHead) -> Response {
+    private func refusal(of resolved: ResolvedCall, _ answer: Call.Answer) -> Reply {
         let bucket: RequestedBucket = resolved.parts[answer.deciding].permit.bucket
         let largest: Int64 = Charger.largestCharge(to: bucket, by: answer.decision)
         // The permits of one key add up.
         let total: Amount = resolved.permits[...answer.deciding].filter { $0.bucket.id == bucket.id }
             .reduce(Amount(0)) { $0 + $1.cost }
-        guard total.value > largest, !answer.decision.isConflict else { return resolved.response(answer, to: head) }
-        return resolved.problem(Charger.problem(total.value, above: largest), ofPermit: answer.deciding).response
+        guard total.value > largest, !answer.decision.isConflict else { return resolved.reply(to: answer) }
+        return .problem(resolved.problem(Charger.problem(total.value, above: largest), ofPermit: answer.deciding))
     }
 
     /// How long a key is in debt after a charge, in nanoseconds.

@@ -5,7 +5,7 @@ import MillraceLimiterCore
 struct Invocation {
     let key: IdempotencyKey
     /// The key as its caller has written it, for the journal.
-    private let text: String
+    private let text: [UInt8]
     var attempt: Attempt?
 
     /// The invocation of a call that cannot be undone; nil without a key. Never ask this of a proxy's check: its fields
@@ -28,18 +28,18 @@ struct Invocation {
     /// as one call.
     init?(field: String) {
         guard let text = IdempotencyField.text(of: field) else { return nil }
-        self.init(text: text)
+        self.init(text: Array(text.utf8))
     }
 
     /// Nil if the key is empty or too long.
-    init?(text: String) {
-        guard let key = IdempotencyKey(text) else { return nil }
+    init?(text: [UInt8]) {
+        guard let key = IdempotencyKey(text.span.bytes) else { return nil }
         (self.key, self.text) = (key, text)
     }
 
     /// What its lines in the journal say. The labels must have been checked.
     func note(with labels: [CallNote.Label]? = nil) -> CallNote {
-        try! CallNote(id: Array(text.utf8), labels: labels ?? [])
+        try! CallNote(id: text, labels: labels ?? [])
     }
 
     private static func value<Value>(

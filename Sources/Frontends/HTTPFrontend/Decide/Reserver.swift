@@ -1,5 +1,4 @@
 import HTTPTypes
-import HummingbirdCore
 import MillraceLimiterCore
 import MillraceRuleFiles
 import NIOCore
@@ -10,23 +9,23 @@ struct Reserver: Sendable {
 
     // MARK: Reserving
 
-    /// Makes a reservation. Throws `Problem`.
-    func reserve(_ body: ByteBuffer, for head: some CallHead, from address: String) async throws -> Response {
+    func reserve(_ body: ByteBuffer, for head: some CallHead, from address: String) throws(Problem) -> CheckedCall {
         let (resolved, ttl, billsProgress) = try resolve(body)
         let id: UInt64 = .random(in: 1 ... .max)
         let call = Call(reserving: resolved.permits, id: id, life: ttl * 1_000_000, from: address)
             .billingProgress(billsProgress)
-        let answer: Call.Answer = try await acquirer.submit(call, of: resolved, by: head.invocation(isUndoable: true))
-        let decision: Decision = answer.decision
-        if decision.cause == .overloaded {
-            throw Problem.unavailable(
-                "too many reservations are open, or too many requests are waiting at this node",
-                remedy: "commit or cancel some, or try again later")
+        let named: Call = try acquirer.name(call, of: resolved, by: head.invocation(isUndoable: true))
+        return CheckedCall(named) { answer throws(Problem) in
+            let decision: Decision = answer.decision
+            if decision.cause == .overloaded {
+                throw Problem.unavailable(
+                    "too many reservations are open, or too many requests are waiting at this node",
+                    remedy: "commit or cancel some, or try again later")
+            }
+            if let cause = decision.cause { throw Acquirer.problem(cause) }
+            return resolved.reply(
+                to: answer, reservation: decision.isAllowed ? String(answer.joint?.reservation ?? id, radix: 16) : nil)
         }
-        if let cause = decision.cause { throw Acquirer.problem(cause) }
-        return resolved.response(
-            answer, to: head,
-            reservation: decision.isAllowed ? String(answer.joint?.reservation ?? id, radix: 16) : nil)
     }
 
     /// Checks the body of a reservation, and finds its buckets.
@@ -55,9 +54,15 @@ struct Reserver: Sendable {
     // MARK: Progress
 
     /// Notes how many tokens of a reservation were used so far.
-    func progress(_ id: String, _ body: ByteBuffer) async throws(Problem) -> Response {
-        let used: ActualCosts = try Reserver.costs(in: body, field: "used")
-        let answer: Call.Answer = try await acquirer.submit(Call(progressOf: Reserver.number(id), used: used))
+    static func progress(_ id: String, _ body: ByteBuffer) throws(Problem) -> CheckedCall {
+        let used: ActualCosts = try costs(in: body, field: "used")
+        return CheckedCall(Call(progressOf: try number(id), used: used)) { answer throws(Problem) in
+            try reply(to: answer, progressOf: id, used: used)
+        }
+    }
+
+    private static func reply(to answer: Call.Answer, progressOf id: String, used: ActualCosts) throws(Problem) -> Reply
+    {
         let joint: JointAnswer = answer.joint ?? JointAnswer()
         switch (joint.progress, joint.end) {
         case (.noted(let highest)?, _):
@@ -65,7 +70,7 @@ struct Reserver: Sendable {
             json.object {
                 $0.field("used", used.list == nil ? [highest.max() ?? 0] : highest, asList: used.list != nil)
             }
-            return AdminRoutes.ok(json)
+            return .json(json.buffer, isReplayed: false)
         case (.aboveReserved(let permit, let reserved)?, _):
             throw Problem(
                 status: .unprocessableContent, name: "progress-above-reserved",
@@ -91,18 +96,18 @@ struct Reserver: Sendable {
     // MARK: Settling
 
     /// Ends a reservation of which `actual` tokens were used. The others go back.
-    func commit(_ id: String, _ body: ByteBuffer, for head: some CallHead) async throws(Problem) -> Response {
-        try await settle(id, actual: Reserver.costs(in: body, field: "actual"), for: head)
+    static func commit(_ id: String, _ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall {
+        try settle(id, actual: costs(in: body, field: "actual"), for: head)
     }
 
-    func cancel(_ id: String, for head: some CallHead) async throws(Problem) -> Response {
-        try await settle(id, actual: .all(0), for: head)
-    }
-
-    private func settle(_ id: String, actual: ActualCosts, for head: some CallHead) async throws(Problem) -> Response {
+    static func settle(_ id: String, actual: ActualCosts, for head: some CallHead) throws(Problem) -> CheckedCall {
         let invocation: Invocation? = try head.invocation(isUndoable: false)
-        let call = Call(ending: try Reserver.number(id), actual: actual)
-        let answer: Call.Answer = try await acquirer.submit(call.made(by: invocation))
+        return CheckedCall(Call(ending: try number(id), actual: actual).made(by: invocation)) {
+            answer throws(Problem) in try reply(to: answer, endOf: id, actual: actual)
+        }
+    }
+
+    private static func reply(to answer: Call.Answer, endOf id: String, actual: ActualCosts) throws(Problem) -> Reply {
         if answer.decision.isConflict { throw .reusedKey }
         let joint: JointAnswer = answer.joint ?? JointAnswer()
         switch joint.end {
@@ -113,7 +118,7 @@ struct Reserver: Sendable {
                 json.field("returned", actual.list == nil ? [most] : joint.returned, asList: actual.list != nil)
                 if joint.isAfterFinalBill { json.field("afterFinalBill", true) }
             }
-            return AdminRoutes.ok(json).marked(replayed: answer.decision.isReplayed)
+            return .json(json.buffer, isReplayed: answer.decision.isReplayed)
         case .exceeded(let reserved):
             let permit: Int? = joint.returned.firstIndex { $0 < 0 }
             var problem: Problem = Reserver.exceeded(reserved, by: actual[permit ?? 0], ofPermit: permit)

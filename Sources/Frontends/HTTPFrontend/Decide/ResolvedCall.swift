@@ -1,8 +1,6 @@
 import HTTPTypes
-import HummingbirdCore
 import MillraceLimiterCore
 import MillraceRuleFiles
-import NIOCore
 
 /// A call whose rules and keys have been found. It names either one key, or a list of permits.
 struct ResolvedCall {
@@ -22,6 +20,7 @@ struct ResolvedCall {
     init(_ request: AcquireBody, in bytes: Span<UInt8>, resolve: (AcquireBody) throws(Problem) -> Part) throws(Problem)
     {
         (isList, wantsDetails, labels) = (!request.permits.isEmpty, request.wantsDetails, request.labels)
+        parts.reserveCapacity(max(1, request.permits.count))
         for permit in isList ? request.permits : [request] {
             do { parts.append(try resolve(permit)) } catch {
                 throw problem(error, ofPermit: parts.count, rule: String(permit.rule.string(in: bytes).prefix(64)))
@@ -43,36 +42,16 @@ struct ResolvedCall {
         return named
     }
 
-    /// The response that describes the deciding permit. `reservation` is the identifier of a new reservation.
-    func response(_ answer: Call.Answer, to head: some CallHead, reservation: String? = nil) -> Response {
+    /// The reply that describes the deciding permit. `reservation` is the identifier of a new reservation.
+    func reply(to answer: Call.Answer, reservation: String? = nil) -> Reply {
         let deciding: DecisionAnswer = parts[answer.deciding].answer
         if let impossible = deciding.impossibility(answer.decision) {
-            return problem(impossible, ofPermit: answer.deciding).response
+            return .problem(problem(impossible, ofPermit: answer.deciding))
         }
         let extras = DecisionAnswer.Extras(
             permit: isList ? answer.deciding : nil, reservation: reservation, fate: answer.joint?.fate,
             details: details(of: answer))
-        return deciding.response(answer.decision, to: head, with: extras)
-    }
-
-    /// The same as text, for a list of permits that is no reservation.
-    func text(_ answer: Call.Answer, form: ResponseText.Form, date: String) -> ByteBuffer {
-        let deciding: DecisionAnswer = parts[answer.deciding].answer
-        if let impossible = deciding.impossibility(answer.decision) {
-            return problem(impossible, ofPermit: answer.deciding).text(form: form, date: date)
-        }
-        let extras = DecisionAnswer.Extras(permit: answer.deciding, details: details(of: answer))
-        return deciding.text(answer.decision, form: form, date: date, with: extras)
-    }
-
-    /// The same as an answer of a batch.
-    func add(_ answer: Call.Answer, acceptsProblem: Bool, to answers: inout BatchAnswers) {
-        let deciding: DecisionAnswer = parts[answer.deciding].answer
-        if let impossible = deciding.impossibility(answer.decision) {
-            return answers.add(CollectedResponse(problem(impossible, ofPermit: answer.deciding)))
-        }
-        let extras = DecisionAnswer.Extras(permit: answer.deciding, details: details(of: answer))
-        deciding.add(answer.decision, acceptsProblem: acceptsProblem, with: extras, to: &answers)
+        return .decision(deciding, answer.decision, extras)
     }
 
     /// The field that `details` has asked for: the limits of the one key, or the answer for each permit.

@@ -1,5 +1,4 @@
 import HTTPTypes
-import HummingbirdCore
 import MillraceLimiterCore
 import NIOCore
 
@@ -7,7 +6,7 @@ import NIOCore
 struct Undoer: Sendable {
     let acquirer: Acquirer
 
-    func undo(_ body: ByteBuffer, for head: some CallHead) async throws(Problem) -> Response {
+    func undo(_ body: ByteBuffer, for head: some CallHead) throws(Problem) -> CheckedCall {
         let invocation: Invocation? = try head.invocation(isUndoable: true)
         guard let invocation, let attempt = invocation.attempt else {
             throw .malformed(
@@ -16,11 +15,11 @@ struct Undoer: Sendable {
         }
         let resolved: ResolvedCall = try resolve(body)
         let call = Call(undoing: resolved.permits, key: invocation.key, attempt: attempt)
-        let answer: Call.Answer = try await acquirer.submit(
-            call.noted(acquirer.note(for: resolved, by: invocation)))
-        if answer.decision.isConflict { throw .reusedKey }
-        guard let outcome = answer.joint?.undo else { throw .unconfirmed("the undo", cause: answer.decision.cause) }
-        return AdminRoutes.ok(ByteBuffer(string: Undoer.json(outcome)), type: "application/json")
+        return CheckedCall(call.noted(acquirer.note(for: resolved, by: invocation))) { answer throws(Problem) in
+            if answer.decision.isConflict { throw .reusedKey }
+            guard let outcome = answer.joint?.undo else { throw .unconfirmed("the undo", cause: answer.decision.cause) }
+            return .json(ByteBuffer(string: Undoer.json(outcome)), isReplayed: false)
+        }
     }
 
     /// Finds the buckets of a call. Its rule may have changed since, so any plan and cost will do.

@@ -47,6 +47,8 @@ public final class HTTPServer: Service {
         /// Whether the node can decide. While it cannot, a 503 ends its connection: behind one address for several
         /// nodes, only a new connection can reach another node.
         public var isReady: @Sendable () -> Bool = { true }
+        /// The answer to a call with an idempotency key names it.
+        public var leader: @Sendable () -> KnownLeader? = { nil }
 
         public init(
             host: String = "127.0.0.1", port: Int = 8080, access: PortAccess = .open,
@@ -163,7 +165,7 @@ public final class HTTPServer: Service {
                 guard let mailbox = mailboxes?[ObjectIdentifier(channel.eventLoop)] else { return }
                 try AcquireHandler(
                     router: router, mailbox: mailbox, date: date, idleTime: idleTime, place: place,
-                    isReady: configuration.isReady
+                    isReady: configuration.isReady, leader: configuration.leader
                 ).join(channel, budget: budget)
             })
         let onRunning: @Sendable (any Channel) async -> Void = { [self, logger] channel in
@@ -201,6 +203,9 @@ public final class HTTPServer: Service {
         memory.endPage()
         // Once the connection has taken the response, its `InputPacer` counts it.
         if requests.channel.isWritable { memory.end() }
+        if head.isCall, head.headerFields.contains(.idempotencyKey) {
+            configuration.leader()?.add(to: &response.headers)
+        }
         response.headers.append(HTTPField(name: .date, value: date.now))
         let isLast: Bool =
             head.headerFields[.connection] == "close"

@@ -19,7 +19,7 @@ struct PlainRequest {
     private(set) var invocation: Invocation?
     private(set) var patience: Patience?
     private var attempt: Attempt?
-    private var accept: String?
+    private(set) var accept: String?
     private var length: Int?
 
     /// The maximum length of its body, in bytes. Up to this, a request needs no share of the budget.
@@ -35,11 +35,6 @@ struct PlainRequest {
         for (name, value) in head.headers where !read(name, value) { return nil }
         invocation?.attempt = attempt
         guard isAcquire ? length ?? .max <= PlainRequest.maximumBytes : length ?? 0 == 0 else { return nil }
-    }
-
-    var form: ResponseText.Form {
-        ResponseText.Form(
-            acceptsProblem: accept.map { Problem.isAccepted(by: $0) } ?? false, hasBody: head.method != .HEAD)
     }
 
     private static let path = Route.acquire.rawValue

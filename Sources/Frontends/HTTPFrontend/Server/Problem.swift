@@ -36,9 +36,7 @@ struct Problem: Error, Equatable {
         var text = ResponseText(status)
         text.add(.contentType) { $0 += Problem.contentType }
         for field in headers { text.add(field.name) { $0 += field.value } }
-        var content = TextBytes(capacity: 512)
-        content += String(buffer: body)
-        return text.end(content, form: form, date: date)
+        return text.end(TextBytes(body), form: form, date: date)
     }
 
     /// The complete response as text, for connections that are refused and closed.
@@ -58,12 +56,13 @@ struct Problem: Error, Equatable {
 
     /// The same for the value of the field `Accept`.
     static func isAccepted(by accepted: String) -> Bool {
-        accepted.split(separator: ",").contains { range in
-            let parts = range.split(separator: ";").map { $0.filter { $0 != " " && $0 != "\t" }.lowercased() }
-            // A quality of 0 means "not acceptable".
-            return parts.first == contentType
-                && !parts.contains { $0.hasPrefix("q=0") && $0.dropFirst(3).allSatisfy { $0 == "0" || $0 == "." } }
-        }
+        accepted.lowercased().utf8.filter { $0 != UInt8(ascii: " ") && $0 != UInt8(ascii: "\t") }
+            .split(separator: UInt8(ascii: ",")).contains { range in
+                let parts: [ArraySlice<UInt8>] = range.split(separator: UInt8(ascii: ";"))
+                // A quality of 0 means "not acceptable".
+                return parts.first?.elementsEqual(contentType.utf8) == true
+                    && !parts.contains { $0.starts(with: "q=0".utf8) && $0.dropFirst(3).allSatisfy("0.".utf8.contains) }
+            }
     }
 
     var body: ByteBuffer {

@@ -48,11 +48,16 @@ final class RequestLoop: @unchecked Sendable {
     private func answerNext(_ respond: @escaping Responder) async throws -> Bool {
         guard let part = try await parts.next() else { return false }
         guard case .head(let head) = part else { return true }
+        let isCall: Bool = head.isCall
         // A task never shrinks its stack, and this one lives as long as the connection. So a child does the work.
-        return try await withThrowingTaskGroup(of: Bool.self) { group in
-            group.addTask { try await respond(head, self) }
+        let staysOpen: Bool = try await withThrowingTaskGroup(of: Bool.self) { group in
+            // Other requests, such as for an export, may compute for long, and would hold up all calls of the loop.
+            group.addTask(executorPreference: isCall ? nil : globalConcurrentExecutor) { try await respond(head, self) }
             return try await group.next() ?? false
         }
+        // What another thread has written may still wait in the loop's queue. The next answer must not overtake it.
+        if !isCall { try await channel.eventLoop.submit {}.get() }
+        return staysOpen
     }
 
     /// The next part of the current request's body; nil at its end, after which it must not be called again.

@@ -19,10 +19,15 @@ extension HTTPFields: FieldWriter {
 struct ResponseText: ~Copyable, FieldWriter {
     /// What a request says about the form of its response.
     struct Form {
-        /// Whether a refusal is a problem document.
-        var acceptsProblem: Bool
+        /// The value of `Accept`.
+        var accept: String?
         /// False for HEAD.
         var hasBody: Bool
+        /// Nil unless the response names it.
+        var leader: KnownLeader?
+
+        /// Whether a refusal is a problem document.
+        var acceptsProblem: Bool { accept.map { Problem.isAccepted(by: $0) } ?? false }
     }
 
     private var text = TextBytes(capacity: 512)
@@ -47,6 +52,7 @@ struct ResponseText: ~Copyable, FieldWriter {
     consuming func end(_ body: consuming TextBytes, form: Form, date: String) -> ByteBuffer {
         let length = Int64(body.count)
         add(.contentLength) { $0 += length }
+        form.leader?.add(to: &self)
         add(.date) { $0 += date }
         text.add("\r\n")
         if form.hasBody { text += body }

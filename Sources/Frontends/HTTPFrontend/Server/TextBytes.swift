@@ -11,6 +11,11 @@ struct TextBytes: ~Copyable {
     /// An empty text with room for `capacity` bytes. It grows if it needs more.
     init(capacity: Int) { storage = .allocate(byteCount: capacity, alignment: 1) }
 
+    init(_ buffer: ByteBuffer) {
+        self.init(capacity: buffer.readableBytes)
+        buffer.withUnsafeReadableBytes { extend(by: $0.count).copyMemory(from: $0) }
+    }
+
     deinit { storage.deallocate() }
 
     private var bytes: UnsafeRawBufferPointer { UnsafeRawBufferPointer(start: storage.baseAddress, count: count) }

@@ -23,6 +23,12 @@ package struct JSONScanner {
             unescaped ?? body.extracting(range).withUnsafeBufferPointer { Array($0) }
         }
 
+        /// Calls `read` with the same bytes, without a copy.
+        package func withBytes<Result>(in body: Span<UInt8>, _ read: (Span<UInt8>) -> Result) -> Result {
+            guard let unescaped else { return read(body.extracting(range)) }
+            return read(unescaped.span)
+        }
+
         /// Whether it is this word. It allocates no memory.
         @inline(__always)
         package func `is`(_ word: StaticString, in body: Span<UInt8>) -> Bool {
@@ -33,7 +39,7 @@ package struct JSONScanner {
         }
 
         package func string(in body: Span<UInt8>) -> String {
-            let text = String(decoding: bytes(in: body), as: UTF8.self)
+            let text = withBytes(in: body) { $0.withUnsafeBufferPointer { String(decoding: $0, as: UTF8.self) } }
             // The truncated text is quick to compare, and still too long to be a valid name.
             return text.hasTooManyMarks ? String(text.unicodeScalars.prefix(Concurrency.maximumClientBytes + 1)) : text
         }
@@ -133,6 +139,7 @@ package struct JSONScanner {
         }
         let start = offset
         var isASCII = true
+        skipPlainText(body)
         while offset < body.count {
             let byte = body[offset]
             if byte == UInt8(ascii: "\"") {
@@ -147,6 +154,20 @@ package struct JSONScanner {
             offset += 1
         }
         throw ScanError(offset: offset, message: "an unterminated string")
+    }
+
+    /// Skips ASCII that needs no escape, eight bytes at a time. It may stop up to seven bytes early at the body's end.
+    @inline(__always)
+    private mutating func skipPlainText(_ body: Span<UInt8>) {
+        let ones: UInt64 = 0x0101_0101_0101_0101
+        while offset + 8 <= body.count {
+            let word = UInt64(littleEndian: body.bytes.unsafeLoadUnaligned(fromByteOffset: offset, as: UInt64.self))
+            // A subtraction sets the high bit of a byte that is too small. Its borrow changes only later bytes.
+            let (quote, backslash): (UInt64, UInt64) = (word ^ (ones &* 0x22), word ^ (ones &* 0x5C))
+            let stops: UInt64 = (word | (word &- ones &* 0x20) | (quote &- ones) | (backslash &- ones)) & (ones &* 0x80)
+            offset += stops.trailingZeroBitCount / 8
+            if stops != 0 { return }
+        }
     }
 
     package mutating func boolean(_ body: Span<UInt8>, field: StaticString) throws(ScanError) -> Bool {

@@ -49,6 +49,7 @@ final class NodeDriver: @unchecked Sendable {
     /// The result of the last search for other nodes, as text for an operator.
     private var searchResult: String?
     private let readinessBox = Mutex<String?>("the node is starting")
+    private let leaderBox = Mutex<NodeID?>(nil)
     /// Receives the demand of other nodes' data planes.
     let demandReceiver = Callback<(DemandNotice, NodeID)>()
     let quotaFigures = Mutex(QuotaFigures())
@@ -275,6 +276,9 @@ final class NodeDriver: @unchecked Sendable {
     /// Why the node could not decide a moment ago; nil if it could.
     var readiness: String? { readinessBox.withLock { $0 } }
 
+    /// The node that led a moment ago.
+    var leader: NodeID? { leaderBox.withLock { $0 } }
+
     /// Tells other threads of the node's readiness and its peers. That costs a sixth of a tick, so a node that is ready
     /// and keeps its leader does it less often.
     private func publishState(_ now: ClockTime) {
@@ -282,6 +286,7 @@ final class NodeDriver: @unchecked Sendable {
         if let lastReady, lastReady.leader == leader, now - lastReady.at < NodeDriver.publishingInterval, !isDraining {
             return
         }
+        leaderBox.withLock { $0 = leader }
         publishFolder()
         topologyReceiver.call(knownNodes.withLock { $0.topology(leader: leader, isConnected: transport.isConnected) })
         var new = isDraining ? "the node is stopping" : runtime.notReadyReason(now: now) ?? missingEntries(now)
