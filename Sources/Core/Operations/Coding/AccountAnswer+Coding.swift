@@ -119,10 +119,6 @@ extension ByteReader {
         if first & 0x10 != 0 { answer.lastTurn = try readVarying(upTo: ByteReader.latestEnd) + 1 }
         answer.allowsRefusals = try readBool()
         (answer.time, answer.admitted, answer.counted) = (try readTime(), try read(), try read())
-        guard let result = CallResult(code: first & 0x0F, in: answer) else {
-            throw DecodingFailure("an unknown result")
-        }
-        answer.result = result
         guard (-2 * Quota.maximumTokens...2 * Quota.maximumTokens).contains(answer.counted) else {
             throw DecodingFailure("\(answer.counted) tokens were counted")
         }
@@ -135,6 +131,10 @@ extension ByteReader {
                     limit: readVarying(), used: readVarying(), previousUsed: readVarying(),
                     end: readVarying(upTo: ByteReader.latestEnd), length: readVarying(), unit: readUnit()))
         }
+        guard let result = CallResult(code: first & 0x0F, in: answer) else {
+            throw DecodingFailure("an unknown result")
+        }
+        answer.result = result
         guard answer.held?.count ?? answer.windows.count == answer.windows.count else {
             throw DecodingFailure("an answer's reservations do not match its windows")
         }
