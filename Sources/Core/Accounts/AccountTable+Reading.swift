@@ -98,7 +98,7 @@ extension AccountTable {
 
     /// Whether the key of a request is new, if the request will take one of the short ways; nil if it will not.
     func isNewOnShortWay(_ request: borrowing AccountRequest, at clock: ClusterClock) -> Bool? {
-        precedents.follow(request, books, calls, at: clock)?.isNewKey
+        precedents.follow(request, as: nil, books, calls, at: clock)?.isNewKey
             ?? Increment(for: request, books, plain, at: clock)?.isNewKey
     }
 

@@ -25,6 +25,9 @@ package struct AccountTable: ~Copyable {
     /// The same for the requests that have erased a key.
     package var erasedKeys: [KeyRequest] = []
 
+    /// For the operations that were prefetched together: each request's identity in the ``CallMemory``.
+    private typealias Identities = InlineArray<16, BucketID?>
+
     /// The maximum number of ended plans that one batch writes down, beside those of the keys that it uses.
     static let endedAtOnce: Int = 4_096
     /// The most keys that get a new rate in one batch.
@@ -105,12 +108,17 @@ package struct AccountTable: ~Copyable {
         var outcomes: [AccountOutcome] = []
         outcomes.reserveCapacity(batch.operations.count)
         let operations: Span<AccountOperation> = batch.operations.span
+        var identities = Identities(repeating: nil)
         for i in operations.indices {
             // Each operation has a time of its own. So a time tells whether tokens were counted before a reset.
             books.now.clock.time += 1
-            if i % 16 == 0, books.store.keys.isLarge { prefetch(operations.extracting(droppingFirst: i)) }
+            if i % Identities.count == 0 {
+                identities = Identities(repeating: nil)
+                if books.store.keys.isLarge { prefetch(operations.extracting(droppingFirst: i), noting: &identities) }
+            }
             if case .request(let request) = operations[i],
-                let outcome = admitQuickly(request, drift: drift, isAnswered: isAnswered)
+                let outcome = admitQuickly(
+                    request, as: identities[i % Identities.count], drift: drift, isAnswered: isAnswered)
             {
                 outcomes.append(outcome)
             } else {
@@ -149,10 +157,12 @@ package struct AccountTable: ~Copyable {
     }
 
     /// The short ways of the commonest calls; nil if the request needs the judge.
-    private mutating func admitQuickly(_ request: borrowing AccountRequest, drift: DriftBound, isAnswered: Bool)
+    private mutating func admitQuickly(
+        _ request: borrowing AccountRequest, as identity: BucketID?, drift: DriftBound, isAnswered: Bool
+    )
         -> AccountOutcome?
     {
-        if let followed = precedents.follow(request, books, calls, at: books.now.clock) {
+        if let followed = precedents.follow(request, as: identity, books, calls, at: books.now.clock) {
             admit(request, by: followed, drift: drift)
             return isAnswered ? .answer(followed.answer(to: request, at: books.now.clock)) : .unheard
         }
@@ -170,7 +180,7 @@ package struct AccountTable: ~Copyable {
         found.reserveCapacity(call.permits.count)
         for i in call.permits.indices {
             guard !(0..<i).contains(where: { call.permits[$0].account == call.permits[i].account }),
-                let followed = precedents.follow(call.permits[i], books, calls, at: books.now.clock)
+                let followed = precedents.follow(call.permits[i], as: nil, books, calls, at: books.now.clock)
             else { return nil }
             found.append(followed)
         }
@@ -420,7 +430,7 @@ package struct AccountTable: ~Copyable {
     /// Makes the look-ups of the first sixteen operations faster. All take one step before any takes the next, so
     /// their waits overlap.
     @inline(never)
-    private func prefetch(_ operations: Span<AccountOperation>) {
+    private func prefetch(_ operations: Span<AccountOperation>, noting identities: inout Identities) {
         var wanted = InlineArray<32, (account: BucketID, isOfRule: Bool, hasLine: Bool)?>(repeating: nil)
         var count: Int = 0
         func want(_ request: borrowing AccountRequest) {
@@ -428,9 +438,11 @@ package struct AccountTable: ~Copyable {
             wanted[count] = (request.account, request.limits.rule != nil, request.note != nil)
             count += 1
         }
-        operations.extracting(first: 16).forEachInPlace { _, operation in
+        operations.extracting(first: Identities.count).forEachInPlace { i, operation in
             switch operation {
-            case .request(let request): want(request)
+            case .request(let request):
+                want(request)
+                identities[i] = CallMemory.identity(of: request, at: books.now)
             case .call(let call): call.permits.span.forEachInPlace { want($1) }
             default: break
             }
@@ -439,10 +451,12 @@ package struct AccountTable: ~Copyable {
             guard let key = wanted[i] else { continue }
             books.store.prefetch(key.account, isOfRule: key.isOfRule, hasLine: key.hasLine, .chunk)
         }
+        for i in identities.indices { if let id = identities[i] { calls.ids.prefetch(id, .chunk) } }
         for i in 0..<count {
             guard let key = wanted[i] else { continue }
             books.store.prefetch(key.account, isOfRule: key.isOfRule, hasLine: key.hasLine, .page)
         }
+        for i in identities.indices { if let id = identities[i] { calls.ids.prefetch(id, .page) } }
         for i in 0..<count {
             if let key = wanted[i], key.hasLine { books.store.prefetchName(of: key.account) }
         }

@@ -19,6 +19,12 @@ struct CallMemory: Sendable {
         return BucketID(high: high, low: low)
     }
 
+    /// Nil for a request without an idempotency key.
+    static func identity(of request: borrowing AccountRequest, at now: Moment) -> BucketID? {
+        guard let call = request.id else { return nil }
+        return identity(of: call.key, in: request.account, at: now)
+    }
+
     static func invocation(of call: CallID, in scope: BucketID, at now: Moment) -> Invocation {
         Invocation(call: identity(of: call.key, in: scope, at: now), attempt: call.attempt)
     }
@@ -55,14 +61,22 @@ struct CallMemory: Sendable {
         return Permit(request, recall: recall(request.id, in: request.account, counters: counters.map(\.id), at: now))
     }
 
-    /// With a `receipt`, a call that has an attempt can be undone.
     mutating func remember(
         _ call: CallID, in scope: BucketID, under policy: AccountPolicy?, result: UInt64, receipt: Receipt? = nil,
         isGrant: Bool = false, at now: Moment
     ) {
+        remember(
+            call, as: CallMemory.identity(of: call.key, in: scope, at: now), under: policy, result: result,
+            receipt: receipt, isGrant: isGrant, at: now)
+    }
+
+    /// `id` is its identity. With a `receipt`, a call that has an attempt can be undone.
+    mutating func remember(
+        _ call: CallID, as id: BucketID, under policy: AccountPolicy?, result: UInt64, receipt: Receipt?,
+        isGrant: Bool = false, at now: Moment
+    ) {
         let life: Int64 = max(
             policy?.rememberIdsFor ?? IdempotencyKey.defaultLife, isGrant ? IdempotencyKey.lifeOfGrants : 0)
-        let id: BucketID = CallMemory.identity(of: call.key, in: scope, at: now)
         if call.reservation != 0, let earlier = ids.claim(id, at: now.clock)?.claim.attempt, earlier != call.attempt,
             case let former = Invocation(call: id, attempt: earlier), !former.isMarked(in: ids, at: now.clock)
         {

@@ -83,6 +83,12 @@ struct RememberedCalls: Sendable {
         return entries[id].flatMap { isKept($0, at: clock) ? $0 : nil }
     }
 
+    /// Makes a later look-up of a call faster, and of the marks next to it.
+    func prefetch(_ id: BucketID, _ step: LookUpStep) {
+        claimed.prefetch(id, step)
+        entries.prefetch(id, step)
+    }
+
     /// A call's claim, and its age in whole seconds.
     func claim(_ id: BucketID, at clock: ClusterClock) -> (claim: Claim, age: Int64)? {
         guard let (entry, claim) = claimed[id], isKept(entry, at: clock) else { return nil }

@@ -17,6 +17,8 @@ struct Precedents {
         fileprivate let before: CustomerCell
         fileprivate let after: CustomerCell
         let isNewKey: Bool
+        /// The identity under which the call will be remembered; nil if it has no idempotency key.
+        fileprivate let identity: BucketID?
 
         func answer(to request: borrowing AccountRequest, at clock: ClusterClock) -> AccountAnswer {
             precedent.answer(to: request.cost, from: before, at: clock)
@@ -33,10 +35,10 @@ struct Precedents {
             if let unit = precedent.second?.unit {
                 books.store.keys.add(request.cost, toOtherCounter: CounterTerms.id(of: unit, in: request.account))
             }
-            if request.id != nil {
+            if let call = request.id, let identity {
                 var receipt = Receipt(time: books.now.time, tokens: request.cost)
                 receipt.plan = precedent.row?.number ?? 0
-                calls.remember(request, under: precedent.policy, receipt: receipt, at: books.now)
+                calls.remember(call, as: identity, under: precedent.policy, result: 0, receipt: receipt, at: books.now)
             }
             if let period = precedent.policy.journal { addLine(of: request, in: period, &books) }
             if after.used >= precedent.firstShare { books.notify(request.account, spending: request.cost) }
@@ -77,9 +79,11 @@ struct Precedents {
             visitor: cell == nil ? request.key.flatMap(VisitorKey.init) : nil)
     }
 
-    /// What a precedent says about a request; nil if the request needs the judge.
+    /// What a precedent says about a request; nil if the request needs the judge. `prefetched` is its identity in
+    /// the ``CallMemory``, if that has been worked out.
     func follow(
-        _ request: borrowing AccountRequest, _ books: Books, _ calls: borrowing CallMemory, at clock: ClusterClock
+        _ request: borrowing AccountRequest, as prefetched: BucketID?, _ books: Books, _ calls: borrowing CallMemory,
+        at clock: ClusterClock
     )
         -> Followed?
     {
@@ -94,13 +98,14 @@ struct Precedents {
             let own: Counter? = books.store.keys.otherCounters[CounterTerms.id(of: unit, in: request.account)]
             guard own?.withoutUsage == common else { return nil }
         }
-        if let call = request.id {
-            let invocation: Invocation = CallMemory.invocation(of: call, in: request.account, at: books.now)
+        let identity: BucketID? = prefetched ?? CallMemory.identity(of: request, at: books.now)
+        if let call = request.id, let identity {
+            let invocation = Invocation(call: identity, attempt: call.attempt)
             guard call.use == .record, call.reservation == 0, calls.ids.entry(invocation.call, at: clock) == nil,
                 !invocation.isMarked(in: calls.ids, at: clock)
             else { return nil }
         }
-        return Followed(precedent: precedent, before: before, after: after, isNewKey: cell == nil)
+        return Followed(precedent: precedent, before: before, after: after, isNewKey: cell == nil, identity: identity)
     }
 
     /// The cell of a key that has nothing at all yet; nil for any other key.
