@@ -64,6 +64,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
     /// The number of bytes that the decoder has got since it last found a part of a request.
     private var undecodedBytes = 0
     private var longestHead = 0
+    /// The bytes of a batch's body that the decoder has yet to get. Unlike requests, they do not grow when decoded.
+    private var missingBatchBytes: Int = 0
     private var encoding: EncodingCheck = EncodingCheck()
     /// Whether the decoder may ignore all further input. Then it never frees its buffer.
     private var mayHaveStopped = false
@@ -74,6 +76,8 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     /// The number of bytes that are decoded at a time.
     static let portionBytes = 1 << 10
+    /// The same within the body of a batch.
+    private static let batchPortionBytes: Int = 8 << 10
     /// The maximum for ``undecodedBytes``. The decoder keeps white space, but does not count it against its limits.
     static let maximumUndecodedBytes = HTTPServer.maximumHeadBytes + 16 << 10
     /// The number of unanswered requests at Hummingbird at which no further portion is decoded.
@@ -139,7 +143,9 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
 
     func takePortion(of input: ByteBuffer) throws(Dismissal) -> Int {
         guard undecodedBytes < Self.maximumUndecodedBytes else { throw .excess }
-        var length = min(input.readableBytes, Self.portionBytes)
+        // Behind another request, a body would wait in a queue whose memory nobody counts.
+        let ofBatch: Int = passed == 1 ? min(missingBatchBytes, Self.batchPortionBytes) : 0
+        var length = min(input.readableBytes, max(Self.portionBytes, ofBatch))
         // The decoder frees its buffer only when it is empty. So a long head must end together with a portion.
         if undecodedBytes >= Self.portionBytes { length = input.endOfLastEmptyLine(within: length) ?? length }
         undecodedBytes += length
@@ -179,8 +185,14 @@ final class AcquireHandler: ChannelDuplexHandler, PacedReader {
             head.headers = HTTPHeaders(head.headers.map { ($0.name, $0.value.withoutTooManyMarks) })
             part = .head(head)
         }
-        longestHead = max(longestHead, undecodedBytes)
+        if missingBatchBytes == 0 { longestHead = max(longestHead, undecodedBytes) }
         undecodedBytes = 0
+        switch part {
+        case .head(let head) where head.uri == Route.batch.rawValue:
+            missingBatchBytes = head.headers.first(name: "content-length").flatMap { Int($0) } ?? 0
+        case .body(let bytes): missingBatchBytes = max(0, missingBatchBytes - bytes.readableBytes)
+        case .head, .end: missingBatchBytes = 0
+        }
         if strangerPlace != nil, case .head(let head) = part, router.knows(head.headers) {
             strangerPlace.take()?.recognize()
         }

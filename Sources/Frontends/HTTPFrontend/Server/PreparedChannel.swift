@@ -57,9 +57,7 @@ struct PreparedChannel: ServerChildChannel {
     func handle(value: HTTP1Channel.Value, logger: Logger) async {
         await withTaskCancellationHandler {
             // Clients may disappear at any time.
-            try? await withTaskExecutorPreference(LoopExecutor(value.channel.eventLoop)) {
-                try await RequestLoop.run(on: value, respond)
-            }
+            try? await RequestLoop.run(on: value, respond)
         } onCancel: {
             // The task may be waiting for a client that never reads or closes.
             value.channel.close(promise: nil)

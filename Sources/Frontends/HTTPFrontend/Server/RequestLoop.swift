@@ -14,6 +14,7 @@ final class RequestLoop: @unchecked Sendable {
     typealias Responder = @Sendable (HTTPRequest, RequestLoop) async throws -> Bool
 
     let channel: any Channel
+    private let loop: LoopExecutor
     private var parts: NIOAsyncChannelInboundStream<HTTPRequestPart>.AsyncIterator
     private let outbound: NIOAsyncChannelOutboundWriter<HTTPResponsePart>
 
@@ -25,6 +26,7 @@ final class RequestLoop: @unchecked Sendable {
         _ outbound: NIOAsyncChannelOutboundWriter<HTTPResponsePart>
     ) {
         self.channel = channel
+        loop = LoopExecutor(channel.eventLoop)
         self.outbound = outbound
         parts = inbound.makeAsyncIterator()
     }
@@ -34,7 +36,7 @@ final class RequestLoop: @unchecked Sendable {
         try await connection.executeThenClose { inbound, outbound in
             let requests = RequestLoop(connection.channel, inbound, outbound)
             do {
-                while try await requests.answerNext(respond) {}
+                try await withTaskExecutorPreference(requests.loop) { while try await requests.answerNext(respond) {} }
             } catch is HTTPParserError {
                 let head = HTTPResponse(status: .badRequest, headerFields: [.connection: "close", .contentLength: "0"])
                 try await outbound.write(contentsOf: [.head(head), .end(nil)])
@@ -49,10 +51,11 @@ final class RequestLoop: @unchecked Sendable {
         guard let part = try await parts.next() else { return false }
         guard case .head(let head) = part else { return true }
         let isCall: Bool = head.isCall
+        // Other requests, such as for an export, may compute for long, and would hold up all calls of the loop.
+        let executor: any TaskExecutor = isCall ? loop : globalConcurrentExecutor
         // A task never shrinks its stack, and this one lives as long as the connection. So a child does the work.
         let staysOpen: Bool = try await withThrowingTaskGroup(of: Bool.self) { group in
-            // Other requests, such as for an export, may compute for long, and would hold up all calls of the loop.
-            group.addTask(executorPreference: isCall ? nil : globalConcurrentExecutor) { try await respond(head, self) }
+            group.addTask(executorPreference: executor) { try await respond(head, self) }
             return try await group.next() ?? false
         }
         // What another thread has written may still wait in the loop's queue. The next answer must not overtake it.
