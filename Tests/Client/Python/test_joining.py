@@ -284,6 +284,31 @@ def test_a_call_that_is_cancelled_before_its_batch_leaves_is_not_sent(mock, canc
     assert ([request.body["key"] for request in mock.requests], mock.undos) == (sorted({*"abc"} - {cancelled}), [])
 
 
+def test_awaited_undos_are_joined_beyond_the_threads_of_the_backlog(mock, never_overdue):
+    async def main():
+        async with AsyncClient(mock.addresses, exactly_once=True, **PATIENT) as limiter:
+            decisions = await asyncio.gather(*(limiter.acquire("api", str(n)) for n in range(200)))
+            mock.batches.clear()
+            return await asyncio.gather(*[decision.undo() for decision in decisions])
+
+    assert {undo.outcome for undo in asyncio.run(main())} == {"undone"}
+    assert len(mock.undos) == 200
+    assert max(sizes(mock)) > _backlog.MAXIMUM_THREADS
+
+
+def test_an_awaited_undo_goes_on_after_its_task_is_cancelled(mock, never_overdue):
+    async def main():
+        async with AsyncClient(mock.addresses, exactly_once=True, **PATIENT) as limiter:
+            decisions = await asyncio.gather(*(limiter.acquire("api", str(n)) for n in range(200)))
+            tasks = [asyncio.ensure_future(decision.undo()) for decision in decisions]
+            await asyncio.sleep(0)
+            for task in tasks:
+                task.cancel()
+            await asyncio.to_thread(eventually, lambda: len({undo.body["key"] for undo in mock.undos}) == 200)
+
+    asyncio.run(main())
+
+
 def test_a_call_that_is_cancelled_later_is_undone_and_harms_no_other(mock):
     go_on = threading.Event()
 

@@ -19,6 +19,7 @@ from ._settings import BaseClient
 from ._signatures import describe, entry_of, result_of
 from ._slot import BaseSlot, Lease, lost
 from ._steps import Steps, T
+from ._undo import Runner
 
 P = ParamSpec("P")
 S = TypeVar("S")
@@ -157,8 +158,6 @@ class AsyncClient(BaseClient):
     with an id is undone there. `aclose` waits for that. Its other calls may or may not count.
     """
 
-    _blocks = False
-
     acquire = _call(Calls.acquire)
     acquire_all = _call(Calls.acquire_all)
     reserve = _block(Calls.reserve, Driver.reserve, AsyncReservation)
@@ -180,8 +179,9 @@ class AsyncClient(BaseClient):
     journal = _call(Calls.journal)
     acknowledge_journal = _call(Calls.acknowledge_journal)
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> Runner:
         self._driver = Driver(tls, bound)
+        return Runner(self._driver.run, blocks=False)
 
     async def aclose(self) -> None:
         """Finishes what cancelled tasks have left, and then does what `Client.close` does."""

@@ -14,11 +14,12 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Future
 from contextlib import suppress
-from dataclasses import dataclass
-from typing import Any, Protocol, TypeAlias
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Generic, Protocol, TypeAlias
 
 from ._blocking_driver import Driver
-from ._errors import ClusterFull, Overloaded, Unavailable, log
+from ._errors import ClusterFull, MillraceError, Overloaded, Unavailable, log
 from ._places import Bound
 from ._steps import Sleep, Steps, T, now
 
@@ -52,6 +53,8 @@ class Entry:
     task: Task[Any]
     ends_at: float
     result: Future[Any]
+    turn: threading.Lock = field(default_factory=threading.Lock)
+    """Whoever works on the entry holds this. It stays locked once there is a result."""
 
 
 class Crew:
@@ -75,12 +78,29 @@ class Crew:
             if len(self.entries) >= MAXIMUM_ENTRIES:
                 return self._fail(entry, Overloaded(f"{MAXIMUM_ENTRIES} others are waiting for the cluster"))
             self.entries.add(entry)
+            return self._enqueue(entry)
+
+    def attend(self, entry: Entry, timeout: float) -> Steps[None]:
+        """Lets a caller that waits for an entry try it once, if the threads are behind. Its client joins such calls."""
+        if len(self.entries) <= MAXIMUM_THREADS or entry.result.done() or not entry.turn.acquire(blocking=False):
+            return
+        try:
+            with suppress(MillraceError):  # A thread repeats it, and reports what is wrong.
+                entry.result.set_result((yield from entry.task(timeout)))
+        finally:
+            if entry.result.done():
+                self.entries.discard(entry)
+            else:
+                entry.turn.release()
+                self._enqueue(entry)
+
+    def _enqueue(self, entry: Entry) -> None:
+        with self._lock:
             self._queue.put(entry)
             if self._threads < min(len(self.entries), MAXIMUM_THREADS) and not sys.is_finalizing():
                 with suppress(RuntimeError):  # A program that is exiting gets no more threads.
                     threading.Thread(target=self._work, name="millrace-backlog", daemon=True).start()
                     self._threads += 1
-            return None
 
     def drain(self, deadline: float) -> Steps[None]:
         while self.entries and now() < deadline:
@@ -113,6 +133,8 @@ class Crew:
                         return
 
     def _try(self, entry: Entry, timeout: float) -> None:
+        if not entry.turn.acquire(blocking=False):
+            return None
         try:
             if self.closed.is_set():
                 raise CancelledError
@@ -120,10 +142,12 @@ class Crew:
         except CancelledError:
             entry.result.set_exception(Unavailable("the client was closed before a node had answered"))
         except SystemExit:  # A signal's handler has interrupted `drain`.
+            entry.turn.release()
             self._queue.put(entry)
             raise
         except Exception as error:
             if isinstance(error, Unavailable) and now() < entry.ends_at:
+                entry.turn.release()
                 return self._set_aside(entry, timeout) if isinstance(error, ClusterFull) else self._queue.put(entry)
             self._fail(entry, error)
         self._bring_back(1)  # There may be room again.
@@ -153,6 +177,15 @@ class Crew:
         entry.result.set_exception(error)
 
 
+@dataclass(frozen=True, slots=True)
+class Ticket(Generic[T]):
+    """An entry, for a caller that waits for it."""
+
+    result: Future[T]
+    attend: Callable[[float], Steps[None]]
+    """See `Crew.attend`."""
+
+
 class Backlog:
     """A forked process begins with an empty one."""
 
@@ -160,15 +193,15 @@ class Backlog:
         self._tls = tls
         self._crews: dict[int, Crew] = {}
 
-    def add(self, name: str, task: Task[T]) -> Future[T]:
+    def add(self, name: str, task: Task[T]) -> Ticket[T]:
         """Never blocks. `name` is for the log, so it omits the customer's key, which may be a secret."""
         result: Future[T] = Future()
         result.set_running_or_notify_cancel()  # Now a caller that stops waiting cannot cancel it.
         if (crew := self._crews.get(process := os.getpid())) is None:
             crew = self._crews.setdefault(process, Crew(self._tls))
             _crews[crew] = process
-        crew.add(Entry(name, task, now() + KEPT_SECONDS, result))
-        return result
+        crew.add(entry := Entry(name, task, now() + KEPT_SECONDS, result))
+        return Ticket(result, partial(crew.attend, entry))
 
     def watch(self, work: Unfinished) -> None:
         """Until `forget`, the work is told when the client closes, and when the process exits."""

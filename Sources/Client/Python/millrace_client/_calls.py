@@ -30,7 +30,7 @@ from ._lists import notice_pages, pages
 from ._reservation import Hold
 from ._slot import Lease
 from ._steps import Steps
-from ._undo import Invocation
+from ._undo import Invocation, Runner
 
 ACQUIRE = target("acquire")
 
@@ -51,10 +51,10 @@ class Permit:
 class Calls:
     """The clients publish these methods, with their signatures and docstrings."""
 
-    def __init__(self, cluster: Cluster, backlog: Backlog, exactly_once: bool, blocks: bool) -> None:
+    def __init__(self, cluster: Cluster, backlog: Backlog, exactly_once: bool, runner: Runner) -> None:
         self._cluster = cluster
         self._backlog = backlog
-        self._blocks = blocks
+        self._runner = runner
         self._exactly_once = checked_flag("exactly_once", exactly_once)
 
     def acquire(
@@ -411,7 +411,7 @@ class Calls:
         checked_flag("fail_fast", call.fails_fast)
         if call.idempotency_key is None:
             return decision_of((yield from self._cluster.ask(call, timeout)))
-        invocation = Invocation(self._cluster, self._backlog, call, self._blocks, given_id is None)
+        invocation = Invocation(self._cluster, self._backlog, call, self._runner, given_id is None)
         return decision_of((yield from invocation.ask(timeout)), invocation)
 
     def _reserve(
@@ -428,7 +428,7 @@ class Calls:
             raise InvalidCall(f"'on_expiry' is {on_expiry!r}: use 'all' or 'progress'")
         body |= {"ttlMs": milliseconds(checked_seconds("ttl", ttl)), "onExpiry": on_expiry or "progress"}
         call = Call("POST", target("reserve"), ("allowed",), body, call_id(given_id), fails_fast=fail_fast)
-        invocation = Invocation(self._cluster, self._backlog, call, self._blocks, given_id is None)
+        invocation = Invocation(self._cluster, self._backlog, call, self._runner, given_id is None)
         answer = yield from invocation.ask(timeout)
         booking = Booking(self._cluster, invocation, body, answer, is_shared=given_id is not None)
         return Hold(booking, self._backlog, self._cluster.timeout, is_stream=on_expiry == "progress")

@@ -52,7 +52,7 @@ class Lane:
 
     ORDINARY: Final = "ordinary"
     FIRST: Final = "first"
-    """It ends a reservation or a slot. Behind a flood of new calls, that would expire."""
+    """It ends a reservation or a slot, or undoes a call. Behind a flood of new calls, that would come too late."""
     RENEWAL: Final = "renewal"
     """It needs no place. Its timeout is the end of a lease, which does not wait for a busy caller."""
 

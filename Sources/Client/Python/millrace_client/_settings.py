@@ -12,12 +12,11 @@ from ._errors import InvalidCall
 from ._exchange import Node
 from ._http import Endpoint
 from ._places import DEFAULT_BOUND, Bound
+from ._undo import Runner
 
 
 class BaseClient:
     """The settings that the blocking and the async client share."""
-
-    _blocks: bool
 
     def __init__(
         self,
@@ -66,9 +65,8 @@ class BaseClient:
         bound = Bound(max_in_flight, len(members))
         cluster = Cluster([Node(member) for member in members], token, *times, bound)
         self._backlog = Backlog(tls)
-        self._calls = Calls(cluster, self._backlog, exactly_once, self._blocks)
-        self._open(tls, bound)
+        self._calls = Calls(cluster, self._backlog, exactly_once, self._open(tls, bound))
 
-    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> None:
+    def _open(self, tls: ssl.SSLContext | None, bound: Bound) -> Runner:
         """Makes the driver."""
         raise NotImplementedError
