@@ -11,6 +11,8 @@ final class NodeProcesses {
     private let ports: [(peer: Int, resp: Int, http: Int)]
     /// The ports at which the other nodes reach each one. They differ from its own if something lies in between.
     private let announced: [Int]
+    /// The ports for embedded clients; none unless the nodes serve those.
+    let clientPorts: [Int]
     /// The processes by node number.
     private(set) var processes: [Int: Process] = [:]
 
@@ -18,10 +20,11 @@ final class NodeProcesses {
     /// that they should use.
     init(
         _ program: URL, in owner: BenchProcesses, options: [String] = [], environment: [String: String] = [:],
-        route: (Int) throws -> Int = { $0 }
+        servesClients: Bool = false, route: (Int) throws -> Int = { $0 }
     ) throws {
         (self.program, self.owner, self.options, self.environment) = (program, owner, options, environment)
         ports = try (1...3).map { _ in (try owner.freePort(), try owner.freePort(), try owner.freePort()) }
+        clientPorts = servesClients ? try (1...3).map { _ in try owner.freePort() } : []
         announced = try ports.map { try route($0.peer) }
         for node in 1...3 { try start(node) }
     }
@@ -41,13 +44,14 @@ final class NodeProcesses {
         // Earlier releases do not know this option.
         let peer: Int = ports[node - 1].peer
         let listen: [String] = announced[node - 1] == peer ? [] : ["--listen", "127.0.0.1:\(peer)"]
+        let clients: [String] = clientPorts.isEmpty ? [] : ["--clients", "127.0.0.1:\(clientPorts[node - 1])"]
         processes[node] = try owner.start(
             program,
             [
                 "serve", "--node", "\(node)", "--cluster", members, "--data",
                 data(of: node).path, "--resp", "127.0.0.1:\(respPort(of: node))", "--http",
                 "127.0.0.1:\(ports[node - 1].http)",
-            ] + listen + options, environment: environment)
+            ] + listen + clients + options, environment: environment)
     }
 
     /// Ends a node at once, and deletes its data.

@@ -28,10 +28,15 @@ struct CallerLoad: Sendable {
             } while ContinuousClock.now < end
             return [calls]
         }
-        let calls: Int = counts.reduce(0, +)
-        // A tick is a microsecond.
-        return Entrant.Round(
+        return Entrant.Round(calls: counts.reduce(0, +), since: start, ticks: startTicks)
+    }
+}
+
+extension Entrant.Round {
+    /// Calls that this process has made since `start`, when `clock()` was at `ticks`. A tick is a microsecond.
+    init(calls: Int, since start: ContinuousClock.Instant, ticks: Int) {
+        self.init(
             calls: calls, perSecond: Double(calls) / (start.duration(to: .now) / .seconds(1)),
-            callerTime: Double(Int(clock()) - startTicks) / Double(calls))
+            callerTime: Double(Int(clock()) - ticks) / Double(calls))
     }
 }

@@ -3,7 +3,7 @@ import Foundation
 
 /// A row of `bench same-work`: how the callers send their calls, and who is compared.
 enum CallingWay: String, CaseIterable, ExpressibleByArgument {
-    case one, blocking, batches, asyncio, asyncio16, node, reservations, teams, credits
+    case one, blocking, batches, asyncio, asyncio16, node, swift, reservations, teams, credits, overage
 
     static var legend: String { allCases.map { "\($0): \($0.title)" }.joined(separator: "; ") }
 
@@ -14,9 +14,11 @@ enum CallingWay: String, CaseIterable, ExpressibleByArgument {
         case .batches: "\(load.callers) callers with batches of \(load.depth)"
         case .asyncio, .asyncio16: "one asyncio process, \(load.callers) calls at once"
         case .node: "one Node process, \(load.callers) calls at once"
+        case .swift: "one embedded Swift client, \(load.callers) calls at once"
         case .reservations: "a reservation with its commit, in batches"
         case .teams: "a user with a team, in batches"
         case .credits: "a key with credits, in batches"
+        case .overage: "a key with overage, in batches"
         }
     }
 
@@ -24,9 +26,9 @@ enum CallingWay: String, CaseIterable, ExpressibleByArgument {
         switch self {
         case .one: CallerLoad(callers: 1, depth: 1)
         case .blocking: CallerLoad(callers: 48, depth: 1)
-        case .asyncio, .node: CallerLoad(callers: 256, depth: 1)
+        case .asyncio, .node, .swift: CallerLoad(callers: 256, depth: 1)
         case .asyncio16: CallerLoad(callers: 16, depth: 1)
-        case .batches, .reservations, .teams, .credits: CallerLoad(callers: 6, depth: 256)
+        case .batches, .reservations, .teams, .credits, .overage: CallerLoad(callers: 6, depth: 256)
         }
     }
 
@@ -62,6 +64,9 @@ enum CallingWay: String, CaseIterable, ExpressibleByArgument {
             return [
                 millrace.entrant("Millrace, Node", try tools.node(), customers: "c", load), try python(customers: "cb"),
             ]
+        case .swift:
+            return [millrace.embedded("Millrace, Swift", customers: "c", load), try python(customers: "cb")]
+        case .overage: return besidePlain("from overage", .overage)
         case .reservations: return besidePlain("reserved and committed", .reservation)
         case .teams: return besidePlain("with a team", .team)
         case .credits:

@@ -15,6 +15,7 @@ final class MillraceBiller: Biller {
         rules:
           - {name: billed, rate: 1000/s, quota: 1000000/month, journal: month}
           - {name: prepaid, rate: 1000/s, quota: 0/month, journal: month}
+          - {name: metered, rate: 1000/s, quota: 0/month, overage: 1000000, journal: month}
         """
 
     private init(_ program: URL, nodes: NodeProcesses) { (self.program, self.nodes) = (program, nodes) }
@@ -22,7 +23,7 @@ final class MillraceBiller: Biller {
     static func start(_ program: URL, in owner: BenchProcesses) async throws -> MillraceBiller {
         let file: URL = owner.folder.appending(path: "rules.yaml")
         try rules.write(to: file, atomically: false, encoding: .utf8)
-        let nodes = try NodeProcesses(program, in: owner, options: ["--rules", file.path])
+        let nodes = try NodeProcesses(program, in: owner, options: ["--rules", file.path], servesClients: true)
         try await nodes.settled()
         return MillraceBiller(program, nodes: nodes)
     }
@@ -54,6 +55,17 @@ final class MillraceBiller: Biller {
         }
     }
 
+    /// The Swift client, in this process.
+    func embedded(_ name: String, customers: String, _ load: CallerLoad) -> Entrant {
+        let callers = EmbeddedCallers(
+            addresses: nodes.clientPorts.map { "127.0.0.1:\($0)" }, customers: customers, load: load)
+        return Entrant(name: name, system: self) { [self] seconds in
+            let round: Entrant.Round = try callers.run(seconds: seconds)
+            try readJournal()
+            return round
+        }
+    }
+
     /// Gives credits under the rule `prepaid` to all customers with this prefix.
     func giveCredits(to customers: String) throws {
         let connection = try LatencyProbe(port: ports[0], patience: 60)
@@ -75,7 +87,7 @@ final class MillraceBiller: Biller {
 
     func books() throws -> Books {
         try readJournal()
-        return Books(usage: try usage(of: "billed") + usage(of: "prepaid"), journal: journal)
+        return Books(usage: try ["billed", "prepaid", "metered"].map(usage).reduce(0, +), journal: journal)
     }
 
     /// Nobody reads the peers' journals during a round, so this one is read between the rounds.

@@ -5,7 +5,7 @@ import MillraceServer
 final class MillraceCaller: CallerLoad.Caller {
     /// What a call asks for.
     enum Work: Sendable {
-        case call, reservation, team, credits
+        case call, reservation, team, credits, overage
 
         /// The tokens that a call bills. A reservation holds two, and commits one.
         var tokens: Int { self == .team ? 2 : 1 }
@@ -17,6 +17,7 @@ final class MillraceCaller: CallerLoad.Caller {
             case .reservation: #""do":"reserve","rule":"billed","key":"\#(key)","cost":2"#
             case .team: #""permits":[{"rule":"billed","key":"\#(key)"},{"rule":"billed","key":"team~~~~"}]"#
             case .credits: #""rule":"prepaid","key":"\#(key)""#
+            case .overage: #""rule":"metered","key":"\#(key)""#
             }
         }
     }

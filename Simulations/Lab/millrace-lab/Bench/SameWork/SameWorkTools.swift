@@ -31,7 +31,8 @@ struct SameWorkTools: ParsableArguments {
             case .node:
                 _ = try node()
                 try checkPython(imports: "millrace_client")
-            case .reservations, .teams, .credits: break
+            case .swift: try checkPython(imports: "millrace_client")
+            case .reservations, .teams, .credits, .overage: break
             }
         }
     }
