@@ -99,6 +99,14 @@ import Testing
         }
     }
 
+    @Test func similarRulesAreLookedForOnce() async throws {
+        try await Till.run { (till) async throws in
+            let found: [Object] = try await answers(Array(repeating: #"{"rule":"sould","key":"k"}"#, count: 3), till)
+            #expect(found.map { $0["status"] as? Int } == [404, 404, 404])
+            #expect(found.map { $0["near"] as? [String] } == [["sold"], [], []])
+        }
+    }
+
     @Test func noCallWaitsForItsTurn() async throws {
         try await Till.run { (till) async throws in
             let rule: String = #"{"rate":"1/min","burst":1,"onLimit":{"delay":"1h"}}"#

@@ -11,7 +11,7 @@ import Testing
         configuration.leader = { KnownLeader(id: 2, isThisNode: isThisNode) }
         try await Bench.run(configuration, hasQuickPath: hasQuickPath) { (bench) async throws in
             let (body, value) = (#"{"rule":"api","key":"k"}"#, isThisNode ? "2;here" : "2")
-            for path in ["acquire", "reserve", "charge", "reserve/1f/cancel"] {
+            for path in ["acquire", "reserve", "charge", "reserve/1f/cancel", "refund"] {
                 let answer = try await bench.call("POST", "/v1/" + path, body, headers: ["Idempotency-Key: " + path])
                 #expect(answer.headers["millrace-leader"] == value, "\(path)")
             }

@@ -5,8 +5,8 @@ import NIOCore
 
 /// Answers `POST /v1/batch`: many independent calls in one request.
 ///
-/// Its calls go to the runtime together, so that they share a commit. One that seems wrong may still repeat an earlier
-/// call, so it runs beside them in the code that answers its own request.
+/// Its calls go to the runtime together, so that they share a commit. One that its rule rejects may still repeat an
+/// earlier call, so it runs beside them in the code that answers its own request.
 struct BatchRoute: Sendable {
     /// What is known of a call before anything is awaited. An answer is nil if the runtime gives it.
     private enum Begun {
@@ -17,7 +17,7 @@ struct BatchRoute: Sendable {
         case apart
     }
 
-    private let route: CallRoute
+    private var route: CallRoute
 
     private var acquirer: Acquirer { route.acquirer }
 
@@ -32,11 +32,18 @@ struct BatchRoute: Sendable {
         var (asked, apart): ([PendingRequest], [JoinedCall]) = ([], [])
         let scanned: [Result<JoinedCall, Problem>] = try BatchScanner.scan(body, acceptsProblem: acceptsProblem)
         asked.reserveCapacity(scanned.count)
+        var batch: BatchRoute = self
         let calls: [Begun] = scanned.map { call in
             switch call {
             case .failure(let problem): return .wrong(problem)
             case .success(let call):
-                if let begun = try? begin(call, asking: &asked) { return begun }
+                do throws(Problem) {
+                    if let begun = try batch.begin(call, asking: &asked) { return begun }
+                } catch {
+                    // A mistyped rule is usually in all calls of a batch.
+                    if error.name == "unknown-rule" { batch.route.acquirer.suggestsRules = false }
+                    guard error.status == .unprocessableContent else { return .wrong(error) }
+                }
                 apart.append(call)
                 return .apart
             }

@@ -14,6 +14,8 @@ struct Acquirer: Sendable {
     let hasLegacyHeaders: Bool
     /// See ``RequestedBucket/isForRepeats``.
     var findsOnlyRepeats: Bool = false
+    /// Whether the problem of an unknown rule names similar ones. Finding them can take a millisecond.
+    var suggestsRules: Bool = true
 
     /// The maximum for `waitMs`, in nanoseconds. Longer times are shortened to this.
     static let maximumWait: Int64 = 3_600_000_000_000
@@ -175,7 +177,7 @@ struct Acquirer: Sendable {
         }
         guard var bucket = Acquirer.bucket(request, in: bytes, directory)?.with(priority) else {
             let name = request.rule.string(in: bytes)
-            throw .unknownRule(name, near: Acquirer.near(name, in: directory))
+            throw .unknownRule(name, near: suggestsRules ? Acquirer.near(name, in: directory) : [])
         }
         if directory.hasOnlySlots(bucket), !findsOnlyRepeats { throw .onlySlots(request.rule.string(in: bytes)) }
         bucket.isForRepeats = findsOnlyRepeats

@@ -5,7 +5,7 @@ import NIOCore
 
 /// Passes a call to the code for its kind, whether it has come alone or in a batch.
 struct CallRoute: Sendable {
-    private(set) var acquirer: Acquirer
+    var acquirer: Acquirer
     private let channel: any Channel
     /// The client's, under which its reservations are counted.
     private let address: String

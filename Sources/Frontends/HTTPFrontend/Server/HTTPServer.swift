@@ -203,7 +203,8 @@ public final class HTTPServer: Service {
         memory.endPage()
         // Once the connection has taken the response, its `InputPacer` counts it.
         if requests.channel.isWritable { memory.end() }
-        if head.isCall, head.headerFields.contains(.idempotencyKey) {
+        // The fields of a proxy's check are a visitor's, who may also see the answer.
+        if head.headerFields.contains(.idempotencyKey), CheckRequest(head) == nil {
             configuration.leader()?.add(to: &response.headers)
         }
         response.headers.append(HTTPField(name: .date, value: date.now))
