@@ -65,6 +65,52 @@ extension SystemTests {
             }
         }
 
+        @Test("A meter bills the requests that nginx has served, through redirects, a paused node and a killed one")
+        func bills() throws {
+            let port: Int = try FreePorts.take(1)[0]
+            let app = try ChildProcess(
+                Tool.path("python3"), ["-c", Self.app, "\(port)"], output: "/dev/null", errors: "/dev/null")
+            defer { app.destroy() }
+            try ClusterHarness.run(nodes: 3) { cluster in
+                try cluster.apply(#"{"rules":[{"name":"web","quota":"1000/month"}]}"#)
+                let proxy = try ReverseProxy(
+                    .nginx, nodes: cluster.nodes.map { ($0.host, $0.httpPort) }, token: "none", app: port,
+                    keepsTimeouts: true)
+                let isUp = eventually(within: 60) { (try? proxy.ask(from: visitor(9, proxy)))?.status == 200 }
+                try #require(isUp, "\(proxy.log)")
+                var served: Int = try visit(proxy)
+
+                // nginx gives up on the paused node, which finds that check in its socket when it wakes.
+                let paused = try cluster.leader()
+                cluster.freeze(paused)
+                try cluster.waitUntilWhole()
+                served += try visit(proxy)
+                cluster.thaw(paused)
+                pause(seconds: 1)
+                try cluster.waitUntilWhole()
+                served += try visit(proxy)
+
+                cluster.kill(try cluster.leader())
+                try cluster.waitUntilWhole()
+                served += try visit(proxy)
+
+                let usage: HTTPAnswer = try cluster.leader().get("/v1/rules/web/keys/\(visitor(1, proxy))/usage")
+                let rows: [[String: Any]] = usage.json["usage"] as? [[String: Any]] ?? []
+                let billed: Int = rows.compactMap { $0["used"] as? Int }.reduce(0, +)
+                #expect(served == 12 && billed == served, "\(usage.body)\n\(proxy.log)")
+            }
+        }
+
+        /// Sends a plain request, one that nginx redirects, and one with a visitor's own id, which is always the same.
+        /// Returns how many the application has served.
+        private func visit(_ proxy: ReverseProxy) throws -> Int {
+            let requests: [(path: String, options: [String])] = [
+                ("/", []), ("/moved", []), ("/", fields("Millrace-Call: mine")),
+            ]
+            let answers: [HTTPAnswer] = try requests.map { try proxy.ask(from: visitor(1, proxy), $0.path, $0.options) }
+            return answers.count(where: { $0.status == 200 && $0.body.hasPrefix("app ") })
+        }
+
         private func setKey(_ source: String, in cluster: ClusterHarness) throws {
             let answer = try HTTPCall.send(
                 "PUT /v1/rules/web", port: cluster.nodes[0].httpPort,

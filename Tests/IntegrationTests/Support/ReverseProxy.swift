@@ -15,8 +15,12 @@ final class ReverseProxy: CustomStringConvertible {
     private let process: ChildProcess
 
     /// Starts a proxy that asks three nodes at these addresses, and passes requests on to the port `app`. With
-    /// the file of an `authority`, it follows all recipes of the guide, of which TLS is one.
-    init(_ kind: Kind, nodes: [(host: String, port: Int)], token: String, app: Int, authority: String? = nil) throws {
+    /// the file of an `authority`, it follows all recipes of the guide, of which TLS is one. Unless it
+    /// `keepsTimeouts`, it waits long enough for a busy machine.
+    init(
+        _ kind: Kind, nodes: [(host: String, port: Int)], token: String, app: Int, authority: String? = nil,
+        keepsTimeouts: Bool = false
+    ) throws {
         let (folder, ports) = (try TemporaryFolder(), try FreePorts.take(2))
         (self.kind, self.folder, port) = (kind, folder, ports[0])
         let moved = [
@@ -28,10 +32,12 @@ final class ReverseProxy: CustomStringConvertible {
                 .replacing("0.0.0.0", with: "127.0.0.1")
                 .replacing(#/127\.0\.0\.1((?::|, port_value: )808([123]))/#) { nodes[Int($0.2)! - 1].host + $0.1 }
                 .replacing(#/[0-9]{4}/#) { match in moved[Int(match.0)!].map(String.init) ?? String(match.0) }
-                .replacing(#/([Tt]imeout:? |max_interval: )[1-5]s/#) { $0.1 + "20s" }
                 .replacing("TOKEN", with: token).replacing("/etc/millrace/authority.pem", with: authority ?? "")
         }
-        let command = try ReverseProxy.prepare(kind, blocks, in: folder)
+        let patient: [String] = blocks.map { block in
+            block.replacing(#/([Tt]imeout:? |max_interval: )[1-5]s/#) { $0.1 + "20s" }
+        }
+        let command = try ReverseProxy.prepare(kind, keepsTimeouts ? blocks : patient, in: folder)
         process = try ChildProcess(
             "/usr/bin/env",
             ["-C", folder.path, kind == .debianCaddy ? "/usr/bin/caddy" : Tool.path(command[0])] + command.dropFirst(),
@@ -77,7 +83,7 @@ final class ReverseProxy: CustomStringConvertible {
         switch kind {
         case .nginx:
             add(1, 2, after: "listen 8000;")
-            text.replace("proxy_pass http://millrace/v1/auth-request/;", with: blocks[4] + blocks[5])
+            text.replace("proxy_pass http://millrace/v1/auth-request-once/;", with: blocks[4] + blocks[5])
             text += blocks[3]
         case .caddy, .debianCaddy:
             add(1, 2, after: "vars rule web")
@@ -108,7 +114,10 @@ final class ReverseProxy: CustomStringConvertible {
             let paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map { "\($0)_temp_path \($0);" }.joined()
             let main = "daemon off; master_process off; pid pid; error_log stderr; events {}"
             let own = "access_log off; add_header Strict-Transport-Security max-age=60 always;"
-            let file = try folder.write("nginx.conf", "\(main) http { \(own) \(paths) \(blocks[0]) }")
+            // A request for /moved is checked there, and again after its internal redirect.
+            let moved = "location = /moved { auth_request /_millrace/web; try_files /none /; }"
+            let site: String = blocks[0].replacing("location @refused {", with: "\(moved) location @refused {")
+            let file = try folder.write("nginx.conf", "\(main) http { \(own) \(paths) \(site) }")
             return ["nginx", "-p", folder.path, "-c", file]
         case .caddy, .debianCaddy:
             let file = try folder.write("Caddyfile", "{\n\tadmin off\n\tdefault_bind 127.0.0.1\n}\n" + blocks[0])
