@@ -171,6 +171,7 @@ tests:
   - interval: 15s
     input_series:
       - {series: 'millrace_idempotency_keys_shortened_life_seconds{instance="a"}', values: '0 0 600x20'}
+      - {series: 'millrace_idempotency_keys_shortened_life_seconds{instance="c"}', values: '0 0 3600x20'}
       - {series: 'millrace_idempotency_keys_no_room_total{instance="b"}', values: '0 0 1x20'}
     alert_rule_test:
       - {eval_time: 15s, alertname: MillraceNoRoomForIds, exp_alerts: []}

@@ -111,7 +111,7 @@ groups:
           runbook: runbook.md#millracenoroomforkeys
       - alert: MillraceNoRoomForIds
         expr: >-
-          millrace_idempotency_keys_shortened_life_seconds > 0
+          millrace_idempotency_keys_shortened_life_seconds > 0 < 3600
           or millrace_idempotency_keys_nearly_full > 0
           or increase(millrace_idempotency_keys_no_room_total[5m]) > 0
         labels: {severity: warning}
